@@ -134,6 +134,9 @@ const EventJoin = forecast.EventJoin
 // DefaultMaxAge is how long a status stays valid without confirmation by an agent.
 const DefaultMaxAge = status.DefaultMaxAge
 
+// ParallelReads is how many clusters a command reads at once.
+const ParallelReads = status.ParallelReads
+
 // Trusted reports whether a machine in maintenance mode has its declared fingerprint or is in a
 // trusted network.
 func Trusted(m *schema.TalosMachine, fingerprint string, networks []netip.Prefix) bool {

@@ -225,7 +225,7 @@ func (f *loadedFleet) start(b *testing.B, ctx context.Context) {
 		holder := statefile.NewNonce()
 		config := Config{Clock: f.clock, Clocks: f, Bell: statefile.NewBell(f.store).Rings}
 		config.Inbox = func(ctx context.Context, cluster string) ([]statefile.InboxFile, bool, error) {
-			return statefile.ReadInbox(ctx, f.store, cluster)
+			return statefile.ReadInbox(ctx, f.store, cluster, time.Time{})
 		}
 		var leases []*statefile.Lease
 		for shard := range f.shape.agents {

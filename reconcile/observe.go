@@ -12,6 +12,8 @@ import (
 	"ichor.maesh.dev/reconcile/internal/engine/ops"
 	"ichor.maesh.dev/reconcile/internal/engine/steps"
 	"ichor.maesh.dev/reconcile/internal/report/status"
+	"ichor.maesh.dev/reconcile/internal/revisions"
+	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -35,20 +37,25 @@ func (s extraCommits) At(commit string) (*gitsource.Revision, error) {
 	return s.at(commit)
 }
 
+// Checkout is where an observation reads commits.
+type Checkout interface {
+	Revision(commit string) (*gitsource.Revision, error)
+	// FleetAt returns a fleet with the documents of a cluster, and of the one that it waits for.
+	FleetAt(revision *gitsource.Revision, cluster string) (*schema.Fleet, []schema.Problem)
+}
+
 // ObserveState returns a stored state with what the machines show now, compared with its applied commit.
 // The work in the state stays as it is. It stores nothing and makes no call that changes a machine.
-// at reads commits, so config needs no Source, Validator, Leases or Backups.
-func ObserveState(ctx context.Context, config Config, at func(commit string) (*gitsource.Revision, error),
-	stored *statefile.State) (*statefile.State, *statefile.Details, error) {
-	config.Source = WithCommits(nil, at)
+// config needs no Source, Paths, Validator, Leases or Backups.
+func ObserveState(ctx context.Context, config Config, checkout Checkout, stored *statefile.State) (*statefile.State, *statefile.Details, error) {
 	if stored.Revision.Applied == "" {
 		return nil, nil, errors.New("no commit has been applied yet")
 	}
-	revision, err := at(stored.Revision.Applied)
+	revision, err := checkout.Revision(stored.Revision.Applied)
 	if err != nil {
 		return nil, nil, fmt.Errorf("the checkout lacks the applied commit %.12s", stored.Revision.Applied)
 	}
-	agent, err := newObserver(config, revision, stored.Cluster.Name)
+	agent, err := newObserver(config, checkout, revision, stored.Cluster.Name)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -81,19 +88,15 @@ func ObserveState(ctx context.Context, config Config, at func(commit string) (*g
 	return observed, details, nil
 }
 
-// newObserver returns an agent that can read a cluster from a revision. It searches the whole
-// repository if config.Paths lack the cluster, because another fleet may share the state.
-func newObserver(config Config, revision *gitsource.Revision, cluster string) (*Agent, error) {
-	agent := New(config)
-	contents := agent.history.Load(revision)
-	switch {
-	case contents.Fleet.Cluster(cluster) != nil:
-	case len(config.Paths) > 0:
-		config.Paths = nil
-		return newObserver(config, revision, cluster)
-	case contents.Fleet.Incomplete:
+// newObserver returns an agent that can read a cluster from a revision of a checkout.
+func newObserver(config Config, checkout Checkout, revision *gitsource.Revision, cluster string) (*Agent, error) {
+	decode := func(r *gitsource.Revision) (*schema.Fleet, []schema.Problem) { return checkout.FleetAt(r, cluster) }
+	if fleet, _ := decode(revision); fleet.Cluster(cluster) == nil && fleet.Incomplete {
 		return nil, fmt.Errorf("cannot read all of commit %.12s: %w", revision.Commit, ErrIncompleteFleet)
 	}
+	config.Source = WithCommits(nil, checkout.Revision)
+	agent := New(config)
+	agent.history = revisions.New(revisions.Config{Source: config.Source, Identities: config.Identities, Decode: decode})
 	return agent, nil
 }
 

@@ -14,9 +14,9 @@ import (
 // ObserveWithoutState returns the status of the machines that a revision declares for a cluster whose
 // state cannot be read, for the reason in unread. It only reads from them. config is as for [ObserveState],
 // and needs no OpenState.
-func ObserveWithoutState(ctx context.Context, config Config, revision *gitsource.Revision, cluster string, unread error) (ClusterStatus, error) {
+func ObserveWithoutState(ctx context.Context, config Config, checkout Checkout, revision *gitsource.Revision, cluster string, unread error) (ClusterStatus, error) {
 	config.OpenState = func(string, *talos.Bundle) (StateStore, error) { return nil, nil } // Nothing below uses the state.
-	agent, err := newObserver(config, revision, cluster)
+	agent, err := newObserver(config, checkout, revision, cluster)
 	if err != nil {
 		return ClusterStatus{}, err
 	}

@@ -107,6 +107,10 @@ func (src *operationSource) gather(ctx context.Context, desired Cluster, state *
 		if op.Phase != statefile.OperationPending {
 			continue
 		}
+		// Nobody has withdrawn a forgotten operation whose file is no longer read. It ends as expired.
+		if operation.Forgotten(op.ExpiresAt, src.agent.clock.Now()) {
+			continue
+		}
 		if op.Source == core.SourceInbox {
 			known.Gone[core.FileLocation(op.Source, op.File)] = src.inbox.problem == "" && !src.inbox.more && !slices.ContainsFunc(src.inbox.files, func(s Submitted) bool { return core.FileName(s) == op.File })
 		} else if _, err := fs.Stat(head.Tree, op.File); errors.Is(err, fs.ErrNotExist) {

@@ -39,7 +39,7 @@ func newRestingFleet(t *testing.T) *restingFleet {
 		Bell: statefile.NewBell(f.store).Rings,
 		Inbox: func(ctx context.Context, cluster string) ([]statefile.InboxFile, bool, error) {
 			f.listed++
-			return statefile.ReadInbox(ctx, f.store, cluster)
+			return statefile.ReadInbox(ctx, f.store, cluster, time.Time{})
 		}})
 	f.settle(t, context.Background())
 	for range 5 {
@@ -172,7 +172,7 @@ func barred(t *testing.T, why error) *worker {
 	f := world.newAgent(t, store, Config{Leases: []ShardLease{&heldLease{token: 1}}, Clock: now, Clocks: statefile.SystemClocks(),
 		Signers: func() (*operation.AllowedSigners, error) { return signers, nil },
 		Inbox: func(ctx context.Context, cluster string) ([]statefile.InboxFile, bool, error) {
-			return statefile.ReadInbox(ctx, store, cluster)
+			return statefile.ReadInbox(ctx, store, cluster, time.Time{})
 		}})
 	f.settle(t, ctx)
 	f.passes(ctx) // what is there by then is skipped, for nobody knows this cluster's past

@@ -103,7 +103,7 @@ func TestNoStateOfThePastBringsAnOperationBack(t *testing.T) {
 				decidetest.NewSigner(t).Sign(text, "ichor-operation@prod")))
 			config := l.config("agent-9")
 			config.Inbox = func(ctx context.Context, cluster string) ([]statefile.InboxFile, bool, error) {
-				return statefile.ReadInbox(ctx, l.store, cluster)
+				return statefile.ReadInbox(ctx, l.store, cluster, time.Time{})
 			}
 			report := l.run(config, func(r Report) bool {
 				return inPhase("by-inbox", statefile.OperationCompleted)(r) && inPhase("forged", statefile.OperationRefused)(r)

@@ -3,6 +3,7 @@ package statefile_test
 import (
 	"context"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -38,7 +39,7 @@ func TestTheBellRingsForEachOperationThatIsPutIntoAnInbox(t *testing.T) {
 func TestWhatCannotRingIsInTheInboxAllTheSame(t *testing.T) {
 	ctx, store := context.Background(), &stopping{Memory: storetest.NewMemory(), left: 2}
 	require.ErrorIs(t, statefile.PutInbox(ctx, store, "prod", "reboot", []byte("file"), []byte("signature")), statefile.ErrNotRung)
-	files, _, err := statefile.ReadInbox(ctx, store, "prod")
+	files, _, err := statefile.ReadInbox(ctx, store, "prod", time.Time{})
 	require.NoError(t, err)
 	require.Len(t, files, 1)
 	store.left = 2

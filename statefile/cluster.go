@@ -126,6 +126,19 @@ func (c *Cluster) Load(ctx context.Context) (*State, error) {
 	return c.copyState()
 }
 
+// Peek is [Cluster.Load] for a caller that reads once and never writes. The handle keeps no copy.
+func (c *Cluster) Peek(ctx context.Context) (*State, error) {
+	object, err := c.store.Get(ctx, c.key, "")
+	if err != nil {
+		return nil, fmt.Errorf("the state of %s: %w", c.opts.Name, err)
+	}
+	_, state, err := decodeState(c.opts.Sealer, c.key, object.Data)
+	if err != nil {
+		return nil, c.blameBundle(err, object.Data)
+	}
+	return state, nil
+}
+
 // Known returns a copy of the state that this handle last read or wrote, and its generation. It
 // returns nil if there is none or it failed verification. It never blocks.
 func (c *Cluster) Known() (*State, uint64) {

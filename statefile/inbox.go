@@ -8,13 +8,17 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"ichor.maesh.dev/internal/helper/xslices"
 )
 
 const (
 	// inboxMost bounds the files that are read of an inbox: who can write the bucket must not keep the agent busy with it.
 	inboxMost = 500
-	// inboxListed bounds the names that are looked at for those: ten pages of a listing.
-	inboxListed = 10_000
+	// inboxListed bounds a listing to a hundred pages, which is over five years of hourly operations.
+	inboxListed = 100_000
 	// inboxLargest bounds a file that is read, and a signature, in bytes: all of an inbox is in memory at once. Operations have a smaller
 	// bound of their own, with its reason.
 	inboxLargest = 64 << 10
@@ -80,46 +84,83 @@ func putOnce(ctx context.Context, store Store, key string, data []byte) error {
 	return nil
 }
 
-// ReadInbox returns the 500 newest files in a cluster's inbox, sorted by name, and reports whether
-// there are more. Old files are only removed manually and must not delay new ones. A signature
-// without a file is ignored.
-func ReadInbox(ctx context.Context, store Store, cluster string) (files []InboxFile, more bool, err error) {
-	sizes := map[string]int64{}
-	seen := 0
-	err = store.List(ctx, inboxPrefix(cluster), "", func(info ObjectInfo) error {
-		if seen++; seen > inboxListed {
-			more = true
+// Inbox is a listing of a cluster's inbox.
+type Inbox struct {
+	// Files are sorted by key, and have no content. A signature without a file is ignored.
+	Files []InboxFile
+
+	store Store
+	// sizes has every object of the listing.
+	sizes map[string]int64
+	// truncated is set if the listing has reached its bound.
+	truncated bool
+}
+
+// ListInbox lists a cluster's inbox, and reads no file.
+func ListInbox(ctx context.Context, store Store, cluster string) (*Inbox, error) {
+	inbox := &Inbox{store: store, sizes: map[string]int64{}}
+	err := store.List(ctx, inboxPrefix(cluster), "", func(info ObjectInfo) error {
+		if len(inbox.sizes) == inboxListed {
+			inbox.truncated = true
 			return errEnough
 		}
+		inbox.sizes[info.Key] = info.Size
 		name, isFile := strings.CutSuffix(strings.TrimPrefix(info.Key, inboxPrefix(cluster)), ".yaml")
-		if isFile && strings.Contains(name, "/") {
-			return nil
-		}
-		sizes[info.Key] = info.Size
-		if isFile {
-			files = append(files, InboxFile{Name: name, Key: info.Key, Modified: info.Modified})
+		if isFile && !strings.Contains(name, "/") {
+			inbox.Files = append(inbox.Files, InboxFile{Name: name, Key: info.Key, Modified: info.Modified})
 		}
 		return nil
 	})
 	if err != nil && !errors.Is(err, errEnough) {
-		return nil, false, fmt.Errorf("listing the inbox of %s: %w", cluster, err)
+		return nil, fmt.Errorf("listing the inbox of %s: %w", cluster, err)
 	}
+	return inbox, nil
+}
+
+// Has reports whether the listing has an object.
+func (i *Inbox) Has(key string) bool {
+	_, listed := i.sizes[key]
+	return listed
+}
+
+// Read returns the 500 newest of the wanted files, sorted by key, and reports whether there are more.
+func (i *Inbox) Read(ctx context.Context, wanted func(InboxFile) bool) (files []InboxFile, more bool, err error) {
+	files = xslices.Filter(i.Files, wanted)
+	more = i.truncated || len(files) > inboxMost
 	if len(files) > inboxMost {
 		slices.SortStableFunc(files, func(a, b InboxFile) int { return b.Modified.Compare(a.Modified) })
-		files, more = files[:inboxMost], true
+		files = files[:inboxMost]
 		slices.SortFunc(files, func(a, b InboxFile) int { return strings.Compare(a.Key, b.Key) })
 	}
-	kept := files[:0]
-	for _, file := range files {
-		found, err := file.read(ctx, store, sizes)
-		if err != nil {
-			return nil, false, err
-		}
-		if found {
+	found := make([]bool, len(files))
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(AtOnce)
+	for n := range files {
+		group.Go(func() (err error) {
+			found[n], err = files[n].read(ctx, i.store, i.sizes)
+			return err
+		})
+	}
+	if err := group.Wait(); err != nil {
+		return nil, false, err
+	}
+	var kept []InboxFile
+	for n, file := range files {
+		if found[n] {
 			kept = append(kept, file)
 		}
 	}
 	return kept, more, nil
+}
+
+// ReadInbox lists a cluster's inbox, and reads the files that were submitted after a time.
+// Nothing deletes old files, so they must not delay new ones.
+func ReadInbox(ctx context.Context, store Store, cluster string, after time.Time) (files []InboxFile, more bool, err error) {
+	inbox, err := ListInbox(ctx, store, cluster)
+	if err != nil {
+		return nil, false, err
+	}
+	return inbox.Read(ctx, func(file InboxFile) bool { return file.Modified.After(after) })
 }
 
 // read fills a file in; false where it is gone again. sizes are those of the listing.

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -18,7 +20,7 @@ func TestAnOperationInTheInboxIsReadAsItWasPut(t *testing.T) {
 	require.NoError(t, statefile.PutInbox(ctx, store, "prod", "a-reboot", []byte("file a"), []byte("signature a")))
 	require.NoError(t, statefile.PutInbox(ctx, store, "staging", "c-reboot", []byte("file c"), []byte("signature c")))
 
-	files, more, err := statefile.ReadInbox(ctx, store, "prod")
+	files, more, err := statefile.ReadInbox(ctx, store, "prod", time.Time{})
 	require.NoError(t, err)
 	require.False(t, more)
 	require.Len(t, files, 2)
@@ -37,7 +39,7 @@ func TestANameInTheInboxIsTakenOnce(t *testing.T) {
 	require.NoError(t, put("one", "signed"), "the same again is as good")
 	require.ErrorIs(t, put("two", "signed too"), statefile.ErrInInbox)
 	require.NoError(t, put("one", "signed by another"), "it is there")
-	files, _, err := statefile.ReadInbox(ctx, store, "prod")
+	files, _, err := statefile.ReadInbox(ctx, store, "prod", time.Time{})
 	require.NoError(t, err)
 	require.Equal(t, "one", string(files[0].Data))
 	require.Equal(t, "signed", string(files[0].Signature), "nothing was replaced")
@@ -47,7 +49,7 @@ func TestAFileIsNeverSeenInTheInboxBeforeItsSignature(t *testing.T) {
 	ctx := context.Background()
 	store := &stopping{Memory: storetest.NewMemory(), left: 1}
 	require.Error(t, statefile.PutInbox(ctx, store, "prod", "reboot", []byte("file"), []byte("signature")))
-	files, _, err := statefile.ReadInbox(ctx, store, "prod")
+	files, _, err := statefile.ReadInbox(ctx, store, "prod", time.Time{})
 	require.NoError(t, err)
 	require.Empty(t, files)
 	store.left = 3
@@ -81,7 +83,7 @@ func TestWhoCanWriteTheBucketCannotKeepTheAgentReading(t *testing.T) {
 	put("prod/inbox/a-large.yaml", strings.Repeat("x", 300<<10))
 	put("prod/inbox/deep/er.yaml", "x")
 	require.NoError(t, statefile.PutInbox(ctx, store, "prod", "z-newest", []byte("file"), []byte("signature")))
-	files, more, err := statefile.ReadInbox(ctx, store, "prod")
+	files, more, err := statefile.ReadInbox(ctx, store, "prod", time.Time{})
 	require.NoError(t, err)
 	require.True(t, more)
 	require.Len(t, files, 500)
@@ -101,7 +103,7 @@ func TestASignatureThatIsTooLargeIsTheProblemOfItsFileAlone(t *testing.T) {
 	require.NoError(t, statefile.PutInbox(ctx, store, "prod", "swollen", []byte("file"), []byte("signature")))
 	require.NoError(t, statefile.PutInbox(ctx, store, "prod", "thick", []byte("file"), make([]byte, 100<<10)))
 	require.NoError(t, statefile.PutInbox(ctx, store, "prod", "wide", make([]byte, 100<<10), nil))
-	files, _, err := statefile.ReadInbox(ctx, store, "prod")
+	files, _, err := statefile.ReadInbox(ctx, store, "prod", time.Time{})
 	require.NoError(t, err)
 	problems, read := map[string]string{}, 0
 	for _, file := range files {
@@ -132,4 +134,29 @@ func TestNamesThatAreNoLabelsDontReachTheInbox(t *testing.T) {
 		require.Error(t, statefile.PutInbox(context.Background(), storetest.NewMemory(), "prod", name, []byte("x"), []byte("y")), name)
 		require.Error(t, statefile.PutInbox(context.Background(), storetest.NewMemory(), name, "reboot", []byte("x"), []byte("y")), name)
 	}
+}
+
+func TestReadInbox_SkipsOldFilesAndReadsTheOthersTogether(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		memory := storetest.NewMemory()
+		put := func(prefix string, count int) {
+			for n := range count {
+				require.NoError(t, statefile.PutInbox(t.Context(), memory, "prod", fmt.Sprint(prefix, n), []byte("file"), []byte("signature")))
+			}
+		}
+		put("old", 6000)
+		between := time.Now()
+		time.Sleep(time.Hour)
+		put("recent", 50)
+
+		began := time.Now()
+		readsBefore, _ := memory.Counts()
+		files, more, err := statefile.ReadInbox(t.Context(), &distantStore{Store: memory}, "prod", between)
+		require.NoError(t, err)
+		require.False(t, more)
+		require.Len(t, files, 50)
+		reads, _ := memory.Counts()
+		require.Equal(t, 1+2*50, reads-readsBefore)
+		require.Equal(t, 2*time.Second, time.Since(began), "one second for each read in sequence")
+	})
 }

@@ -8,6 +8,9 @@ import (
 	"strings"
 
 	"github.com/minio/minio-go/v7"
+	"golang.org/x/sync/errgroup"
+
+	"ichor.maesh.dev/internal/helper/xslices"
 )
 
 // errEnough ends a listing early.
@@ -21,20 +24,22 @@ func Clusters(ctx context.Context, store Store) ([]string, error) {
 		return nil, fmt.Errorf("listing the clusters of the state: %w", err)
 	}
 	slices.Sort(dirs) // "a-2/" comes before "a/"
-	var names []string
-	for _, name := range slices.Compact(dirs) {
-		if !clusterName.MatchString(name) || name == leasesFolder {
-			continue
-		}
-		found, err := firstKey(ctx, store, stateKey(name), "")
-		if err != nil {
-			return nil, fmt.Errorf("listing the clusters of the state: %w", err)
-		}
-		if found == stateKey(name) {
-			names = append(names, name)
-		}
+	names := slices.DeleteFunc(slices.Compact(dirs), func(name string) bool { return !clusterName.MatchString(name) || name == leasesFolder })
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(AtOnce)
+	for n, name := range names {
+		group.Go(func() error {
+			found, err := firstKey(ctx, store, stateKey(name), "")
+			if found != stateKey(name) {
+				names[n] = ""
+			}
+			return err
+		})
 	}
-	return names, nil
+	if err := group.Wait(); err != nil {
+		return nil, fmt.Errorf("listing the clusters of the state: %w", err)
+	}
+	return xslices.Filter(names, func(name string) bool { return name != "" }), nil
 }
 
 // topDirectories returns the first segments of the keys that have several.

@@ -30,6 +30,7 @@ import (
 	"ichor.maesh.dev/internal/helper/sleep"
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/internal/secret/sealed"
+	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/statefile"
@@ -334,7 +335,7 @@ func (f *agentFlags) operate(config *reconcile.Config, store statefile.Store) {
 		config.CommitSigners = f.commits.loader(f.signers).Load
 	}
 	config.Inbox = func(ctx context.Context, cluster string) ([]statefile.InboxFile, bool, error) {
-		return statefile.ReadInbox(ctx, store, cluster)
+		return statefile.ReadInbox(ctx, store, cluster, operation.OldestRemembered(config.Clock.Now()))
 	}
 	config.Bell = statefile.NewBell(store).Rings
 	if clock, is := store.(interface{ Skew() time.Duration }); is {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"io"
 	"path/filepath"
+	"time"
 
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/access"
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/change"
@@ -13,6 +14,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/operate/foreground"
 	"ichor.maesh.dev/internal/file/fileurl"
 	"ichor.maesh.dev/internal/secret/scrub"
+	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/plan"
 	"ichor.maesh.dev/statefile"
@@ -63,7 +65,7 @@ func (h applyHost) Status(ctx context.Context, cluster string) (reconcile.Cluste
 func (h applyHost) AwaitCommit(ctx context.Context, commit string, clusters []string) error {
 	f := h.flags
 	follow := &statusFlags{state: f.agent.state, output: "table", fleet: f.fleet, paths: h.app.paths, commit: commit, wait: cmp.Or(f.timeout, noLimit),
-		head: h.app.headOptions(f.fleet)}
+		head: h.app.headOptions}
 	follow.protectedBranch = h.app.branchIsProtected
 	return h.app.waitForStatus(ctx, follow, clusters)
 }
@@ -129,12 +131,12 @@ func (h applyHost) planUnchanged(ctx context.Context, f *planFlags) (*plan.Repor
 }
 
 // submissions reads what a live plan needs to forecast a cluster's operations.
-func (f *planFlags) submissions(ctx context.Context, store statefile.Store, cluster string) (found plan.Submissions, err error) {
+func (f *planFlags) submissions(ctx context.Context, store statefile.Store, cluster string, now time.Time) (found plan.Submissions, err error) {
 	found.Signers, err = f.signers.load()
 	if err != nil {
 		return found, err
 	}
-	found.Inbox, _, err = statefile.ReadInbox(ctx, store, cluster)
+	found.Inbox, _, err = statefile.ReadInbox(ctx, store, cluster, operation.OldestRemembered(now))
 	if err != nil || f.run == nil {
 		return found, err
 	}

@@ -84,8 +84,9 @@ func (a *app) verifyAudits(ctx context.Context, f *auditFlags, clusters []string
 	}
 	answer := auditAnswer{Clusters: []clusterAudit{}}
 	problems := 0
+	sealers := f.sealers(clusters)
 	for _, name := range clusters {
-		one, err := f.verify(ctx, store, name, a.auditReader(f))
+		one, err := f.verify(ctx, store, name, sealers, a.auditReader(f))
 		if err != nil {
 			return cannot(scrubber.Error(fmt.Errorf("%s: %w", name, err)), "")
 		}
@@ -106,11 +107,11 @@ func (a *app) verifyAudits(ctx context.Context, f *auditFlags, clusters []string
 	return nil
 }
 
-func (f *auditFlags) verify(ctx context.Context, store statefile.Store, name string, read auditReader) (*clusterAudit, error) {
+func (f *auditFlags) verify(ctx context.Context, store statefile.Store, name string, sealers sealerMaker, read auditReader) (*clusterAudit, error) {
 	var sealer *statefile.Sealer
 	if !f.unsealed {
 		var err error
-		if sealer, err = f.sealer(name); err != nil {
+		if sealer, err = sealers(name); err != nil {
 			return nil, fmt.Errorf("cannot authenticate the audit log: %w (use --without-seals to check only the hash chain)", err)
 		}
 	}

@@ -38,7 +38,7 @@ func (a *app) complete(f *workspaceFlags, words func(fleet *schema.Fleet, cluste
 			paths = a.defaultOf("path")
 		}
 		cluster, _ := cmd.Flags().GetString("cluster")
-		fleet, _ := access.FleetsIn(head.Tree, paths).Of(cluster) // A file that does not decode offers no name.
+		fleet, _ := access.FleetsIn(head.Tree, access.Scope{Paths: paths, Clusters: strings.Fields(cluster)}).Of(cluster) // A file that does not decode offers no name.
 		if fleet.Incomplete {
 			cobra.CompErrorln("cannot read all of HEAD: " + reconcile.ErrIncompleteFleet.Error())
 		}

@@ -44,11 +44,25 @@ func (a *app) findFleet(cmd *cobra.Command, args []string) error {
 		return nil
 	}
 	// A saved path must not hide a second fleet of the repository from its backups and restores.
-	fleet, _ := loadTree(a.fleet.Dir, a.paths...)
-	if slices.ContainsFunc(names, func(name string) bool { return !declares(fleet, name) }) {
+	if !declaresAll(os.DirFS(a.fleet.Dir), change.Roots(a.fleet.Dir, a.paths), names) {
 		a.paths = nil
 	}
 	return nil
+}
+
+// declaresAll reports whether some directories have every named cluster or machine. It first reads the
+// files whose paths have one of the names.
+func declaresAll(tree fs.FS, roots, names []string) bool {
+	named := func(file string) bool {
+		return slices.ContainsFunc(names, func(name string) bool { return strings.Contains(file, name) })
+	}
+	for _, files := range []schema.LoadOption{schema.OnlyFiles(named), schema.Mentioning(names...)} {
+		fleet, _ := schema.Load(tree, roots, files)
+		if !slices.ContainsFunc(names, func(name string) bool { return !declares(fleet, name) }) {
+			return true
+		}
+	}
+	return false
 }
 
 // checkoutFlags returns the flags that select the fleet.
@@ -102,7 +116,7 @@ func namedFleet(cmd *cobra.Command, args []string) string {
 
 // searchFleet returns the fleet of this checkout, or else the saved one.
 func (a *app) searchFleet(cmd *cobra.Command) locate.Fleet {
-	search := locate.Search{Dir: ".", Home: userconfig.Home(a.getenv)}
+	search := locate.Search{Dir: ".", Paths: a.defaultOf("path"), Home: userconfig.Home(a.getenv)}
 	if config := a.savedConfig(); config != nil && !a.inGitHook() {
 		search.Saved = watched.SavedCheckout(config)
 	}

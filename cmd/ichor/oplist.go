@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/spf13/cobra"
+	"golang.org/x/sync/errgroup"
 	"sigs.k8s.io/yaml"
 
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/access"
@@ -102,9 +103,10 @@ func (l *opLook) sealer(f *stateFlags) func(string) (*statefile.Sealer, error) {
 }
 
 // lookAtOperations reads the repository, where there is one, and the state, where it is named.
-func (a *app) lookAtOperations(ctx context.Context, f *opLookFlags) (*opLook, error) {
+func (a *app) lookAtOperations(ctx context.Context, f *opLookFlags, wanted inboxFilter) (*opLook, error) {
 	l := &opLook{scrubber: scrub.New()}
 	var err error
+	f.workspace.Cluster = f.cluster
 	l.workspace, err = a.openWorkspace(ctx, &f.workspace, false)
 	if err != nil && !(errors.Is(err, gitsource.ErrNoCheckout) && f.state.url != "") {
 		return nil, err
@@ -113,48 +115,63 @@ func (a *app) lookAtOperations(ctx context.Context, f *opLookFlags) (*opLook, er
 		fmt.Fprintln(a.err, "Showing only the files in Git; set --state URL to see their status")
 		return l, nil
 	}
-	if err := l.readState(ctx, f); err != nil {
+	if err := l.readState(ctx, f, wanted); err != nil {
 		l.close()
 		return nil, err
 	}
 	return l, nil
 }
 
-func (l *opLook) readState(ctx context.Context, f *opLookFlags) (err error) {
+func (l *opLook) readState(ctx context.Context, f *opLookFlags, wanted inboxFilter) (err error) {
 	if l.store, err = f.state.open(ctx, l.scrubber, false); err != nil {
 		return err
 	}
-	names, err := statefile.Clusters(ctx, l.store)
-	if err != nil {
-		return cannot(l.scrubber.Error(err), "")
-	}
-	reader := reconcile.StatusReader{Store: l.store, Sealer: l.sealer(&f.state), Shards: &reconcile.ShardCache{}}
-	for _, name := range names {
-		if f.cluster != "" && name != f.cluster {
-			continue
-		}
-		status, err := reader.Read(ctx, []string{name})
-		if err != nil {
+	names := []string{f.cluster}
+	if f.cluster == "" {
+		if names, err = statefile.Clusters(ctx, l.store); err != nil {
 			return cannot(l.scrubber.Error(err), "")
 		}
-		l.clusters = append(l.clusters, status.Clusters...)
 	}
-	if fleet := l.fleet(); fleet != nil { // A cluster can have an inbox before it has a state.
+	status, err := reconcile.StatusReader{Store: l.store, Sealer: l.sealer(&f.state)}.Read(ctx, names)
+	if err == nil {
+		l.clusters = status.Clusters
+	} else if f.cluster == "" || !errors.Is(err, statefile.ErrNotFound) {
+		return cannot(l.scrubber.Error(err), "")
+	}
+	if fleet := l.fleet(); fleet != nil && f.cluster == "" { // A cluster can have an inbox before it has a state.
 		names = append(names, xslices.Map(fleet.Clusters, func(c *schema.TalosCluster) string { return c.Metadata.Name })...)
 	}
 	slices.Sort(names)
-	for _, name := range slices.Compact(names) {
-		if f.cluster == "" || name == f.cluster {
-			signed, err := submit.SignedInInbox(ctx, l.store, name)
-			if err != nil {
-				return cannot(l.scrubber.Error(err), "")
-			}
-			for _, op := range signed {
-				l.inbox = append(l.inbox, op.TalosOperation)
-			}
-		}
+	if err := l.readInboxes(ctx, slices.Compact(names), wanted); err != nil {
+		return cannot(l.scrubber.Error(err), "")
 	}
 	return nil
+}
+
+// inboxFilter selects the files to read in an inbox, given the operations in the cluster's state.
+type inboxFilter = func(known []reconcile.OperationStatus) func(statefile.InboxFile) bool
+
+func (l *opLook) readInboxes(ctx context.Context, clusters []string, wanted inboxFilter) error {
+	signed := make([][]reconcile.QueuedOperation, len(clusters))
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(reconcile.ParallelReads)
+	for n, name := range clusters {
+		var known []reconcile.OperationStatus
+		if c := xslices.Find(l.clusters, func(c reconcile.ClusterStatus) bool { return c.Name == name }); c != nil {
+			known = c.Operations
+		}
+		group.Go(func() error {
+			inbox, err := submit.ListInbox(ctx, l.store, name)
+			if err != nil {
+				return err
+			}
+			signed[n], err = submit.SignedIn(ctx, inbox, wanted(known))
+			return err
+		})
+	}
+	err := group.Wait()
+	l.inbox = xslices.Map(slices.Concat(signed...), func(op reconcile.QueuedOperation) *schema.TalosOperation { return op.TalosOperation })
+	return err
 }
 
 // entries are the operations of the cluster that is asked for, or of all.
@@ -176,7 +193,12 @@ func (l *opLook) entries(a *app, f *opLookFlags, all bool) []runop.Entry {
 }
 
 func (a *app) opList(ctx context.Context, f *opListFlags) error {
-	l, err := a.lookAtOperations(ctx, &f.opLookFlags)
+	l, err := a.lookAtOperations(ctx, &f.opLookFlags, func(known []reconcile.OperationStatus) func(statefile.InboxFile) bool {
+		if f.all {
+			return func(statefile.InboxFile) bool { return true }
+		}
+		return submit.MayWait(known, a.clock.Now())
+	})
 	if err != nil {
 		return err
 	}

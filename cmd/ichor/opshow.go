@@ -52,7 +52,9 @@ func (a *app) opShow(ctx context.Context, f *opShowFlags, name string) error {
 	if f.follow.follow && f.output != "text" {
 		return usageError(fmt.Errorf("--follow cannot be used with -o %s", f.output), "omit --follow or -o")
 	}
-	l, err := a.lookAtOperations(ctx, &f.opLookFlags)
+	l, err := a.lookAtOperations(ctx, &f.opLookFlags, func([]reconcile.OperationStatus) func(statefile.InboxFile) bool {
+		return func(file statefile.InboxFile) bool { return file.Name == name }
+	})
 	if err != nil {
 		return err
 	}

@@ -238,7 +238,7 @@ func (f *planFlags) look(ctx context.Context, a *app, scrubber *scrub.Scrubber) 
 	}
 	if f.run != nil || f.signers.allowed != "" {
 		look.Submissions = func(ctx context.Context, cluster string) (plan.Submissions, error) {
-			return f.submissions(ctx, store, cluster)
+			return f.submissions(ctx, store, cluster, a.clock.Now())
 		}
 	}
 	look.State = func(ctx context.Context, cluster string, bundle *talos.Bundle) (*statefile.State, error) {

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"sync"
 
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/access"
-	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/reconcile"
@@ -18,12 +18,17 @@ import (
 // stateObserver updates a stored state from the machines.
 type stateObserver = func(context.Context, *statefile.State) (*statefile.State, *statefile.Details, error)
 
-// observer reads the applied commit from the checkout in dir, and only reads from the machines.
-func (a *app) observer(store statefile.Store, state *stateFlags, dir string, scrubber *scrub.Scrubber) stateObserver {
+// observer reads the applied commit from a checkout, and only reads from the machines. It is safe for concurrent use.
+func (a *app) observer(store statefile.Store, state *stateFlags, open checkoutOpener, scrubber *scrub.Scrubber) stateObserver {
+	configure := sync.OnceValues(func() (reconcile.Config, error) { return a.observerConfig(state, scrubber) })
 	return func(ctx context.Context, stored *statefile.State) (*statefile.State, *statefile.Details, error) {
-		config, checkout, err := a.observerConfig(state, dir, scrubber)
+		config, err := configure()
 		if err != nil {
 			return nil, nil, err
+		}
+		checkout, err := open()
+		if err != nil {
+			return nil, nil, fmt.Errorf("%w; set --fleet to one", err)
 		}
 		config.Mark = statefile.LocationHash(store)
 		config.OpenState = func(cluster string, bundle *talos.Bundle) (reconcile.StateStore, error) {
@@ -33,32 +38,27 @@ func (a *app) observer(store statefile.Store, state *stateFlags, dir string, scr
 			}
 			return statefile.OpenCluster(store, statefile.Options{Name: cluster, Sealer: sealer})
 		}
-		return reconcile.ObserveState(ctx, config, checkout.Revision, stored)
+		return reconcile.ObserveState(ctx, config, checkout, stored)
 	}
 }
 
-// observerConfig returns read-only access to the machines, and the checkout in dir.
-func (a *app) observerConfig(state *stateFlags, dir string, scrubber *scrub.Scrubber) (reconcile.Config, *gitsource.Checkout, error) {
+// observerConfig returns read-only access to the machines.
+func (a *app) observerConfig(state *stateFlags, scrubber *scrub.Scrubber) (reconcile.Config, error) {
 	if len(state.identities) == 0 {
-		return reconcile.Config{}, nil, errors.New("--age-identity is not set")
+		return reconcile.Config{}, errors.New("--age-identity is not set")
 	}
 	identities, err := state.load()
 	if err != nil {
-		return reconcile.Config{}, nil, err
-	}
-	checkout, err := gitsource.OpenCheckout(dir)
-	if err != nil {
-		return reconcile.Config{}, nil, fmt.Errorf("%w; set --fleet to one", err)
+		return reconcile.Config{}, err
 	}
 	cache, _ := cacheFolder(a.getenv(environmentName("cache"))) // Without one, an endpoint that is down is only a notice.
 	return reconcile.Config{
 		CacheDir:   cache,
-		Paths:      a.paths,
 		Identities: func() (*sealed.Identities, error) { return identities, nil },
 		Clock:      a.clock, Clocks: statefile.SystemClocks(), Log: slog.New(slog.DiscardHandler), Scrubber: scrubber,
 		OpenNodes: func(bundle *talos.Bundle) reconcile.Nodes {
 			return reconcile.TalosNodes(talos.NewClient(bundle, talos.ClientOptions{Clock: a.clock, Scrubber: scrubber, ReadOnly: true}))
 		},
 		OpenKubernetes: reconcile.OpenKubernetes(a.clock.Now),
-	}, checkout, nil
+	}, nil
 }

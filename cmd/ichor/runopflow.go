@@ -7,6 +7,7 @@ import (
 	"io"
 	"strings"
 
+	"ichor.maesh.dev/cmd/ichor/internal/checkout/access"
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/snapshots"
 	"ichor.maesh.dev/cmd/ichor/internal/operate/foreground"
 	"ichor.maesh.dev/cmd/ichor/internal/operate/submit"
@@ -137,7 +138,7 @@ func (r *runOpRun) prepare(ctx context.Context) (err error) {
 		sources.OpenKubernetes = reconcile.OpenKubernetes(r.clock.Now)
 	}
 	if r.route.NoAgent && !r.route.Running {
-		sources.Observe = r.observer(r.store, &f.state, r.workspace.Dir(), r.scrubber)
+		sources.Observe = r.observer(r.store, &f.state, openOnce(r.workspace.Dir(), access.Scope{Paths: r.paths}), r.scrubber)
 	}
 	r.executor = r.chooseExecutor(ctx)
 	sources.PreferApplied = r.executor != anotherProcess || f.dryRun && r.route.NoAgent

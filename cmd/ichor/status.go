@@ -12,13 +12,11 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/access"
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/localhead"
-	"ichor.maesh.dev/cmd/ichor/internal/checkout/locate"
+	"ichor.maesh.dev/cmd/ichor/internal/operate/await"
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/secret/scrub"
-	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
 )
 
 // statusFlags are the command line of status.
@@ -38,10 +36,10 @@ type statusFlags struct {
 	protectedBranch bool
 	// grace is that of the reader.
 	grace time.Duration
-	// head, if set, is the checkout to compare the clusters with.
-	head localhead.Options
+	// head, if set, describes the checkout, so that the clusters are compared with it.
+	head func(dir string, checkout *access.Checkout) localhead.Options
 	// observer, if set, is asked about the clusters that have no agent.
-	observer func(statefile.Store, *stateFlags, string, *scrub.Scrubber) stateObserver
+	observer func(statefile.Store, *stateFlags, checkoutOpener, *scrub.Scrubber) stateObserver
 }
 
 func (a *app) statusCommand() *cobra.Command {
@@ -78,7 +76,7 @@ with a later commit, the outcome of that one counts.
 			if f.commit != "" && f.follow {
 				return usageError(errors.New("--commit cannot be used with --follow"), "use --commit with --wait 15m")
 			}
-			f.head = a.headOptions(f.fleet)
+			f.head = a.headOptions
 			f.protectedBranch = a.branchIsProtected
 			if f.wait > 0 {
 				f.grace = reconcile.DefaultMaxAge
@@ -104,9 +102,9 @@ with a later commit, the outcome of that one counts.
 }
 
 func (a *app) showStatus(ctx context.Context, f *statusFlags, clusters []string) error {
-	source := f.source()
+	source := f.source(clusters)
 	defer source.close()
-	status, err := a.readOrObserve(ctx, source, clusters)
+	status, err := a.readOrObserve(ctx, source)
 	if err != nil {
 		return err
 	}
@@ -127,11 +125,11 @@ func (a *app) showStatus(ctx context.Context, f *statusFlags, clusters []string)
 func (a *app) followStatus(ctx context.Context, f *statusFlags, clusters []string) error {
 	ticker := a.clock.NewTicker(2 * time.Second)
 	defer ticker.Stop()
-	source := f.source()
+	source := f.source(clusters)
 	defer source.close()
 	last, failed := "", ""
 	for {
-		status, err := a.readOrObserve(ctx, source, clusters)
+		status, err := a.readOrObserve(ctx, source)
 		switch {
 		case ctx.Err() != nil:
 			return nil
@@ -139,7 +137,7 @@ func (a *app) followStatus(ctx context.Context, f *statusFlags, clusters []strin
 			failed = err.Error()
 			fmt.Fprintf(a.err, "ichor: %s\n", a.clean(failed))
 		case err == nil:
-			text, _ := json.Marshal(withoutAge(status))
+			text, _ := json.Marshal(await.WithoutAge(status))
 			if string(text) != last {
 				if last != "" && f.output == "table" {
 					fmt.Fprintln(a.out)
@@ -156,55 +154,6 @@ func (a *app) followStatus(ctx context.Context, f *statusFlags, clusters []strin
 		case <-ticker.C():
 		}
 	}
-}
-
-// withoutAge returns the clusters without what changes on every heartbeat.
-func withoutAge(status *reconcile.Status) []reconcile.ClusterStatus {
-	clusters := slices.Clone(status.Clusters)
-	for n, c := range clusters {
-		clusters[n].Freshness = &reconcile.Freshness{Problem: c.Freshness.Problem, Observed: c.Freshness.Observed}
-	}
-	return clusters
-}
-
-// sealer makes the sealer of a cluster from a checkout and an identity.
-func (f *statusFlags) sealer(name string) (*statefile.Sealer, error) {
-	if len(f.state.identities) == 0 {
-		return nil, errors.New("--age-identity is not set")
-	}
-	identities, err := f.state.load()
-	if err != nil {
-		return nil, err
-	}
-	bundle, err := bundleFromCheckout(f.fleet, name, identities, f.paths...)
-	if err != nil {
-		return nil, err
-	}
-	return access.Sealer(bundle)
-}
-
-// bundleFromCheckout opens the secrets bundle of a cluster from a checkout of the fleet repository.
-func bundleFromCheckout(folder, name string, identities *sealed.Identities, saved ...string) (*talos.Bundle, error) {
-	if folder == "" {
-		return nil, fmt.Errorf("%w; set --fleet to a checkout", locate.ErrNotFound)
-	}
-	fleet, _ := loadTree(folder, saved...)
-	if fleet.Cluster(name) == nil && len(saved) > 0 {
-		fleet, _ = loadTree(folder) // Another fleet of the repository may share the state.
-	}
-	cluster := fleet.Cluster(name)
-	if cluster == nil {
-		return nil, fmt.Errorf("%s contains no valid TalosCluster %s; set --fleet to a checkout, or run 'ichor validate' to find errors", folder, name)
-	}
-	file, data, err := fleet.ReadRef(cluster.Source.File, cluster.Spec.Secrets)
-	if err != nil {
-		return nil, err
-	}
-	plain, _, err := identities.Open(file, data)
-	if err != nil {
-		return nil, err
-	}
-	return talos.LoadBundle(plain)
 }
 
 func (a *app) printStatus(output string, status *reconcile.Status) error {

@@ -2,34 +2,31 @@ package main
 
 import (
 	"os"
+	"sync"
 
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/access"
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/localhead"
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/localpath"
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/watched"
-	"ichor.maesh.dev/gitsource"
 )
 
-func declaresClusters(checkout *gitsource.Checkout, paths []string) bool {
-	head, err := checkout.Revision("HEAD")
-	if err != nil {
-		return false
-	}
-	fleet, _ := access.LoadFleet(head.Tree, paths)
-	return len(fleet.Clusters) > 0
+// checkoutOpener returns the same checkout, or the same error, on every call.
+type checkoutOpener = func() (*access.Checkout, error)
+
+func openOnce(dir string, scope access.Scope) checkoutOpener {
+	return sync.OnceValues(func() (*access.Checkout, error) { return access.OpenCheckout(dir, scope) })
 }
 
-// headOptions describes the checkout at dir, with commands that work in the working directory.
-func (a *app) headOptions(dir string) localhead.Options {
-	checkout, err := gitsource.OpenCheckout(dir)
-	if err != nil || dir == "" {
+// headOptions describes the checkout around dir, which may be nil, with commands that work in the working directory.
+func (a *app) headOptions(dir string, checkout *access.Checkout) localhead.Options {
+	if checkout == nil {
 		return localhead.Options{}
 	}
 	push := "push"
 	if a.branchIsProtected {
 		push += " origin HEAD:refs/heads/" + a.reviewBranch()
 	}
-	options := localhead.Options{Dir: dir, Paths: a.paths, Watched: watched.AgentWatches(a.getenv, dir), Apply: a.nextCommand("apply"), Push: "git " + push}
+	options := localhead.Options{Checkout: checkout, Watched: watched.AgentWatches(a.getenv, dir), Apply: a.nextCommand("apply"), Push: "git " + push}
 	options.Pull = "git pull"
 	if here, err := os.Getwd(); err == nil && localpath.Resolved(here) == localpath.Resolved(checkout.Dir) {
 		return options

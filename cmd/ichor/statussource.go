@@ -8,34 +8,49 @@ import (
 	"slices"
 	"time"
 
+	"ichor.maesh.dev/cmd/ichor/internal/checkout/access"
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/localhead"
 	"ichor.maesh.dev/cmd/ichor/internal/operate/submit"
-	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile"
 )
 
-// statusSource reads the status repeatedly. It opens the store, and decrypts each bundle, only once.
+// statusSource reads the status of some clusters repeatedly. It opens the store and the checkout, and
+// decrypts each bundle, only once.
 type statusSource struct {
-	flags    *statusFlags
+	flags *statusFlags
+	// clusters is empty for all.
+	clusters []string
 	scrubber *scrub.Scrubber
+	open     checkoutOpener
+	// checkout is nil if there is none. The status does not need one.
+	checkout *access.Checkout
+	head     localhead.Options
 	// store and queue are nil until the store could be opened.
 	store   statefile.Store
 	queue   *submit.Queue
 	sealers map[string]*statefile.Sealer
 }
 
-func (f *statusFlags) source() *statusSource {
-	return &statusSource{flags: f, scrubber: scrub.New(), sealers: map[string]*statefile.Sealer{}}
+func (f *statusFlags) source(clusters []string) *statusSource {
+	s := &statusSource{flags: f, clusters: clusters, scrubber: scrub.New(), sealers: map[string]*statefile.Sealer{}}
+	s.open = openOnce(f.fleet, access.Scope{Paths: f.paths, Clusters: clusters})
+	if f.fleet != "" {
+		s.checkout, _ = s.open() // An observation reports the error.
+	}
+	if f.head != nil {
+		s.head = f.head(f.fleet, s.checkout)
+	}
+	return s
 }
 
 // read reads the status of the named clusters, or of all, once.
 func (f *statusFlags) read(ctx context.Context, clusters []string, now func() time.Time) (*reconcile.Status, error) {
-	source := f.source()
+	source := f.source(clusters)
 	defer source.close()
-	return source.read(ctx, clusters, now)
+	return source.read(ctx, now)
 }
 
 func (s *statusSource) close() {
@@ -44,7 +59,7 @@ func (s *statusSource) close() {
 	}
 }
 
-func (s *statusSource) read(ctx context.Context, clusters []string, now func() time.Time) (*reconcile.Status, error) {
+func (s *statusSource) read(ctx context.Context, now func() time.Time) (*reconcile.Status, error) {
 	f := s.flags
 	if s.store == nil {
 		store, err := f.state.open(ctx, s.scrubber, false)
@@ -52,31 +67,30 @@ func (s *statusSource) read(ctx context.Context, clusters []string, now func() t
 			return nil, err
 		}
 		s.store = store
-		s.queue = &submit.Queue{Store: store, Dir: f.fleet, Paths: f.paths}
+		s.queue = &submit.Queue{Store: store, Checkout: s.checkout}
 	}
-	reader := reconcile.StatusReader{Store: s.store, Sealer: s.sealer, Now: now, MaxAge: f.maxAge, History: f.history, Grace: f.grace}
+	reader := reconcile.StatusReader{Store: s.store, Sealer: s.keptSealers(), Now: now, MaxAge: f.maxAge, History: f.history, Grace: f.grace}
 	reader.ProtectedBranch = f.protectedBranch
-	head := localhead.Read(f.head)
+	head := localhead.Read(s.head)
 	reader.Checkout = head.Status
 	if f.observer != nil {
-		reader.Observe = f.observer(s.store, &f.state, f.fleet, s.scrubber)
+		reader.Observe = f.observer(s.store, &f.state, s.open, s.scrubber)
 	}
-	status, err := s.readClusters(ctx, reader, clusters, head)
+	status, err := s.readClusters(ctx, reader, head)
 	if err != nil {
 		return nil, err
 	}
-	submit.MarkReported(ctx, status, s.store)
 	if err := submit.AddQueued(ctx, status, s.queue, now()); err != nil {
 		return nil, cannot(s.scrubber.Error(err), "")
 	}
 	return status, nil
 }
 
-func (s *statusSource) readClusters(ctx context.Context, reader reconcile.StatusReader, named []string, head *localhead.Head) (*reconcile.Status, error) {
-	if len(named) > 0 {
-		status, err := reader.Read(ctx, named)
+func (s *statusSource) readClusters(ctx context.Context, reader reconcile.StatusReader, head *localhead.Head) (*reconcile.Status, error) {
+	if len(s.clusters) > 0 {
+		status, err := reader.Read(ctx, s.clusters)
 		if errors.Is(err, statefile.ErrNotFound) {
-			if unknown := checkClusterNames(ctx, s.store, named); unknown != nil {
+			if unknown := checkClusterNames(ctx, s.store, s.clusters); unknown != nil {
 				return nil, unknown
 			}
 		}
@@ -90,25 +104,27 @@ func (s *statusSource) readClusters(ctx context.Context, reader reconcile.Status
 		return nil, cannot(s.scrubber.Error(err), "")
 	}
 	if len(status.Clusters) == 0 {
-		return nil, answerNo(errors.New("the state contains no cluster"), s.flags.emptyStateHint())
+		return nil, answerNo(errors.New("the state contains no cluster"), s.emptyStateHint())
 	}
 	status.Clusters = reconcile.WithDeclared(status.Clusters, head.Clusters())
 	return status, nil
 }
 
-// sealer keeps no error, because the user may repair its cause during a wait.
-func (s *statusSource) sealer(name string) (*statefile.Sealer, error) {
-	if known := s.sealers[name]; known != nil {
-		return known, nil
+// keptSealers returns the sealers for one read. It keeps no error, because the user may repair its cause during a wait.
+func (s *statusSource) keptSealers() sealerMaker {
+	newSealer := s.flags.sealers(s.clusters)
+	return func(name string) (sealer *statefile.Sealer, err error) {
+		if s.sealers[name] == nil {
+			s.sealers[name], err = newSealer(name)
+		}
+		return s.sealers[name], err
 	}
-	sealer, err := s.flags.sealer(name)
-	s.sealers[name] = sealer
-	return sealer, err
 }
 
 // emptyStateHint advises a run only if the checkout has a cluster to apply.
-func (f *statusFlags) emptyStateHint() string {
-	if checkout, err := gitsource.OpenCheckout(f.fleet); err == nil && !declaresClusters(checkout, f.paths) {
+func (s *statusSource) emptyStateHint() string {
+	checkout, err := s.open()
+	if err == nil && len(localhead.Read(localhead.Options{Checkout: checkout}).Clusters()) == 0 {
 		return "the checkout has none either; create one with 'ichor init' or 'ichor import', and commit it"
 	}
 	return "run 'ichor apply' or start 'ichor agent' with this --state; " +

@@ -13,12 +13,12 @@ import (
 )
 
 // readOrObserve reads the status or, if the store does not respond, observes the machines instead.
-func (a *app) readOrObserve(ctx context.Context, source *statusSource, clusters []string) (*reconcile.Status, error) {
-	status, unread := source.read(ctx, clusters, a.clock.Now)
+func (a *app) readOrObserve(ctx context.Context, source *statusSource) (*reconcile.Status, error) {
+	status, unread := source.read(ctx, a.clock.Now)
 	if !errors.Is(unread, statefile.ErrUnavailable) || ctx.Err() != nil {
 		return status, unread
 	}
-	status, err := a.observeWithoutState(ctx, source.flags, clusters, unread)
+	status, err := a.observeWithoutState(ctx, source, unread)
 	if err != nil {
 		return nil, cannot(unread, "cannot observe the machines instead: "+diag.Of(err).Cause())
 	}
@@ -26,11 +26,17 @@ func (a *app) readOrObserve(ctx context.Context, source *statusSource, clusters 
 }
 
 // observeWithoutState takes the clusters from HEAD of the checkout, because only the state names the applied commit.
-func (a *app) observeWithoutState(ctx context.Context, f *statusFlags, clusters []string, unread error) (*reconcile.Status, error) {
+func (a *app) observeWithoutState(ctx context.Context, source *statusSource, unread error) (*reconcile.Status, error) {
+	f := source.flags
+	clusters := source.clusters
 	scrubber := scrub.New()
-	config, checkout, err := a.observerConfig(&f.state, f.fleet, scrubber)
+	config, err := a.observerConfig(&f.state, scrubber)
 	if err != nil {
 		return nil, err
+	}
+	checkout, err := source.open()
+	if err != nil {
+		return nil, fmt.Errorf("%w; set --fleet to one", err)
 	}
 	head, err := checkout.Revision("HEAD")
 	if err != nil {
@@ -44,7 +50,7 @@ func (a *app) observeWithoutState(ctx context.Context, f *statusFlags, clusters 
 	}
 	status := &reconcile.Status{}
 	for _, name := range clusters {
-		one, err := reconcile.ObserveWithoutState(ctx, config, head, name, unread)
+		one, err := reconcile.ObserveWithoutState(ctx, config, checkout, head, name, unread)
 		if err != nil {
 			return nil, scrubber.Error(err)
 		}

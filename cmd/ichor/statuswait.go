@@ -12,6 +12,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/operate/explain"
 	"ichor.maesh.dev/cmd/ichor/internal/operate/foreground"
 	"ichor.maesh.dev/cmd/ichor/internal/operate/progress"
+	"ichor.maesh.dev/internal/helper/sleep"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile"
 )
@@ -21,19 +22,19 @@ func (a *app) waitForStatus(ctx context.Context, f *statusFlags, clusters []stri
 	if _, err := statefile.ParseStoreURL(f.state.url); err != nil {
 		return a.showStatus(ctx, f, clusters) // Waiting cannot correct a flag.
 	}
-	goal, err := await.NewGoal(f.fleet, f.paths, f.commit, len(clusters) == 0)
+	source := f.source(clusters)
+	defer source.close()
+	checkout, _ := source.open() // Only a revision's name needs one.
+	goal, err := await.NewGoal(checkout, f.commit, len(clusters) == 0)
 	if err != nil {
 		return usageError(err, "run it in a checkout, set --fleet to one, or pass the commit's full hash")
 	}
 	f.history = f.commit != ""
-	source := f.source()
-	defer source.close()
-	ticker := a.clock.NewTicker(time.Second)
-	defer ticker.Stop()
+	var pace await.Pace
 	start, shown := a.clock.Now(), a.startWaitProgress(f.wait, goal)
 	defer shown.stop()
 	for {
-		status, err := source.read(ctx, clusters, a.clock.Now)
+		status, err := source.read(ctx, a.clock.Now)
 		if ctx.Err() != nil {
 			return waitInterrupted()
 		}
@@ -46,10 +47,9 @@ func (a *app) waitForStatus(ctx context.Context, f *statusFlags, clusters []stri
 		} else if ended, result := a.checkWait(f, shown, status, start); ended {
 			return result
 		}
-		select {
-		case <-ctx.Done():
+		pause := min(pace.Next(status, a.clock.Now()), f.wait-a.clock.Since(start))
+		if sleep.For(ctx, a.clock, pause) != nil {
 			return waitInterrupted()
-		case <-ticker.C():
 		}
 	}
 }

@@ -232,7 +232,7 @@ func (a *app) addStateToBundle(ctx context.Context, f *supportFlags, cluster *di
 	if bundle.Note("status.json", err); err == nil {
 		bundle.AddJSON("status.json", status)
 	}
-	audit, err := (&auditFlags{statusFlags: f.statusFlags}).verify(ctx, store, name, readRecentAudit)
+	audit, err := (&auditFlags{statusFlags: f.statusFlags}).verify(ctx, store, name, f.sealer, readRecentAudit)
 	if bundle.Note("audit.json", err); err == nil {
 		audit.Log = audit.Log[max(0, len(audit.Log)-supportEvents):]
 		bundle.AddJSON("audit.json", audit)

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"ichor.maesh.dev/cmd/ichor/internal/agent/forge"
+	"ichor.maesh.dev/cmd/ichor/internal/checkout/access"
 	"ichor.maesh.dev/cmd/ichor/internal/operate/operator"
 	"ichor.maesh.dev/cmd/ichor/internal/operate/submit"
 	"ichor.maesh.dev/cmd/ichor/internal/screen"
@@ -84,17 +85,18 @@ func (a *app) runUI(ctx context.Context, f *uiFlags) error {
 	if _, err := f.signers.load(); err != nil {
 		return err
 	}
+	openCheckout := openOnce(f.workspace.Repo, access.Scope{Paths: a.paths})
 	config := operator.Config{
 		Address: f.listen, Announce: a.announceLogin(), Store: store, IdentityFiles: f.state.identities,
 		Workspace: f.workspace.WorkspaceOptions, Branch: f.branch, AllowedSigners: f.signers.load,
 		Approver: a.userName(ctx, f.workspace.Repo), Observe: a.observeCandidate, Rules: sync.OnceValues(a.engine),
-		Foreground: uiForeground{a, f, store, scrubber}, Kubeconfig: a.downloadKubeconfig(f), Support: a.downloadSupport(f),
+		Foreground: uiForeground{a, f, store, scrubber, openCheckout}, Kubeconfig: a.downloadKubeconfig(f), Support: a.downloadSupport(f),
 		Scrubber: scrubber, Clock: a.clock, Log: slog.New(scrubber.Handler(slog.NewTextHandler(screen.Verbatim(a.err), nil))), Version: readVersion().Version,
 	}
 	remote := f.workspace.Repo
-	if checkout, err := gitsource.OpenCheckout(remote); err == nil && !strings.Contains(remote, "://") {
+	if checkout, err := openCheckout(); err == nil && !strings.Contains(remote, "://") {
 		remote, _ = checkout.RemoteURL(f.workspace.Remote) // Without a remote, commits have no links.
-		config.Head = a.headOptions(f.workspace.Repo)
+		config.Head = a.headOptions(f.workspace.Repo, checkout)
 	}
 	config.CommitURL = forge.Config{Remote: remote}.CommitURL()
 	config.ProtectedBranch = a.branchIsProtected || f.branch != ""

@@ -19,6 +19,7 @@ type uiForeground struct {
 	flags    *uiFlags
 	store    statefile.Store
 	scrubber *scrub.Scrubber
+	checkout checkoutOpener
 }
 
 func (u uiForeground) Route(ctx context.Context, request runop.Request, destination submit.Destination) (submit.Route, error) {
@@ -27,7 +28,7 @@ func (u uiForeground) Route(ctx context.Context, request runop.Request, destinat
 }
 
 func (u uiForeground) Observe(ctx context.Context, stored *statefile.State) (*statefile.State, *statefile.Details, error) {
-	return u.app.observer(u.store, &u.flags.state, u.flags.workspace.Repo, u.scrubber)(ctx, stored)
+	return u.app.observer(u.store, &u.flags.state, u.checkout, u.scrubber)(ctx, stored)
 }
 
 func (u uiForeground) settings() ownRun {

@@ -52,6 +52,9 @@ func (a *app) openWorkspace(ctx context.Context, f *workspaceFlags, push bool) (
 	for _, warning := range workspace.Warnings {
 		fmt.Fprintln(a.err, a.clean(warning))
 	}
+	if f.Cluster != "" {
+		return workspace, nil // The fleet lacks the other clusters, and the command contacts no machine.
+	}
 	if err := access.CheckProxy(ctx, workspace.Fleet); err != nil {
 		workspace.Close()
 		return nil, err

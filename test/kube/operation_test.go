@@ -187,7 +187,7 @@ func startAgent(t *testing.T, w *world, farm *talossim.Farm, endpoint string, co
 			return reconcile.TalosNodes(talos.NewClient(bundle, talos.ClientOptions{Scrubber: scrubber}))
 		},
 		Inbox: func(ctx context.Context, cluster string) ([]statefile.InboxFile, bool, error) {
-			return statefile.ReadInbox(ctx, store, cluster)
+			return statefile.ReadInbox(ctx, store, cluster, time.Time{})
 		},
 		OpenState: func(cluster string, bundle *talos.Bundle) (reconcile.StateStore, error) {
 			material := bundle.SealingMaterial()

@@ -53,7 +53,7 @@ func durationRows(t *testing.T) []durationRow {
 		{"A restore without review must start within", at("reconcile/internal/engine/ops/restore_expiry.go:RestoreLife"), "--expires"},
 		{"An operation pauses on an unmet precondition after", at(engineTiming + "Patience"), ""},
 		{"A shut-down machine counts as off after", at(engineTiming + "Silent"), ""},
-		{"The state keeps an expired operation for", at("reconcile/internal/engine/ops/admit.go:keptFor"), ""},
+		{"The state keeps an expired operation for", at("operation/retention.go:Retention"), ""},
 
 		{"A failed backup is retried after", at("backup/schedule.go:retryAfter"), ""},
 		{"Requested, pre-upgrade and pre-restore snapshots are kept for", at("backup/retention.go:undoLife"), ""},

@@ -60,6 +60,8 @@ func IsSealed(data []byte) bool {
 // only. Safe for use by many goroutines.
 type Identities struct {
 	identities []age.Identity
+	// unwrapping lets one file at a time use the identities, which may ask for a passphrase or a PIN.
+	unwrapping sync.Mutex
 	// searched has the SHA-256 digests of the texts whose values are remembered.
 	searched sync.Map
 
@@ -203,7 +205,9 @@ func (i *Identities) decrypt(data []byte) ([]byte, error) {
 	if !bytes.HasPrefix(data, []byte(intro)) {
 		source = armor.NewReader(source)
 	}
+	i.unwrapping.Lock()
 	opened, err := age.Decrypt(source, i.identities...)
+	i.unwrapping.Unlock()
 	if err != nil {
 		if errors.Is(err, errLocked) {
 			return nil, err

@@ -363,7 +363,7 @@ func (p *process) config() reconcile.Config {
 			if !w.inbox {
 				return nil, false, nil
 			}
-			return statefile.ReadInbox(ctx, store, cluster)
+			return readInboxInOrder(ctx, store, cluster)
 		},
 	}
 }

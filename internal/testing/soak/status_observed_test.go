@@ -9,11 +9,13 @@ import (
 	"github.com/stretchr/testify/require"
 	"k8s.io/utils/clock"
 
+	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/recovery"
+	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
@@ -46,7 +48,7 @@ func (s *scenario) readObservingWith(timing reconcile.Timing) (reconcile.Cluster
 		OpenState: func(name string, _ *talos.Bundle) (reconcile.StateStore, error) {
 			return statefile.OpenCluster(s.w.store, statefile.Options{Name: name, Sealer: c.keys.Sealer})
 		},
-	}, s.w.git.At, s.state())
+	}, wholeCheckout{s.w.git.At}, s.state())
 	require.NoError(s.t, err)
 	return reconcile.StatusOf(state, nil), state
 }
@@ -220,4 +222,15 @@ func TestStatus_ReaderKeepsAStoredHold(t *testing.T) {
 		require.Equal(t, "Degraded", c.Health.Status, c.Health.Message)
 		require.NotNil(t, c.Sync.Held)
 	}, withPlugins)
+}
+
+// wholeCheckout is a checkout of the world's repository without saved paths.
+type wholeCheckout struct {
+	at func(string) (*gitsource.Revision, error)
+}
+
+func (c wholeCheckout) Revision(commit string) (*gitsource.Revision, error) { return c.at(commit) }
+
+func (wholeCheckout) FleetAt(revision *gitsource.Revision, _ string) (*schema.Fleet, []schema.Problem) {
+	return schema.Load(revision.Tree, []string{"."})
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/storetest"
 )
@@ -142,4 +143,22 @@ func (s *watchedStore) Put(ctx context.Context, key string, data []byte, cond st
 // Get implements statefile.Store.
 func (s *watchedStore) Get(ctx context.Context, key, known string) (*statefile.Object, error) {
 	return s.Memory.Get(context.WithoutCancel(ctx), key, known)
+}
+
+// readInboxInOrder reads one file at a time. Concurrent calls would draw their latencies in an order
+// that a seed does not determine.
+func readInboxInOrder(ctx context.Context, store statefile.Store, cluster string) (files []statefile.InboxFile, more bool, err error) {
+	inbox, err := statefile.ListInbox(ctx, store, cluster)
+	if err != nil {
+		return nil, false, err
+	}
+	oldest := operation.OldestRemembered(time.Now())
+	for _, listed := range inbox.Files {
+		read, _, err := inbox.Read(ctx, func(file statefile.InboxFile) bool { return file.Key == listed.Key && file.Modified.After(oldest) })
+		if err != nil {
+			return nil, false, err
+		}
+		files = append(files, read...)
+	}
+	return files, false, nil
 }

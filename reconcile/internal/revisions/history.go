@@ -35,6 +35,8 @@ type Config struct {
 	Validator Validator
 	// Roots are the directories to load. Empty means the entire repository.
 	Roots []string
+	// Decode, if set, replaces the loading of Roots.
+	Decode func(*gitsource.Revision) (*schema.Fleet, []schema.Problem)
 	// AllowRewind lets each cluster accept one revision that does not descend from its current one.
 	AllowRewind bool
 	// Backups is false if the agent ignores backup documents.
@@ -106,10 +108,17 @@ func (h *History) Load(revision *gitsource.Revision) *Contents {
 	if len(h.loaded) >= maxLoaded {
 		clear(h.loaded)
 	}
-	fleet, problems := schema.Load(revision.Tree, h.config.Roots, schema.Cached(&h.decoded))
+	fleet, problems := h.decode(revision)
 	contents := NewContents(revision, fleet, problems)
 	h.loaded[revision.Commit] = contents
 	return contents
+}
+
+func (h *History) decode(revision *gitsource.Revision) (*schema.Fleet, []schema.Problem) {
+	if h.config.Decode != nil {
+		return h.config.Decode(revision)
+	}
+	return schema.Load(revision.Tree, h.config.Roots, schema.Cached(&h.decoded))
 }
 
 // errNotFound means that no recent commit matches.

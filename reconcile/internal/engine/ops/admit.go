@@ -20,8 +20,6 @@ import (
 )
 
 const (
-	// keptFor is how long an operation stays in the state after it expired.
-	keptFor = 30 * 24 * time.Hour
 	// MaxRefused limits the refusals stored in the state. Further ones are only counted.
 	MaxRefused = 100
 	// MaxNew limits verdicts per pass. Each is an audit event, and few of those may be queued.
@@ -158,18 +156,18 @@ func keptUntil(op *statefile.OperationState) time.Time {
 	if op.AcceptedAt.IsZero() {
 		most, _ := operation.MaxLife(schema.OperationSpec{}, false) // Its expiresAt is untrusted.
 		if latest := op.FirstSeen.Add(most); op.ExpiresAt.After(latest) {
-			return latest.Add(keptFor)
+			return latest.Add(operation.Retention)
 		}
 	}
 	if op.ExpiresAt.IsZero() {
-		return op.FirstSeen.Add(keptFor)
+		return op.FirstSeen.Add(operation.Retention)
 	}
-	return op.ExpiresAt.Add(keptFor)
+	return op.ExpiresAt.Add(operation.Retention)
 }
 
 // longOver reports whether a file's retention period has already ended.
 func longOver(f core.Submitted, now time.Time) bool {
-	return !f.ExpiresAt.IsZero() && now.After(f.ExpiresAt.Add(keptFor))
+	return !f.ExpiresAt.IsZero() && operation.Forgotten(f.ExpiresAt, now)
 }
 
 // recordFile adds a record for a new file.

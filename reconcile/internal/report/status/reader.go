@@ -11,6 +11,8 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/statefile"
@@ -30,6 +32,7 @@ type StatusReader struct {
 	// History also reads ClusterStatus.History, at the cost of one request per cluster.
 	History bool
 	// Observe, if set, updates the state of a cluster from its machines if no agent or run is doing so.
+	// It and Checkout are called for several clusters at once.
 	Observe func(ctx context.Context, stored *statefile.State) (*statefile.State, *statefile.Details, error)
 	// Grace is for a reader that follows another process. For this long, it relies on an agent that
 	// may be restarting, and on a finished run if the machines cannot be observed.
@@ -92,31 +95,41 @@ func (r StatusReader) withDefaults() StatusReader {
 	return r
 }
 
+// ParallelReads is how many clusters a command reads at once.
+const ParallelReads = 8
+
 // Read reads the status of the named clusters.
 func (r StatusReader) Read(ctx context.Context, clusters []string) (*Status, error) {
 	r = r.withDefaults()
-	status := &Status{Clusters: []ClusterStatus{}}
-	for _, name := range clusters {
-		one, err := r.cluster(ctx, name)
-		if err != nil {
-			return nil, fmt.Errorf("%s: %w", name, err)
-		}
-		status.Clusters = append(status.Clusters, one)
+	status := &Status{Clusters: make([]ClusterStatus, len(clusters))}
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(ParallelReads)
+	for n, name := range clusters {
+		sealer, unchecked := r.Sealer(name) // It may ask for a passphrase, so only one runs at a time.
+		group.Go(func() (err error) {
+			if status.Clusters[n], err = r.cluster(ctx, name, sealer, unchecked); err != nil {
+				return fmt.Errorf("%s: %w", name, err)
+			}
+			return nil
+		})
+	}
+	if err := group.Wait(); err != nil {
+		return nil, err
 	}
 	return status, nil
 }
 
-func (r StatusReader) cluster(ctx context.Context, name string) (ClusterStatus, error) {
+// cluster reads one cluster. unchecked is why it has no sealer.
+func (r StatusReader) cluster(ctx context.Context, name string, sealer *statefile.Sealer, unchecked error) (ClusterStatus, error) {
 	seal := "checked"
-	sealer, err := r.Sealer(name)
-	if err != nil {
-		seal = "not checked: " + err.Error()
+	if unchecked != nil {
+		seal = "not checked: " + unchecked.Error()
 	}
 	handle, err := statefile.OpenCluster(r.Store, statefile.Options{Name: name, Sealer: sealer})
 	if err != nil {
 		return ClusterStatus{}, err
 	}
-	state, err := handle.Load(ctx)
+	state, err := handle.Peek(ctx)
 	if errors.Is(err, statefile.ErrNotFound) {
 		return r.blockedCluster(ctx, name, err)
 	}

@@ -82,7 +82,7 @@ func RedactAllPatches(scrubber *scrub.Scrubber, fleet *schema.Fleet, cluster *sc
 			learn(m.Source.File, m.Spec.Patches)
 		}
 	}
-	plainvalues.Publish(scrubber, fleet)
+	scrubber.SetPublic("files of "+cluster.Metadata.Name, plainvalues.OfCluster(fleet, cluster.Metadata.Name))
 	identities.HideIn(scrubber)
 	return failed
 }
@@ -133,11 +133,11 @@ func ReadMarker(ctx context.Context, m *backup.Marker) (*recovery.Marker, error)
 }
 
 // LoadFleet reads the documents under the directories of --path, or in the whole tree without any.
-func LoadFleet(tree fs.FS, paths []string) (*schema.Fleet, []schema.Problem) {
+func LoadFleet(tree fs.FS, paths []string, options ...schema.LoadOption) (*schema.Fleet, []schema.Problem) {
 	if len(paths) == 0 {
 		paths = []string{"."}
 	}
-	return schema.Load(tree, paths)
+	return schema.Load(tree, paths, options...)
 }
 
 // LoadEarlier reads the clusters of a fleet from an earlier commit, even if their files have moved since.
@@ -151,5 +151,5 @@ func LoadState(ctx context.Context, store statefile.Store, cluster string, seale
 	if err != nil {
 		return nil, err
 	}
-	return handle.Load(ctx)
+	return handle.Peek(ctx)
 }

@@ -5,7 +5,7 @@ func (h *Head) Clusters() map[string]string {
 	if h == nil {
 		return nil
 	}
-	fleet, _ := h.fleets.Of("")
+	fleet, _ := h.checkout.FleetAt(h.revision, "")
 	ids := map[string]string{}
 	for _, c := range fleet.Clusters {
 		ids[c.Metadata.Name] = c.Spec.ID

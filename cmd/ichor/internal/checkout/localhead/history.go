@@ -1,10 +1,8 @@
 package localhead
 
 import (
-	"crypto/sha256"
-	"io/fs"
-	"maps"
 	"path"
+	"slices"
 )
 
 // relation is how a revision's history relates to HEAD.
@@ -58,24 +56,7 @@ func (h *Head) compareFiles(commit string) bool {
 	if err != nil {
 		return false
 	}
-	ours, err := digests(h.revision.Tree)
-	if err != nil {
-		return false
-	}
-	theirs, err := digests(other.Tree)
-	return err == nil && maps.Equal(ours, theirs)
-}
-
-// digests returns the digest of each regular file, except those of operations.
-func digests(tree fs.FS) (map[string][sha256.Size]byte, error) {
-	files := map[string][sha256.Size]byte{}
-	err := fs.WalkDir(tree, ".", func(name string, entry fs.DirEntry, err error) error {
-		if err != nil || !entry.Type().IsRegular() || path.Base(path.Dir(name)) == "operations" {
-			return err
-		}
-		data, err := fs.ReadFile(tree, name)
-		files[name] = sha256.Sum256(data)
-		return err
-	})
-	return files, err
+	changed, err := h.checkout.Changed(other, h.revision)
+	isOperation := func(file string) bool { return path.Base(path.Dir(file)) == "operations" }
+	return err == nil && !slices.ContainsFunc(changed, func(file string) bool { return !isOperation(file) })
 }

@@ -14,11 +14,10 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
-// Options locate a checkout.
+// Options describe a checkout.
 type Options struct {
-	Dir string
-	// Paths are the saved directories of the fleet.
-	Paths []string
+	// Checkout is nil if there is none.
+	Checkout *access.Checkout
 	// Watched is set if the agent reads this checkout instead of its remote.
 	Watched bool
 	// Apply, Push and Pull are the shell commands that apply, push and update HEAD.
@@ -28,9 +27,8 @@ type Options struct {
 // Head is a checkout's HEAD at one moment. It uses no network, and is safe for concurrent use.
 type Head struct {
 	options  Options
-	checkout *gitsource.Checkout
+	checkout *access.Checkout
 	revision *gitsource.Revision
-	fleets   access.Fleets
 
 	// The clusters of a fleet mostly ask the same questions, so the answers are kept.
 	mu        sync.Mutex
@@ -40,19 +38,15 @@ type Head struct {
 
 // Read returns nil if there is no checkout, or if it has no commit.
 func Read(options Options) *Head {
-	if options.Dir == "" {
-		return nil
-	}
-	checkout, err := gitsource.OpenCheckout(options.Dir)
-	if err != nil {
+	checkout := options.Checkout
+	if checkout == nil {
 		return nil
 	}
 	revision, err := checkout.Revision("HEAD")
 	if err != nil {
 		return nil
 	}
-	return &Head{options: options, checkout: checkout, revision: revision, fleets: access.FleetsIn(revision.Tree, options.Paths),
-		relations: map[string]relation{}, sameFiles: map[string]bool{}}
+	return &Head{options: options, checkout: checkout, revision: revision, relations: map[string]relation{}, sameFiles: map[string]bool{}}
 }
 
 // Status returns what a status says about the checkout, or nil. h may be nil.
@@ -150,7 +144,7 @@ func (h *Head) report(predicate, command string) *reconcile.CheckoutStatus {
 
 // declares is false in the checkout of another fleet, even if that has a cluster of the same name.
 func (h *Head) declares(c *reconcile.ClusterStatus) bool {
-	fleet, _ := h.fleets.Of(c.Name)
+	fleet, _ := h.checkout.FleetsAt(h.revision).Outline(c.Name)
 	if cluster := fleet.Cluster(c.Name); cluster != nil {
 		return cluster.Spec.ID == c.ID
 	}
@@ -160,6 +154,6 @@ func (h *Head) declares(c *reconcile.ClusterStatus) bool {
 
 // deletes reports whether HEAD lacks a cluster, and has no broken file that may declare it.
 func (h *Head) deletes(c *reconcile.ClusterStatus) bool {
-	fleet, problems := h.fleets.Of(c.Name)
+	fleet, problems := h.checkout.FleetsAt(h.revision).Outline(c.Name)
 	return fleet.Cluster(c.Name) == nil && len(problems) == 0
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/cmd/ichor/internal/checkout/access"
 	"ichor.maesh.dev/internal/problem/remedy"
 	"ichor.maesh.dev/internal/testing/fleettest"
 	"ichor.maesh.dev/internal/testing/tier"
@@ -19,14 +20,15 @@ import (
 func TestCompare(t *testing.T) {
 	tier.Integration(t)
 	const id = "1f3a9c0d2b4e6f78"
-	options := Options{Dir: t.TempDir(), Apply: "ichor apply", Push: "git push"}
+	dir := t.TempDir()
+	options := Options{Apply: "ichor apply", Push: "git push"}
 	git := func(args ...string) string {
-		out, err := exec.Command("git", append([]string{"-C", options.Dir, "-c", "user.name=Test", "-c", "user.email=test@example.com"}, args...)...).CombinedOutput()
+		out, err := exec.Command("git", append([]string{"-C", dir, "-c", "user.name=Test", "-c", "user.email=test@example.com"}, args...)...).CombinedOutput()
 		require.NoError(t, err, string(out))
 		return strings.TrimSpace(string(out))
 	}
 	commit := func(name, content string) string {
-		file := filepath.Join(options.Dir, name)
+		file := filepath.Join(dir, name)
 		require.NoError(t, os.MkdirAll(filepath.Dir(file), 0o700))
 		require.NoError(t, os.WriteFile(file, []byte(content), 0o600))
 		git("add", "-A")
@@ -48,6 +50,9 @@ func TestCompare(t *testing.T) {
 	require.Empty(t, compare(unfetched), "there is no checkout")
 
 	git("init", "-b", "main")
+	var err error
+	options.Checkout, err = access.OpenCheckout(dir, access.Scope{Clusters: []string{"prod"}})
+	require.NoError(t, err)
 	first := commit("prod.yaml", fleettest.Cluster("prod", id, "10.0.0.10", 1))
 	push()
 	require.Empty(t, compare(first))

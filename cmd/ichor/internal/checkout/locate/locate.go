@@ -45,6 +45,8 @@ type Search struct {
 	Dir string
 	// Home is the user's home directory, and Saved their saved checkout. Both may be empty.
 	Home, Saved string
+	// Paths are the saved directories of the fleet in a checkout. They are searched first.
+	Paths []string
 	// Base, if set, returns the files that the command compares a checkout with, or nil.
 	Base func(*gitsource.Checkout) fs.FS
 }
@@ -103,7 +105,7 @@ func (s Search) inCheckout(checkout *gitsource.Checkout, dir, top string) string
 		return s.inPlainDirectory(dir)
 	}
 	start = filepath.ToSlash(start)
-	files := walk{tree: os.DirFS(top)}
+	files := walk{tree: os.DirFS(top), likely: s.Paths}
 	found := nothing
 	for part := start; files.skip != "."; part = path.Dir(part) {
 		found = max(found, files.best(part))

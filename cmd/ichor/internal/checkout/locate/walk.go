@@ -55,12 +55,21 @@ type walk struct {
 	tree fs.FS
 	// skip is a directory that was searched already.
 	skip string
+	// likely are the directories that probably have the fleet. Thousands of other files may sort before them.
+	likely []string
 	// limit, if set, ends the walk after that many entries.
 	limit int
 }
 
 // best returns the strongest evidence below dir.
 func (w walk) best(dir string) evidence {
+	for _, likely := range w.likely {
+		likely = path.Clean(likely)
+		isBelow := dir == "." || strings.HasPrefix(likely, dir+"/")
+		if isBelow && !w.isCheckout(likely) && ContainsCluster(w.tree, likely) {
+			return cluster
+		}
+	}
 	best := nothing
 	for _, found := range w.files(dir) {
 		if found == cluster {

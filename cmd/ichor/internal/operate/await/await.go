@@ -18,25 +18,23 @@ type Goal struct {
 	// clusters are those in the commit. The state does not list one that has never started.
 	clusters []string
 	// checkout is nil outside a checkout.
-	checkout *gitsource.Checkout
-	// paths are the fleet's directories in it.
-	paths []string
+	checkout *access.Checkout
 	// merges has the result of mergeOf for each head of the branch.
 	merges map[string]string
 }
 
 var fullHash = regexp.MustCompile(`^[0-9a-f]{40}$`)
 
-// NewGoal resolves revision, which may be "", in the checkout at dir. all is set if the caller has
-// named no clusters.
-func NewGoal(dir string, paths []string, revision string, all bool) (*Goal, error) {
-	checkout, err := gitsource.OpenCheckout(dir)
-	g := &Goal{checkout: checkout, paths: paths}
+// NewGoal resolves revision, which may be "", in a checkout, which may be nil. all is set if the
+// caller has named no clusters.
+func NewGoal(checkout *access.Checkout, revision string, all bool) (*Goal, error) {
+	g := &Goal{checkout: checkout}
 	if revision == "" {
 		return g, nil
 	}
 	var found *gitsource.Revision
-	if err == nil {
+	err := gitsource.ErrNoCheckout
+	if checkout != nil {
 		found, err = checkout.Revision(revision)
 	}
 	switch {
@@ -54,7 +52,7 @@ func NewGoal(dir string, paths []string, revision string, all bool) (*Goal, erro
 }
 
 func (g *Goal) clustersIn(revision *gitsource.Revision) (names []string) {
-	fleet, _ := access.LoadFleet(revision.Tree, g.paths)
+	fleet, _ := g.checkout.FleetAt(revision, "")
 	for _, c := range fleet.Clusters {
 		names = append(names, c.Metadata.Name)
 	}
@@ -106,13 +104,21 @@ func (g *Goal) head(c *reconcile.ClusterStatus) string {
 		return newest
 	}
 	// An unknown commit may also belong to another repository, or be very old.
-	for ancestor := range g.checkout.Ancestors(pushed) {
-		if ancestor.Commit == newest {
-			return pushed.Commit
-		}
+	if g.descends(pushed, newest) {
+		return pushed.Commit
 	}
 	if g.checkout.Shallow() && slices.Contains(g.clustersIn(pushed), c.Name) {
 		return pushed.Commit
 	}
 	return newest
+}
+
+// descends reports whether the checkout shows that a revision has a commit in its history.
+func (g *Goal) descends(revision *gitsource.Revision, commit string) bool {
+	ancestor, err := g.checkout.Revision(commit)
+	if err != nil {
+		return false
+	}
+	base, err := g.checkout.Parted(ancestor, revision)
+	return err == nil && base.Commit == commit
 }

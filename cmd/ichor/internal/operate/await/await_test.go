@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/cmd/ichor/internal/checkout/access"
 	"ichor.maesh.dev/internal/testing/fleettest"
 	"ichor.maesh.dev/internal/testing/gittest"
 	"ichor.maesh.dev/internal/testing/tier"
@@ -118,7 +119,7 @@ func TestCheck_FollowsThePushedBranch(t *testing.T) {
 	}
 	git("init", "-b", "main")
 	old, head := push(), push()
-	goal, err := NewGoal(dir, nil, "", true)
+	goal, err := NewGoal(checkoutOf(t, dir), "", true)
 	require.NoError(t, err)
 	require.Contains(t, check(goal, readyAt(old)), "and the branch at "+head[:12])
 	require.Equal(t, "ok", check(goal, readyAt(head, old)))
@@ -127,10 +128,10 @@ func TestCheck_FollowsThePushedBranch(t *testing.T) {
 	require.Contains(t, check(goal, refusing(head, old)), "a typo")
 	require.Contains(t, check(goal, refusing(old, "older")), "is refused", "its correction is on its way")
 
-	goal, err = NewGoal(dir, nil, "HEAD~1", true)
+	goal, err = NewGoal(checkoutOf(t, dir), "HEAD~1", true)
 	require.NoError(t, err)
 	require.Equal(t, old, goal.commit)
-	_, err = NewGoal(dir, nil, "no-such-branch", true)
+	_, err = NewGoal(checkoutOf(t, dir), "no-such-branch", true)
 	require.ErrorContains(t, err, "no-such-branch")
 
 	git("switch", "-c", "topic")
@@ -138,7 +139,7 @@ func TestCheck_FollowsThePushedBranch(t *testing.T) {
 	git("switch", "main")
 	git("merge", "--no-ff", "-m", "a merge", "topic")
 	merge := git("rev-parse", "HEAD")
-	goal, err = NewGoal(dir, nil, "topic", true)
+	goal, err = NewGoal(checkoutOf(t, dir), "topic", true)
 	require.NoError(t, err)
 	require.Contains(t, check(goal, readyAt(head, old)), "has not applied it yet")
 	require.Contains(t, check(goal, refusing(merge, head)), "a typo")
@@ -156,7 +157,7 @@ func TestCheck_WaitsForEveryClusterInTheCommit(t *testing.T) {
 		dir := t.TempDir()
 		out, err := exec.Command("git", append([]string{"clone", "file://" + server.Dir, dir}, flags...)...).CombinedOutput()
 		require.NoError(t, err, string(out))
-		goal, err := NewGoal(dir, nil, "HEAD", true)
+		goal, err := NewGoal(checkoutOf(t, dir), "HEAD", true)
 		require.NoError(t, err)
 		status := readyAt(goal.commit)
 		require.Contains(t, check(goal, status), "cluster new: it has no state yet", name)
@@ -165,7 +166,7 @@ func TestCheck_WaitsForEveryClusterInTheCommit(t *testing.T) {
 		status.Clusters[1].Name = "new"
 		require.Equal(t, "ok", check(goal, status), name)
 
-		goal, err = NewGoal(dir, nil, "HEAD", false)
+		goal, err = NewGoal(checkoutOf(t, dir), "HEAD", false)
 		require.NoError(t, err)
 		require.Equal(t, "ok", check(goal, readyAt(goal.commit)), "only the named clusters count")
 	}
@@ -179,4 +180,10 @@ func TestAwaitsOnlyHealth_InObserveMode(t *testing.T) {
 	c.Sync.LastSuccessful = nil
 	require.True(t, (&Goal{}).AwaitsOnlyHealth(c))
 	require.False(t, (&Goal{commit: "b"}).AwaitsOnlyHealth(c))
+}
+
+func checkoutOf(t *testing.T, dir string) *access.Checkout {
+	checkout, err := access.OpenCheckout(dir, access.Scope{})
+	require.NoError(t, err)
+	return checkout
 }

@@ -85,7 +85,7 @@ func (r *Runner) includeAdoptions(ctx context.Context, target applyTarget) error
 	}
 	defer store.Close()
 	for _, cluster := range target.names() {
-		names, err := submit.InboxAdoptions(ctx, store, cluster)
+		names, err := submit.InboxAdoptions(ctx, store, cluster, r.Clock.Now())
 		if err != nil {
 			return failure.New(scrubber.Error(err), "")
 		}

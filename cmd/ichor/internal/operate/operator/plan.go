@@ -150,7 +150,7 @@ func checksOf(p *submit.Proposal) (checks []ui.Check) {
 func (s *Server) delivered(ctx context.Context, p *prepared, cluster, file string, content []byte) bool {
 	w := p.workspace
 	if p.route.Destination == submit.Inbox {
-		files, _, _ := statefile.ReadInbox(ctx, s.config.Store, cluster)
+		files, _, _ := statefile.ReadInbox(ctx, s.config.Store, cluster, operation.OldestRunnable(s.config.Clock.Now()))
 		return slices.ContainsFunc(files, func(f statefile.InboxFile) bool { return bytes.Equal(f.Data, content) })
 	}
 	if s.config.Branch != "" && w.BranchHas(ctx, s.config.Branch, file, content) {

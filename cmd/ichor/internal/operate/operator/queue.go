@@ -30,7 +30,8 @@ type queue struct {
 
 func newQueue(config Config) *queue {
 	q := &queue{config: config, messages: map[string]string{}}
-	q.Store, q.Dir, q.Paths = config.Store, config.Head.Dir, config.Workspace.Paths
+	q.Store = config.Store
+	q.Checkout = config.Head.Checkout
 	if !config.Workspace.Offline && !config.Head.Watched {
 		q.OnServer = q.onServer
 	}

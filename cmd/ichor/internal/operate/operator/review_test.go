@@ -62,7 +62,7 @@ func TestSubmit_Destinations(t *testing.T) {
 	require.NoError(t, os.RemoveAll(f.repo.Dir))
 	review = f.review("reboot", "w-1")
 	require.Contains(t, f.post(review.submitURL, "", http.StatusOK), "Submitted without a commit")
-	inbox, _, err := statefile.ReadInbox(t.Context(), f.store, "prod")
+	inbox, _, err := statefile.ReadInbox(t.Context(), f.store, "prod", time.Time{})
 	require.NoError(t, err)
 	require.Len(t, inbox, 1)
 	require.Equal(t, review.file, string(inbox[0].Data))

@@ -181,7 +181,6 @@ func (s *source) load(ctx context.Context, name string) (reading, error) {
 	if err != nil {
 		return reading{}, fmt.Errorf("cluster %w", err)
 	}
-	submit.MarkReported(ctx, status, s.config.Store)
 	queueErr := submit.AddQueued(ctx, status, &s.queue.Queue, s.config.Clock.Now())
 	return reading{&status.Clusters[0], queueErr}, nil
 }

@@ -2,6 +2,7 @@ package submit
 
 import (
 	"context"
+	"time"
 
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/statefile"
@@ -33,8 +34,8 @@ func (p *preparer) adoptsIntoNewState() bool {
 }
 
 // InboxAdoptions returns the names of the adoptions that were signed for this state.
-func InboxAdoptions(ctx context.Context, store statefile.Store, cluster string) ([]string, error) {
-	files, _, err := statefile.ReadInbox(ctx, store, cluster)
+func InboxAdoptions(ctx context.Context, store statefile.Store, cluster string, now time.Time) ([]string, error) {
+	files, _, err := statefile.ReadInbox(ctx, store, cluster, operation.OldestRemembered(now))
 	var names []string
 	for _, file := range files {
 		if op, refusal := operation.Read(file.Key, file.Data); refusal == nil && op.Spec.Kind.IsAdoption() {

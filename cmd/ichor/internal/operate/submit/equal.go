@@ -26,7 +26,11 @@ func (p *preparer) readQueue(ctx context.Context) (err error) {
 	if p.state != nil {
 		known = reconcile.StatusOf(p.state, nil).Operations
 	}
-	inInbox, err := unseenInInbox(ctx, p.store, p.target.Cluster.Name(), known, p.request.At)
+	var inInbox []reconcile.QueuedOperation
+	p.inbox, err = ListInbox(ctx, p.store, p.target.Cluster.Name())
+	if err == nil {
+		inInbox, err = SignedIn(ctx, p.inbox, MayWait(known, p.request.At))
+	}
 	if err != nil {
 		return failure.New(p.Scrubber.Error(err), "make the state readable, and run the command again")
 	}

@@ -105,6 +105,7 @@ type preparer struct {
 	target  *runop.Target
 	store   statefile.Store  // nil without a state backend
 	state   *statefile.State // nil if the cluster has no state
+	inbox   *statefile.Inbox // nil without a state backend
 	queued  []reconcile.QueuedOperation
 
 	// disks is what the machine's disks add to the plan of a reclaim or a removal.
@@ -181,12 +182,8 @@ func Prepare(ctx context.Context, sources Sources, request Request) (*Proposal, 
 	case schema.ActionEtcdRejoin:
 		p.prepareNodeWipe(ctx)
 	}
-	taken, err := p.taken(ctx)
-	if err != nil {
-		return nil, err
-	}
 	now := p.request.At
-	proposal.Draft, err = runop.Write(target, p.request.Request, runop.Options{Now: now, Folder: w.operationsDir(), State: p.state, StateID: p.ownStateID(), Taken: taken})
+	proposal.Draft, err = runop.Write(target, p.request.Request, runop.Options{Now: now, Folder: w.operationsDir(), State: p.state, StateID: p.ownStateID(), Taken: p.taken()})
 	if err != nil {
 		return nil, requestError(err)
 	}
@@ -283,7 +280,7 @@ func (p *preparer) loadState(ctx context.Context) (err error) {
 }
 
 // taken returns a test for operation names that are used in Git, the state or the destination.
-func (p *preparer) taken(ctx context.Context) (func(string) bool, error) {
+func (p *preparer) taken() func(string) bool {
 	used := map[string]bool{}
 	for _, op := range p.Workspace.Fleet.Operations {
 		used[op.Metadata.Name] = true
@@ -299,11 +296,7 @@ func (p *preparer) taken(ctx context.Context) (func(string) bool, error) {
 		}
 	}
 	if p.request.Destination == Inbox {
-		files, _, err := statefile.ReadInbox(ctx, p.store, p.target.Cluster.Name())
-		if err != nil {
-			return nil, failure.New(p.Scrubber.Error(err), "")
-		}
-		for _, file := range files {
+		for _, file := range p.inbox.Files {
 			used[file.Name] = true
 		}
 	}
@@ -320,5 +313,5 @@ func (p *preparer) taken(ctx context.Context) (func(string) bool, error) {
 		}
 		_, err := os.Lstat(filepath.Join(p.Workspace.checkout.Dir, filepath.FromSlash(file)))
 		return err == nil
-	}, nil
+	}
 }

@@ -5,13 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"slices"
-	"sync"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/access"
-	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/internal/file/filecache"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"
@@ -21,53 +21,55 @@ import (
 // Queue finds the signed operations that no agent has seen. It is safe for concurrent use.
 type Queue struct {
 	Store statefile.Store
-	// Dir is the checkout, if there is one, and Paths are the saved directories of its fleet.
-	Dir   string
-	Paths []string
+	// Checkout is nil if there is none.
+	Checkout *access.Checkout
 	// OnServer, if set, returns the signed operations on the Git server.
 	OnServer func(context.Context) ([]reconcile.QueuedOperation, error)
 
-	mu sync.Mutex
-	// commits holds the commit that each name of the checkout had last.
-	commits map[string]*decodedCommit
+	inboxes inboxWatch
 }
 
-type decodedCommit struct {
-	hash   string
-	fleets access.Fleets
-}
-
-// AddQueued lists the queued operations of each cluster, and assesses it again. After an error, the
-// status has those that could be read.
-func AddQueued(ctx context.Context, status *reconcile.Status, q *Queue, now time.Time) (failed error) {
-	checkout, err := gitsource.OpenCheckout(q.Dir)
-	if err != nil || q.Dir == "" {
-		checkout = nil // The status needs no checkout.
-	}
+// AddQueued lists the queued operations of each cluster, marks the refusals that their signers know of,
+// and assesses the cluster again. After an error, the status has those that could be read.
+func AddQueued(ctx context.Context, status *reconcile.Status, q *Queue, now time.Time) error {
+	q.inboxes.refresh(ctx, q.Store, now)
+	failures := make([]error, len(status.Clusters))
+	var group errgroup.Group
+	group.SetLimit(reconcile.ParallelReads)
 	for n := range status.Clusters {
-		c := &status.Clusters[n]
-		inGit, gitErr := q.inGit(ctx, checkout, c)
-		inInbox, inboxErr := unseenInInbox(ctx, q.Store, c.Name, c.Operations, now)
-		c.AddQueued(slices.Concat(inGit, inInbox), now)
-		c.Assess()
-		if failed == nil {
-			failed = errors.Join(gitErr, inboxErr)
-		}
+		group.Go(func() error {
+			c := &status.Clusters[n]
+			inGit, gitErr := q.inGit(ctx, c)
+			inInbox, inboxErr := q.inInbox(ctx, c, now)
+			c.AddQueued(slices.Concat(inGit, inInbox), now)
+			c.Assess()
+			failures[n] = errors.Join(gitErr, inboxErr)
+			return nil
+		})
 	}
-	return failed
+	return cmp.Or(group.Wait(), cmp.Or(failures...))
+}
+
+func (q *Queue) inInbox(ctx context.Context, c *reconcile.ClusterStatus, now time.Time) ([]reconcile.QueuedOperation, error) {
+	inbox, err := q.inboxes.list(ctx, q.Store, c.Name)
+	if err != nil {
+		return nil, err
+	}
+	markReported(c, inbox)
+	return SignedIn(ctx, inbox, MayWait(c.Operations, now))
 }
 
 // inGit returns the signed operations in the commits that a cluster may come to apply.
-func (q *Queue) inGit(ctx context.Context, checkout *gitsource.Checkout, c *reconcile.ClusterStatus) ([]reconcile.QueuedOperation, error) {
+func (q *Queue) inGit(ctx context.Context, c *reconcile.ClusterStatus) ([]reconcile.QueuedOperation, error) {
 	if c.Reason == "NoCluster" {
 		return nil, nil
 	}
 	byApply := c.Freshness != nil && c.Freshness.ByApply
 	followsServer := !byApply || c.Freshness.Shared
-	queued, failed := q.committed(checkout, "HEAD", c.Name)
+	queued, failed := q.committed("HEAD", c.Name)
 	// A push updates the remote-tracking branch even if HEAD cannot follow it.
 	if followsServer && c.Branch != nil && c.Branch.Name != "" {
-		pushed, err := q.committed(checkout, "refs/remotes/origin/"+c.Branch.Name, c.Name)
+		pushed, err := q.committed("refs/remotes/origin/"+c.Branch.Name, c.Name)
 		queued = append(queued, pushed...)
 		failed = cmp.Or(failed, err)
 	}
@@ -84,41 +86,25 @@ func (q *Queue) inGit(ctx context.Context, checkout *gitsource.Checkout, c *reco
 }
 
 // committed returns the signed operations of a cluster's fleet at a revision, if the checkout has that.
-func (q *Queue) committed(checkout *gitsource.Checkout, name, cluster string) ([]reconcile.QueuedOperation, error) {
-	if checkout == nil {
+func (q *Queue) committed(name, cluster string) ([]reconcile.QueuedOperation, error) {
+	if q.Checkout == nil {
 		return nil, nil
 	}
-	revision, err := checkout.Revision(name)
+	revision, err := q.Checkout.Revision(name)
 	if err != nil {
 		return nil, nil //nolint:nilerr // A new checkout has no commit, and one without a remote has no such branch.
 	}
-	fleet, _ := q.decode(name, revision).Of(cluster) // A file that does not decode never runs.
+	fleet, _ := q.Checkout.FleetsAt(revision).Outline(cluster) // A file that does not decode never runs.
 	if fleet.Incomplete {
 		return signedIn(fleet), fmt.Errorf("cannot read the operations of commit %.12s: %w", revision.Commit, reconcile.ErrIncompleteFleet)
 	}
 	return signedIn(fleet), nil
 }
 
-// decode lets the clusters, and the names of one commit, share its decoded files.
-func (q *Queue) decode(name string, revision *gitsource.Revision) access.Fleets {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	for _, known := range q.commits {
-		if known.hash == revision.Commit {
-			return known.fleets
-		}
-	}
-	if q.commits == nil {
-		q.commits = map[string]*decodedCommit{}
-	}
-	q.commits[name] = &decodedCommit{revision.Commit, access.FleetsIn(revision.Tree, q.Paths)}
-	return q.commits[name].fleets
-}
-
-// signedIn returns the operations of a fleet that have a signature file.
+// signedIn returns the operations of a commit that have a signature file.
 func signedIn(fleet *schema.Fleet) (signed []reconcile.QueuedOperation) {
 	for _, op := range fleet.Operations {
-		if _, err := fs.Stat(fleet.Tree, op.Source.File+operation.SignatureSuffix); err == nil {
+		if filecache.ID(fleet.Tree, op.Source.File+operation.SignatureSuffix) != "" {
 			signed = append(signed, reconcile.QueuedOperation{TalosOperation: op, From: "git"})
 		}
 	}

@@ -2,13 +2,17 @@ package submit
 
 import (
 	"context"
+	"os"
+	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 	testclock "k8s.io/utils/clock/testing"
 
+	"ichor.maesh.dev/cmd/ichor/internal/checkout/access"
 	"ichor.maesh.dev/internal/problem/failure"
 	"ichor.maesh.dev/internal/testing/gittest"
 	"ichor.maesh.dev/operation"
@@ -148,7 +152,9 @@ func TestAddQueued(t *testing.T) {
 	f := newFixture(t)
 	f.submit(t, nodeRequest(schema.ActionReboot, "w-1")) // HEAD does not follow the push.
 	f.submit(t, Request{Request: runop.Request{Kind: schema.OperationEtcdBackup}, Destination: Inbox})
-	queue := &Queue{Store: f.store, Dir: f.options.Repo}
+	checkout, err := access.OpenCheckout(f.options.Repo, access.Scope{})
+	require.NoError(t, err)
+	queue := &Queue{Store: f.store, Checkout: checkout}
 
 	status := agentStatus()
 	require.NoError(t, AddQueued(t.Context(), status, queue, tenOClock))
@@ -159,9 +165,9 @@ func TestAddQueued(t *testing.T) {
 	require.Equal(t, []string{"20261130-reboot-w-1 git Pending", "20261130-etcd-backup-hourly inbox Pending"}, listed)
 	require.Equal(t, "20261130-etcd-backup-hourly", status.Clusters[0].Backups[0].PendingRequest.Operation)
 
-	queue.Store = unlistable{f.store, statefile.ErrUnavailable}
+	queue = &Queue{Store: unlistable{f.store, statefile.ErrUnavailable}}
 	require.ErrorIs(t, AddQueued(t.Context(), agentStatus(), queue, tenOClock), statefile.ErrUnavailable)
-	queue.Store = unlistable{f.store, statefile.ErrPermission}
+	queue = &Queue{Store: unlistable{f.store, statefile.ErrPermission}}
 	require.NoError(t, AddQueued(t.Context(), agentStatus(), queue, tenOClock))
 }
 
@@ -176,4 +182,51 @@ func TestChooseRoute_ReportsAStoppedAgent(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, down, route.AgentDown)
 	}
+}
+
+// countingInbox counts the requests for a cluster's inbox.
+type countingInbox struct {
+	statefile.Store
+	lists, reads atomic.Int32
+}
+
+func (s *countingInbox) List(ctx context.Context, prefix, after string, each func(statefile.ObjectInfo) error) error {
+	s.lists.Add(1)
+	return s.Store.List(ctx, prefix, after, each)
+}
+
+func (s *countingInbox) Get(ctx context.Context, key, known string) (*statefile.Object, error) {
+	if strings.HasPrefix(key, "prod/inbox/") {
+		s.reads.Add(1)
+	}
+	return s.Store.Get(ctx, key, known)
+}
+
+func TestAddQueued_ReadsOnlyWhatIsNew(t *testing.T) {
+	f := newFixture(t)
+	old := f.submit(t, Request{Request: runop.Request{Kind: schema.OperationEtcdBackup}, Destination: Inbox, At: tenOClock.AddDate(0, 0, -9)})
+	key := statefile.InboxKey("prod", old.Draft.Operation.Metadata.Name)
+	require.NoError(t, os.Chtimes(filepath.Join(f.stateDir, key), time.Time{}, tenOClock.AddDate(0, 0, -9)))
+	store := &countingInbox{Store: f.store}
+	queue := &Queue{Store: store}
+	queued := func(now time.Time) int {
+		status := agentStatus()
+		require.NoError(t, AddQueued(t.Context(), status, queue, now))
+		return len(status.Clusters[0].Operations)
+	}
+	for range 10 {
+		require.Zero(t, queued(tenOClock))
+	}
+	require.EqualValues(t, 2, store.lists.Load(), "the second read learns the notification's version")
+	require.Zero(t, store.reads.Load())
+
+	reboot := nodeRequest(schema.ActionReboot, "w-1")
+	reboot.Destination = Inbox
+	name := f.submit(t, reboot).Draft.Operation.Metadata.Name
+	require.Equal(t, 1, queued(tenOClock), "a submission shows at once")
+
+	require.NoError(t, f.store.Delete(t.Context(), statefile.InboxKey("prod", name)))
+	require.Zero(t, queued(tenOClock), "so does a deletion")
+	queued(tenOClock.Add(time.Minute))
+	require.EqualValues(t, 4, store.lists.Load(), "a file that was put there by hand shows within a minute")
 }

@@ -2,7 +2,6 @@ package submit
 
 import (
 	"context"
-	"slices"
 
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile"
@@ -29,20 +28,9 @@ func RecordReported(ctx context.Context, store statefile.Store, c *reconcile.Clu
 	return nil
 }
 
-// MarkReported sets Reported on the refusals that their signers know of.
-func MarkReported(ctx context.Context, status *reconcile.Status, store statefile.Store) {
-	for _, c := range status.Clusters {
-		if !slices.ContainsFunc(c.Operations, isRefused) {
-			continue
-		}
-		keys := map[string]bool{}
-		// If the inbox cannot be listed, the refusals stay visible.
-		_ = store.List(ctx, c.Name+"/inbox/", "", func(info statefile.ObjectInfo) error {
-			keys[info.Key] = true
-			return nil
-		})
-		for n, op := range c.Operations {
-			c.Operations[n].Reported = isRefused(op) && keys[reportedKey(c.Name, op)]
-		}
+// markReported sets Reported on the refusals that their signers know of.
+func markReported(c *reconcile.ClusterStatus, inbox *statefile.Inbox) {
+	for n, op := range c.Operations {
+		c.Operations[n].Reported = isRefused(op) && inbox.Has(reportedKey(c.Name, op))
 	}
 }

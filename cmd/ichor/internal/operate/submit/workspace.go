@@ -31,6 +31,8 @@ type WorkspaceOptions struct {
 	Watched string
 	// Paths are the directories that hold documents. The default is the whole repository.
 	Paths []string
+	// Cluster, if set, is the only cluster whose document and operations the caller reads.
+	Cluster string
 	// Offline reads the checkout without contacting the server.
 	Offline bool
 	// Local reads the checkout's HEAD, because that is what the cluster follows. It implies Offline.
@@ -115,12 +117,24 @@ func OpenWorkspace(ctx context.Context, o WorkspaceOptions) (*Workspace, error) 
 			w.Warnings = append(w.Warnings, fmt.Sprintf("the Git server was not queried (%s); using %s, which may be out of date", w.remoteErr, w.ReadAt))
 		}
 	}
-	w.newest, w.problems = schema.Load(w.revision.Tree, w.roots)
+	w.newest, w.problems = w.load(o.Cluster)
 	w.Fleet = w.newest
 	if len(w.problems) > 0 {
 		w.Warnings = append(w.Warnings, access.DescribeProblems(w.problems))
 	}
 	return w, nil
+}
+
+// load decodes only the files of a cluster, if one is given and they have no mistake to report.
+func (w *Workspace) load(cluster string) (*schema.Fleet, []schema.Problem) {
+	if cluster != "" {
+		fleet, problems := schema.Load(w.revision.Tree, w.roots, schema.Mentioning(cluster))
+		isOwn := func(p schema.Problem) bool { return p.Cluster == cluster }
+		if fleet.Cluster(cluster) != nil && !fleet.Incomplete && !slices.ContainsFunc(problems, isOwn) {
+			return fleet, nil
+		}
+	}
+	return schema.Load(w.revision.Tree, w.roots)
 }
 
 // Close releases the connection to the server.
