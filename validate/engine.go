@@ -75,7 +75,7 @@ func (e *Engine) Check(old, proposed *schema.Fleet, opts ...Option) []Finding {
 	for _, set := range opts {
 		set(&o)
 	}
-	w := newWorld(e.compiler.set, old, proposed, o.problems)
+	w := newWorld(e.compiler.set, withRestored(old, proposed), proposed, o.problems)
 	w.setRemovalOutcomes(o.removals)
 	policies, findings := e.policyRules(proposed)
 	asked := func(r *rule) bool { return !slices.Contains(o.skip, r.Name) && (old != nil || !r.needsBase) }

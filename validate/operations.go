@@ -35,7 +35,7 @@ type Signatures struct {
 // those added or changed since old. If old is nil, it checks the signatures of all unexpired
 // operations. If signers is nil, signatures are only counted.
 func CheckOperations(old, proposed *schema.Fleet, signers *operation.AllowedSigners, now time.Time) Signatures {
-	c := operationCheck{old: old, proposed: proposed, signers: signers, now: now}
+	c := operationCheck{old: withRestored(old, proposed), proposed: proposed, signers: signers, now: now}
 	for _, op := range proposed.Operations {
 		c.check(op)
 	}

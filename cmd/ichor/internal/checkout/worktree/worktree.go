@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -46,12 +47,37 @@ func (t Tree) HasAuthor(ctx context.Context) error {
 	return nil
 }
 
-// Commit commits the files. Other staged changes stay staged.
-func (t Tree) Commit(ctx context.Context, message string, files []string) error {
-	if _, err := t.git(ctx, append([]string{"add", "--"}, files...)...); err != nil {
+// Commit commits the files, and the deletions that [Tree.Remove] has staged. Other staged changes stay staged.
+func (t Tree) Commit(ctx context.Context, message string, files []string, removed ...string) error {
+	if err := t.onFiles(ctx, files, "add"); err != nil {
 		return err
 	}
-	_, err := t.git(ctx, append([]string{"commit", "--only", "--message", message, "--"}, files...)...)
+	return t.onFiles(ctx, slices.Concat(files, removed), "commit", "--only", "--message", message)
+}
+
+// Remove deletes committed files, and stages that. It deletes none if one differs from HEAD.
+func (t Tree) Remove(ctx context.Context, files []string) error {
+	return t.onFiles(ctx, files, "rm", "--quiet")
+}
+
+// Restore undoes [Tree.Remove].
+func (t Tree) Restore(ctx context.Context, files []string) error {
+	return t.onFiles(ctx, files, "restore", "--source=HEAD", "--staged", "--worktree")
+}
+
+// onFiles passes the files in a file, because a command line is too short for thousands, and
+// standard input may be needed for a passphrase.
+func (t Tree) onFiles(ctx context.Context, files []string, args ...string) error {
+	list, err := os.CreateTemp("", "ichor-files-")
+	if err != nil {
+		return err
+	}
+	defer os.Remove(list.Name())
+	_, err = list.WriteString(strings.Join(files, "\x00"))
+	if err := errors.Join(err, list.Close()); err != nil {
+		return err
+	}
+	_, err = t.git(ctx, append(args, "--pathspec-file-nul", "--pathspec-from-file="+list.Name())...)
 	return err
 }
 

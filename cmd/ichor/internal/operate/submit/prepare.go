@@ -82,6 +82,8 @@ type Proposal struct {
 	// AtApplied reports that the operation was drafted for the applied commit.
 	AtApplied bool
 
+	// forgotten are the operations that a commit of this one deletes.
+	forgotten   []*schema.TalosOperation
 	copyToInbox bool
 	destination Destination
 	workspace   *Workspace
@@ -188,6 +190,9 @@ func Prepare(ctx context.Context, sources Sources, request Request) (*Proposal, 
 		return nil, requestError(err)
 	}
 	if proposal.Plan, err = p.plan(proposal.Draft, now); err != nil {
+		return nil, err
+	}
+	if proposal.forgotten, err = p.forgotten(proposal.Draft); err != nil {
 		return nil, err
 	}
 	proposal.Plan.Warnings = append(proposal.Plan.Warnings, p.budgetWarnings(ctx, proposal.Plan.Drains)...)

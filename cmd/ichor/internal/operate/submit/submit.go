@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/worktree"
 	"ichor.maesh.dev/gitsource"
@@ -97,8 +99,12 @@ func (p *Proposal) push(ctx context.Context, signature Signature) (Receipt, erro
 	if op.Spec.Reason != "" {
 		message += "\n" + op.Spec.Reason + "\n"
 	}
-	added, err := p.workspace.remote.Add(ctx, p.Branch, p.workspace.Watched, gitsource.Addition{Message: message, Sign: signature.SignCommit, Files: map[string][]byte{
-		p.Draft.Path: p.Draft.Data, p.Draft.Path + operation.SignatureSuffix: signature.Document}})
+	added, err := p.workspace.remote.Add(ctx, p.Branch, p.workspace.Watched, gitsource.Addition{
+		Message: message + p.forgottenNote(),
+		Files:   map[string][]byte{p.Draft.Path: p.Draft.Data, p.Draft.Path + operation.SignatureSuffix: signature.Document},
+		Deletes: p.forgottenFiles(),
+		Sign:    signature.SignCommit,
+	})
 	switch {
 	case errors.Is(err, gitsource.ErrTaken):
 		return Receipt{}, failure.Refuse(fmt.Errorf("nothing was pushed: %w", err), "rerun the command to generate a new name")
@@ -153,10 +159,21 @@ func (p *Proposal) commit(ctx context.Context, signature []byte) (Receipt, error
 	}
 	tree := worktree.Tree{Dir: p.workspace.Dir()}
 	files := []string{p.Draft.Path, p.Draft.Path + operation.SignatureSuffix}
-	err = tree.Commit(ctx, "Add operation "+p.Draft.Operation.Metadata.Name, files)
+	message := "Add operation " + p.Draft.Operation.Metadata.Name + "\n"
+	// If the user has edited one of the old files, all of them stay until a later operation.
+	deleted := slices.Sorted(maps.Keys(p.forgottenFiles()))
+	if len(deleted) > 0 && tree.Remove(context.WithoutCancel(ctx), deleted) == nil {
+		message += p.forgottenNote()
+	} else {
+		deleted = nil
+	}
+	err = tree.Commit(ctx, message, files, deleted...)
 	ctx = context.WithoutCancel(ctx)
 	if err == nil || tree.Committed(ctx, p.Draft.Path) {
 		return receipt, nil
+	}
+	if len(deleted) > 0 {
+		err = errors.Join(err, tree.Restore(ctx, deleted))
 	}
 	if left := tree.DiscardNew(ctx, files); left != nil {
 		return Receipt{}, failure.New(fmt.Errorf("%w; %w", err, left), "delete and unstage "+p.Draft.Path+" and its signature")
