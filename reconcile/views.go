@@ -339,7 +339,7 @@ func (c *Comparer) compare(v *ConfigView, m *schema.TalosMachine, o talos.Observ
 	v.NodeLoses = strings.Join(effect.AddedToNode(wanted.Config, o.Active), " ")
 	v.Keys.Wanted, v.Keys.Change = keysOf(wanted.Config), changesKeys(o.Active, wanted.Config)
 	var err error
-	if v.Diff, err = talos.Diff(o.Active, wanted); err != nil {
+	if v.Diff, err = talos.DiffSince(o.Active, wanted, c.shared.origin(o.Active)); err != nil {
 		v.Problem = err.Error()
 		return
 	}

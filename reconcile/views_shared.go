@@ -26,8 +26,8 @@ type sharedViewKey struct {
 
 // ShareWork makes comparers render and compare once for all machines that differ only in their
 // address and hostname. It is for a plan without a state, whose machines run what base renders, and
-// must precede their other methods. The context lines of a view's diff can then be those of another
-// machine. base may be nil.
+// must precede their other methods. A view's diff then shows the public values of base, and its context
+// lines can be those of another machine. base may be nil.
 func ShareWork(base, proposed *Comparer) {
 	shared := &sharedWork{rendered: map[config.Provider]*talos.Rendered{}, views: map[sharedViewKey]ConfigView{}}
 	for _, c := range []*Comparer{base, proposed} {

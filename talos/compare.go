@@ -9,6 +9,8 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config"
 	"github.com/siderolabs/talos/pkg/machinery/config/encoder"
 	"go.yaml.in/yaml/v4"
+
+	"ichor.maesh.dev/internal/machineconfig/meaning"
 )
 
 // Equal reports whether two configs are equivalent. With ignoreAnnotation, it ignores
@@ -20,6 +22,7 @@ func Equal(a, b config.Provider, ignoreAnnotation bool) (bool, error) {
 	if ignoreAnnotation {
 		a, b = withoutAnnotation(a), withoutAnnotation(b)
 	}
+	a, b = meaning.Differing(a, b)
 	left, err := canonical(a)
 	if err != nil {
 		return false, err
@@ -66,6 +69,9 @@ var (
 // NeedsReboot reports whether Talos requires a reboot to change from active to wanted, and returns
 // the fields responsible.
 func NeedsReboot(active, wanted config.Provider) (bool, []string, error) {
+	if active != nil && wanted != nil {
+		active, wanted = meaning.Differing(active, wanted)
+	}
 	before, err := fieldsOf(active)
 	if err != nil {
 		return false, nil, err

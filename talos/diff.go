@@ -85,13 +85,13 @@ func (m *masker) diff(active config.Provider, wanted, before *Rendered) (string,
 		clear(m.numbers)
 	}
 	// The desired config goes first, because it makes values public.
-	after, err := m.fromGit(wanted)
+	after, err := maskedText(m.fromGit(wanted))
 	if err != nil {
 		return "", err
 	}
 	current := ""
 	if active != nil {
-		if current, err = m.text(active, runningMachine); err != nil {
+		if current, err = maskedText(m.mask(active, runningMachine)); err != nil {
 			return "", err
 		}
 	}

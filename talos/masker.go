@@ -1,7 +1,6 @@
 package talos
 
 import (
-	"bytes"
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -9,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/siderolabs/talos/pkg/machinery/config"
-	coreconfig "github.com/siderolabs/talos/pkg/machinery/config/config"
 	"go.yaml.in/yaml/v4"
 
 	"ichor.maesh.dev/internal/secret/cleartext"
@@ -36,6 +34,7 @@ const (
 // masker shows the values of a config that plain files in Git, or Talos's defaults, have. It
 // numbers the others, equal values alike.
 type masker struct {
+	parsed  parsedDocuments
 	numbers map[string]int
 	// shown has the settings of the configs from Git so far, and whether each is public.
 	shown map[setting]bool
@@ -51,17 +50,17 @@ type masker struct {
 }
 
 func newMasker() *masker {
-	return &masker{numbers: map[string]int{}, shown: map[setting]bool{}, public: map[string]bool{}, secrets: map[string]bool{}}
+	return &masker{parsed: parsedDocuments{}, numbers: map[string]int{}, shown: map[setting]bool{}, public: map[string]bool{}, secrets: map[string]bool{}}
 }
 
-// fromGit returns the text of a rendered config, and notes its public values.
-func (m *masker) fromGit(r *Rendered) (string, error) {
+// fromGit masks a rendered config, and notes its public values.
+func (m *masker) fromGit(r *Rendered) ([]*yaml.Node, error) {
 	if r.plain == nil {
-		return m.text(r.Config, plainFiles)
+		return m.mask(r.Config, plainFiles)
 	}
 	maps.Copy(m.shown, m.learn(r.plain))
 	m.shown[setting{"image", r.declaredInstaller}] = true
-	return m.text(r.Config, mixedFiles)
+	return m.mask(r.Config, mixedFiles)
 }
 
 // learn makes the values of a config without encrypted patches public, and returns its settings. If
@@ -72,53 +71,48 @@ func (m *masker) learn(generate func() (config.Provider, error)) map[setting]boo
 		return nil
 	}
 	plain := newMasker()
-	if _, err := plain.text(generated, plainFiles); err != nil {
+	plain.parsed = m.parsed
+	if _, err := plain.mask(generated, plainFiles); err != nil {
 		return nil
 	}
 	maps.Copy(m.public, plain.public)
 	return plain.shown
 }
 
-func (m *masker) text(provider config.Provider, from origin) (string, error) {
+// mask returns the documents of a config with their secrets hidden.
+func (m *masker) mask(provider config.Provider, from origin) ([]*yaml.Node, error) {
 	plain, err := ordered(provider)
+	if err != nil {
+		return nil, err
+	}
+	var masked []*yaml.Node
+	for _, document := range plain.Documents() {
+		root, shadow, err := m.parsed.nodesOf(document)
+		if err != nil {
+			return nil, err
+		}
+		if root != nil {
+			m.walk(root, shadow, nil, from)
+			masked = append(masked, root)
+		}
+	}
+	return masked, nil
+}
+
+// maskedText encodes the results of mask.
+func maskedText(documents []*yaml.Node, err error) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	var out bytes.Buffer
-	for _, document := range plain.Documents() {
-		root, err := nodeOf(document)
-		if err != nil {
-			return "", err
-		}
-		if root == nil {
-			continue
-		}
-		shadow, err := shadowOf(document, root)
-		if err != nil {
-			return "", err
-		}
-		m.walk(root, shadow, nil, from)
+	texts := make([]string, len(documents))
+	for n, root := range documents {
 		text, err := yaml.Marshal(root)
 		if err != nil {
 			return "", errors.New("cannot encode the config")
 		}
-		if out.Len() > 0 {
-			out.WriteString("---\n")
-		}
-		out.Write(text)
+		texts[n] = string(text)
 	}
-	return out.String(), nil
-}
-
-// shadowOf returns a document as the machinery redacts it. That is root itself, the encoded document,
-// if its kind has no secrets.
-func shadowOf(document coreconfig.Document, root *yaml.Node) (*yaml.Node, error) {
-	if _, hasSecrets := document.(coreconfig.SecretDocument); !hasSecrets {
-		return root, nil
-	}
-	redacted := document.Clone()
-	redacted.(coreconfig.SecretDocument).Redact(redactedMark)
-	return nodeOf(redacted)
+	return strings.Join(texts, "---\n"), nil
 }
 
 // walk hides values of node in place. shadow is the same node as the machinery redacted it.

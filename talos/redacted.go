@@ -8,7 +8,7 @@ import (
 
 // Redacted returns the config's text with secrets hidden as in [Diff].
 func (r *Rendered) Redacted() (string, error) {
-	return newMasker().fromGit(r)
+	return maskedText(newMasker().fromGit(r))
 }
 
 // HasEncryptedPatches reports whether any part of the config comes from an encrypted patch.

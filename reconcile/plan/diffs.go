@@ -27,11 +27,15 @@ func (c *clusterPlan) describeConfig(m *schema.TalosMachine, seen reconcile.Seen
 	if known && c.options.ShareDiffs {
 		return change
 	}
-	diff := talos.DiffSince
-	if c.options.ShowUnknown {
-		diff = talos.DiffShowingUnknown
+	var text string
+	switch {
+	case c.options.ShowUnknown:
+		text, err = talos.DiffShowingUnknown(seen.Active, wanted, before)
+	case c.options.Look == nil && !isShared && seen.Config.Wanted == wanted.Digest:
+		text = seen.Config.Diff // An offline view is compared with the base too.
+	default:
+		text, err = talos.DiffSince(seen.Active, wanted, before)
 	}
-	text, err := diff(seen.Active, wanted, before)
 	if err != nil {
 		return configChange{}
 	}

@@ -30,11 +30,8 @@ type settingLines struct{ full, wanted []string }
 // settings describes the changes of a machine's settings, and notes their dangers if
 // validation has no base to find them with. diff is the redacted diff of the same configs.
 func (c *clusterPlan) settings(host string, seen reconcile.Seen, wanted, before *talos.Rendered, diff string) settingLines {
-	from, to := meaning.Of(seen.Active), meaning.Of(wanted.Config)
-	for _, danger := range transition.Find(from, to) {
-		if !c.hasBase && !danger.Irreversible && danger.Harms(host, to) && !danger.AllowedBy(c.after.cluster.Object) {
-			c.note("%s", danger.Message)
-		}
+	if !c.hasBase {
+		c.noteDangers(host, meaning.Of(seen.Active), meaning.Of(wanted.Config))
 	}
 	// Only a name outside the diff's context needs the whole config. Without it, more names are hidden.
 	whole := sync.OnceValue(func() string {
@@ -60,6 +57,14 @@ func (c *clusterPlan) settings(host string, seen reconcile.Seen, wanted, before 
 		}
 	}
 	return settingLines{lines, wantedLines}
+}
+
+func (c *clusterPlan) noteDangers(host string, from, to meaning.Settings) {
+	for _, danger := range transition.Find(from, to) {
+		if !danger.Irreversible && danger.Harms(host, to) && !danger.AllowedBy(c.after.cluster.Object) {
+			c.note("%s", danger.Message)
+		}
+	}
 }
 
 var removesHidden = regexp.MustCompile(`(?m)^-.*\(hidden \d+\)`)

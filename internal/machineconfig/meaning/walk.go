@@ -52,8 +52,8 @@ func (s Settings) add(p path, v reflect.Value, explicit bool) {
 		s.addAccessors(p, v)
 		return
 	}
-	if get := v.MethodByName("Get"); get.IsValid() && strings.HasPrefix(v.Type().Name(), "Optional[") {
-		if result := get.Call(nil); result[1].Bool() {
+	if strings.HasPrefix(v.Type().Name(), "Optional[") {
+		if result := v.MethodByName("Get").Call(nil); result[1].Bool() {
 			s.add(p, result[0], true)
 		}
 		return

@@ -21,7 +21,8 @@ func AsWritten(before, after config.Provider) []Change {
 		return s
 	}
 	const oldForm = v1alpha1.Version + "."
-	changes := written(before).Changes(written(after))
+	from, to := Differing(before, after)
+	changes := written(from).Changes(written(to))
 	has := func(old, added bool) bool {
 		return slices.ContainsFunc(changes, func(c Change) bool {
 			return strings.HasPrefix(c.Setting, oldForm) == old && (added && c.Before == "" || !added && c.After == "")

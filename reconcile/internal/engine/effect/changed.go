@@ -13,6 +13,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/encoder"
 	"go.yaml.in/yaml/v4"
 
+	"ichor.maesh.dev/internal/machineconfig/meaning"
 	"ichor.maesh.dev/internal/text/printable"
 )
 
@@ -20,6 +21,7 @@ import (
 // does not descend into lists. A document that only a has is named by its kind, because its name
 // was read from a machine and may be a secret.
 func ChangedFields(a, b config.Provider) []string {
+	a, b = meaning.Differing(a, b)
 	named := map[string]bool{}
 	for _, document := range b.Documents() {
 		if withName, ok := document.(coreconfig.NamedDocument); ok {

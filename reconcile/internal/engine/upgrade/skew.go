@@ -31,7 +31,10 @@ func releaseOn(d *steps.Decision, name string, c talos.Component) string {
 func olderAPIServer(d *steps.Decision, image, except string) string {
 	for _, m := range d.In.Cluster.Machines {
 		name := m.Metadata.Name
-		if running := minor(releaseOn(d, name, talos.APIServer)); name != except && d.Etcd.Holds(name) && running != 0 && running < minor(talos.ReleaseOf(image)) {
+		if name == except || !d.Etcd.Holds(name) {
+			continue
+		}
+		if running := minor(releaseOn(d, name, talos.APIServer)); running != 0 && running < minor(talos.ReleaseOf(image)) {
 			return name
 		}
 	}
