@@ -15,6 +15,8 @@ type overlay struct {
 	fork, base, branch fs.FS
 	mu                 sync.Mutex      // configs are rendered concurrently
 	known              map[string]bool // whether a file comes from the base
+	// folders has the results of Lstat for folders, because each read checks all that are above its file.
+	folders sync.Map
 }
 
 func newOverlay(fork, base, branch fs.FS) *overlay {
@@ -48,8 +50,12 @@ func (o *overlay) Open(name string) (fs.File, error) { return o.of(name).Open(na
 
 // Lstat implements fs.ReadLinkFS. A folder is one wherever it is one.
 func (o *overlay) Lstat(name string) (fs.FileInfo, error) {
+	if info, known := o.folders.Load(name); known {
+		return info.(fs.FileInfo), nil
+	}
 	for _, tree := range []fs.FS{o.branch, o.base} {
 		if info, err := lstat(tree, name); err == nil && info.IsDir() {
+			o.folders.Store(name, info)
 			return info, nil
 		}
 	}

@@ -28,6 +28,8 @@ type Repository struct {
 	Close    func() error
 	// tracker finds the working tree's clusters in commits.
 	tracker *relocation.Tracker
+	// decoded has the files of the last commit that was read. Commits have most files in common.
+	decoded schema.LoadCache
 }
 
 // OpenRepository opens the checkout that contains path or, outside Git, only its directory.
@@ -130,7 +132,7 @@ func (r *Repository) dropIgnored(fleet *schema.Fleet, problems []schema.Problem)
 // loadCommit reads the same fleet from a commit, wherever its files were. It must follow Load.
 func (r *Repository) loadCommit(revision *gitsource.Revision) relocation.Earlier {
 	return r.tracker.LoadWith(revision, func(roots []string) (*schema.Fleet, []schema.Problem) {
-		return r.read(revision.Tree, roots)
+		return r.read(revision.Tree, roots, schema.Cached(&r.decoded))
 	})
 }
 
