@@ -24,6 +24,8 @@ type Contents struct {
 
 	clusters map[string]core.Cluster
 	parts    map[string]*part
+	// whole identifies all documents and their files. It is zero if a file has a problem.
+	whole Digest
 }
 
 // Digest identifies the names and content of a cluster's files: its documents, the files that they
@@ -66,7 +68,25 @@ func NewContents(revision *gitsource.Revision, fleet *schema.Fleet, problems []s
 	for name, p := range c.parts {
 		p.hash(name, fleet)
 	}
+	if len(problems) == 0 && len(fleet.Unread) == 0 {
+		c.whole = c.hashWhole()
+	}
 	return c
+}
+
+func (c *Contents) hashWhole() Digest {
+	var text []byte
+	for _, name := range slices.Sorted(maps.Keys(c.parts)) {
+		text = append(text, c.parts[name].digest[:]...)
+	}
+	add := func(file string) { text = append(text, "\x00"+file+"\x00"+contentID(c.Fleet.Tree, file)...) }
+	for _, o := range c.Fleet.Policies {
+		add(o.Source.File)
+	}
+	for _, o := range c.Fleet.PolicyTests {
+		add(o.Source.File)
+	}
+	return sha256.Sum256(text)
 }
 
 // hash sets the digest of a part of a fleet.

@@ -1,14 +1,16 @@
 // Package revisions selects the commit that each cluster is on.
 //
-// Each cluster stays on its own last valid commit, and moves through newer ones one at a time. A
-// [History] loads and validates each step once for all clusters. It validates only the clusters
-// whose files the step changes, where the result is the same as for the whole fleet.
+// Each cluster stays on its own last valid commit, and moves through newer ones one at a time, apart
+// from old changes to patches that cannot affect the result. A [History] loads and validates each step
+// once for all clusters. It validates only the clusters whose files the step changes, where the result
+// is the same as for the whole fleet.
 package revisions
 
 import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/secret/sealed"
@@ -62,6 +64,8 @@ type History struct {
 	// decoded and searched skip the files that a commit leaves unchanged.
 	decoded  schema.LoadCache
 	searched validate.SecretCache
+	// idle spares the rules for commits that do not touch the fleet.
+	idle atomic.Pointer[idleVerdict]
 
 	mu       sync.Mutex
 	loaded   map[string]*Contents

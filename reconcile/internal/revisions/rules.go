@@ -19,16 +19,37 @@ type separator interface {
 // Validate returns what the rules refuse in the step from base, which may be nil, to a revision.
 func (h *History) Validate(base, revision *gitsource.Revision) validate.Stopped {
 	return oncePerStep(h, h.verdicts, base, revision, func() validate.Stopped {
-		contents := h.Load(revision)
-		findings := h.checkChanged(h.LoadToCompare(base), contents)
-		if base == nil { // The cluster may have run with them, and needs its backups and restores.
-			findings = slices.DeleteFunc(findings, validate.Finding.Tolerated)
+		old, proposed := h.LoadToCompare(base), h.Load(revision)
+		if old == nil || proposed.whole == (Digest{}) || old.whole != proposed.whole {
+			return h.judge(old, proposed)
 		}
-		h.mu.Lock()
-		h.reserve(len(findings))
-		h.mu.Unlock()
-		return h.stops(contents, findings)
+		if last := h.idle.Load(); last != nil && last.fleet == proposed.whole {
+			return last.stopped
+		}
+		stopped := h.judge(old, proposed)
+		if len(stopped.All)+len(stopped.Clusters) == 0 { // A rule may have timed out.
+			h.idle.Store(&idleVerdict{proposed.whole, stopped})
+		}
+		return stopped
 	})
+}
+
+// idleVerdict is the verdict of every step that leaves a fleet as it is.
+type idleVerdict struct {
+	fleet   Digest
+	stopped validate.Stopped
+}
+
+// judge is Validate without the caches of steps. Old may be nil.
+func (h *History) judge(old, proposed *Contents) validate.Stopped {
+	findings := h.checkChanged(old, proposed)
+	if old == nil { // The cluster may have run with them, and needs its backups and restores.
+		findings = slices.DeleteFunc(findings, validate.Finding.Tolerated)
+	}
+	h.mu.Lock()
+	h.reserve(len(findings))
+	h.mu.Unlock()
+	return h.stops(proposed, findings)
 }
 
 // stops groups the findings of the rules together with those of loading a revision.

@@ -39,7 +39,7 @@ type Selection struct {
 	Ignored []string
 	// Verified is as in Position. It is empty if commits need no signature.
 	Verified string
-	// Steps are the commits after the position that were validated, oldest first.
+	// Steps are the commits after the position that were validated, oldest first. A long backlog has gaps.
 	Steps []Step
 
 	// head is the newest commit that was validated, or empty, and findings are its findings.
@@ -54,7 +54,7 @@ type Selection struct {
 
 // Step is a commit on a cluster's way to the newest one.
 type Step struct {
-	// Base is the last commit before Revision that was not refused.
+	// Base is the last commit before Revision that was validated and not refused.
 	Base, Revision *gitsource.Revision
 	// Findings are why the commit is refused, if it is.
 	Findings []string
@@ -119,7 +119,7 @@ func (h *History) Retrace(cluster string, base *gitsource.Revision, commits []*g
 	return h.walk(cluster, base, commits, Selection{}, Position{Applied: base.Commit, Evidence: evidence}).Steps
 }
 
-// walk validates the commits after base, oldest first.
+// walk validates the commits after base, oldest first. It passes over those that cannot affect the result.
 func (h *History) walk(cluster string, base *gitsource.Revision, commits []*gitsource.Revision, last Selection, at Position) Selection {
 	result := Selection{Verified: h.verified(base.Commit)}
 	if last.Good != nil && last.Good.Revision.Commit == base.Commit {
@@ -134,7 +134,12 @@ func (h *History) walk(cluster string, base *gitsource.Revision, commits []*gits
 	if n := len(result.Steps); n > 0 {
 		previous = result.Steps[n-1]
 	}
-	for _, revision := range commits {
+	backlog := &backlog{history: h, cluster: cluster, commits: commits, at: at}
+	next := 0
+	for n, revision := range commits {
+		if n < next {
+			continue
+		}
 		findings, provisional := h.refusals(cluster, good, revision, at)
 		if provisional {
 			result.evidence = at.Evidence
@@ -145,8 +150,12 @@ func (h *History) walk(cluster string, base *gitsource.Revision, commits []*gits
 		step.Pull = len(result.Steps) == 0 && len(revision.Parents) > 1 && revision.Parents[0] != base.Commit
 		result.Steps = append(result.Steps, step)
 		previous = step
-		if len(findings) == 0 {
-			good, result.Ignored = revision, ignored(h.Validate(good, revision), cluster)
+		if step.Refused() {
+			continue
+		}
+		good, result.Ignored = revision, ignored(h.Validate(good, revision), cluster)
+		if step.Touches {
+			next = backlog.nextAfter(n)
 		}
 	}
 	result.Good, result.Refused = h.Load(good), result.findings
