@@ -21,6 +21,14 @@ type Proposal struct {
 	Problems []schema.Problem
 }
 
+// Only returns the part of the fleet that one cluster's configs are rendered from, or the whole fleet if cluster is empty.
+func (p Proposal) Only(cluster string) *schema.Fleet {
+	if cluster == "" {
+		return p.Fleet
+	}
+	return onlyCluster(p.Fleet, cluster)
+}
+
 // Propose applies the changes from fork to branch onto base, object by object, so an outdated
 // branch does not delete or revert anything. An object that cannot be decoded on the branch counts
 // as unchanged, and its problem is reported.

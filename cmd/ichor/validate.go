@@ -138,8 +138,8 @@ func (a *app) renderConfigs(f *validateFlags, c *change.Change, identities *seal
 	if f.noRender {
 		return validate.Rendering{}, nil
 	}
-	fleet := c.Proposal.Fleet
-	configs, err := validate.RenderChange(c.Old, fleet, identities, c.History)
+	fleet, rendered := c.Proposal.Fleet, c.Proposal.Only(f.only)
+	configs, err := validate.RenderChange(c.Old, rendered, identities, c.History)
 	if err != nil {
 		return configs, cannot(err, "this is a bug in ichor; please report it")
 	}
@@ -148,7 +148,7 @@ func (a *app) renderConfigs(f *validateFlags, c *change.Change, identities *seal
 	if configs.Sealed > 0 {
 		fmt.Fprintf(a.err, "%s checked without encrypted patches; set --age-identity FILE to decrypt them\n", plural.Count(configs.Sealed, "config"))
 	}
-	if made := len(fleet.Clusters) - len(configs.Opened); made > 0 && identities.Len() > 0 {
+	if made := len(rendered.Clusters) - len(configs.Opened); made > 0 && identities.Len() > 0 {
 		fmt.Fprintf(a.err, "%s rendered with placeholder secrets, because no identity decrypts the real ones\n", plural.Count(made, "cluster"))
 	}
 	return configs, nil

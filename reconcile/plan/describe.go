@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"sort"
 	"strings"
 
 	"ichor.maesh.dev/internal/text/plural"
@@ -95,15 +94,14 @@ func machineNames(in reconcile.Input, f reconcile.Forecast) []string {
 			names = append(names, name)
 		}
 	}
-	sort.Slice(names, func(i, j int) bool {
-		a, b := in.Cluster.Machine(names[i]), in.Cluster.Machine(names[j])
-		if a.Spec.Role != b.Spec.Role {
-			return a.Spec.Role == schema.RoleControlPlane
-		}
-		return names[i] < names[j]
-	})
+	slices.SortFunc(names, func(a, b string) int { return controlPlanesFirst(in.Cluster.Machine(a), in.Cluster.Machine(b)) })
 	slices.Sort(gone)
 	return append(names, gone...)
+}
+
+// controlPlanesFirst orders machines by role, and then by name.
+func controlPlanesFirst(a, b *schema.TalosMachine) int {
+	return cmp.Or(cmp.Compare(a.Spec.Role, b.Spec.Role), cmp.Compare(a.Metadata.Name, b.Metadata.Name))
 }
 
 // machine is what happens to one machine.

@@ -37,9 +37,8 @@ func (p *planner) compareShared() {
 	})
 }
 
-// compareDocuments compares the cluster's own documents, and notes what such a comparison cannot show.
-func (c *clusterPlan) compareDocuments() {
-	c.out.Edits, c.out.Warnings = c.compare(func(cluster string) bool { return cluster == c.name })
+// describeEdits relates the cluster's edits to its forecast, and notes what comparing documents cannot show.
+func (c *clusterPlan) describeEdits() {
 	c.out.markDescribed(c.forecastsOperations, c.state)
 	switch look := c.options.Look; {
 	case look == nil && c.hasBase && len(c.out.Steps)+len(c.out.Warnings) > 0:

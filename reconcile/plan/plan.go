@@ -109,6 +109,7 @@ func Of(ctx context.Context, change Change, options Options) (*Report, error) {
 	if p.report.Findings == nil {
 		p.report.Findings = []validate.Finding{}
 	}
+	p.compareShared()
 	for _, name := range inRolloutOrder(p.clusters(), change.Proposed) {
 		cluster, err := p.cluster(nodeproxy.Select(ctx, name), name)
 		if err != nil {
@@ -116,7 +117,6 @@ func Of(ctx context.Context, change Change, options Options) (*Report, error) {
 		}
 		p.report.Clusters = append(p.report.Clusters, cluster)
 	}
-	p.compareShared()
 	p.conclude()
 	return p.report, nil
 }
@@ -173,6 +173,7 @@ func (p *planner) cluster(ctx context.Context, name string) (Cluster, error) {
 		return Cluster{}, err
 	}
 	c.refusals()
+	c.out.Edits, c.out.Warnings = c.compare(func(cluster string) bool { return cluster == name })
 	switch {
 	case len(c.out.Refused) > 0:
 		c.out.Reason, c.out.Message = "RevisionRefused", "Ichor would refuse this change and stay on the previous revision"
@@ -182,6 +183,10 @@ func (p *planner) cluster(ctx context.Context, name string) (Cluster, error) {
 		}
 	case after == nil:
 		c.removed()
+	case c.isUntouched():
+		if err := c.untouched(ctx, before); err != nil {
+			return Cluster{}, err
+		}
 	default:
 		if before == nil && p.options.Look == nil {
 			c.out.Change = "new"
@@ -191,7 +196,7 @@ func (p *planner) cluster(ctx context.Context, name string) (Cluster, error) {
 		}
 	}
 	c.documents()
-	c.compareDocuments()
+	c.describeEdits()
 	if err := c.markDeadFields(); err != nil {
 		return Cluster{}, err
 	}

@@ -180,7 +180,7 @@ func TestWhatHappensToEachMachine(t *testing.T) {
 		steps   int
 		text    string
 	}{
-		{"nothing changes", func(*repository) {}, "w-1", "nothing Ready", 0, "5 machines are unchanged"},
+		{"nothing changes", func(*repository) {}, "w-1", "nothing Unchanged", 0, "5 machines are unchanged"},
 		{"a live change is tried and kept on each", func(r *repository) { r.spec(live) }, "w-2", "live Ready", 10, "5 machines change without a reboot"},
 		{"a change that needs a reboot is stored, and the machines are rebooted one by one", func(r *repository) {
 			r.spec("  patches: {worker: [{inline: {machine: {kernel: {modules: [{name: x}]}, env: {A: b}}}}]}\n")

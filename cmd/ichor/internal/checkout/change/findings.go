@@ -7,7 +7,6 @@ import (
 
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/rule/reuse"
-	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/plan"
 	"ichor.maesh.dev/schema"
@@ -24,7 +23,7 @@ func PlanFindings(ctx context.Context, engine *validate.Engine, c *Change, bases
 		maps.Copy(removals, reconcile.RemovalOutcomes(state))
 		running = append(running, validate.WithRunning(name, reconcile.RunningVersions(state)))
 	}
-	findings, err := judgeAsAgent(engine, c, bases, options.Identities, append(running, validate.WithRemovalOutcomes(removals)))
+	findings, err := judgeAsAgent(engine, c, bases, options, append(running, validate.WithRemovalOutcomes(removals)))
 	if err != nil {
 		return nil, err
 	}
@@ -39,9 +38,9 @@ func PlanFindings(ctx context.Context, engine *validate.Engine, c *Change, bases
 }
 
 // judgeAsAgent validates each cluster with a refused base against the commit that it stays on.
-func judgeAsAgent(engine *validate.Engine, c *Change, refused map[string]plan.RefusedBase, identities *sealed.Identities,
+func judgeAsAgent(engine *validate.Engine, c *Change, refused map[string]plan.RefusedBase, asked plan.Options,
 	options []validate.Option) ([]validate.Finding, error) {
-	findings, err := judge(engine, c, identities, options)
+	findings, err := judge(engine, c, asked, options)
 	if err != nil {
 		return nil, err
 	}
@@ -49,7 +48,7 @@ func judgeAsAgent(engine *validate.Engine, c *Change, refused map[string]plan.Re
 		if base.Applied == nil {
 			continue
 		}
-		own, err := judge(engine, c.From(base), identities, options)
+		own, err := judge(engine, c.From(base), asked, options)
 		if err != nil {
 			return nil, err
 		}
@@ -60,17 +59,17 @@ func judgeAsAgent(engine *validate.Engine, c *Change, refused map[string]plan.Re
 	return findings, nil
 }
 
-// judge gives every finding about a change, as validate does.
-func judge(engine *validate.Engine, c *Change, identities *sealed.Identities, options []validate.Option) ([]validate.Finding, error) {
+// judge gives every finding about a change, as validate does. It renders only the clusters that the plan is for.
+func judge(engine *validate.Engine, c *Change, asked plan.Options, options []validate.Option) ([]validate.Finding, error) {
 	old, proposal := c.Old, c.Proposal
 	findings := append(validate.FromProblems(proposal.Problems), proposal.Findings...)
 	findings = append(findings, c.CheckRules(engine, options)...)
-	configs, err := validate.RenderChange(old, proposal.Fleet, identities, c.History)
+	configs, err := validate.RenderChange(old, proposal.Only(asked.Cluster), asked.Identities, c.History)
 	if err != nil {
 		return nil, err
 	}
 	findings = append(findings, configs.Findings...)
-	engine.TolerateReverts(findings, proposal.Fleet, identities, c.History)
+	engine.TolerateReverts(findings, proposal.Fleet, asked.Identities, c.History)
 	validate.Sort(findings)
 	return findings, nil
 }
