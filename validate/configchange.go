@@ -73,6 +73,16 @@ func ChangedClusters(old, proposed *schema.Fleet) map[string]bool {
 	return changed
 }
 
+// ChangedPart returns a fleet with only the [ChangedClusters] of proposed and their machines.
+func ChangedPart(old, proposed *schema.Fleet) *schema.Fleet {
+	changed := ChangedClusters(old, proposed)
+	return &schema.Fleet{
+		Tree:     proposed.Tree,
+		Clusters: xslices.Filter(proposed.Clusters, func(c *schema.TalosCluster) bool { return changed[c.Metadata.Name] }),
+		Machines: xslices.Filter(proposed.Machines, func(m *schema.TalosMachine) bool { return changed[m.Spec.ClusterRef.Name] }),
+	}
+}
+
 // NewConfigFindings returns the errors of RenderConfigs for one cluster whose cause old does not
 // have. If old is nil, nothing shows what the machines already run, so only RuleConfig is reported.
 func NewConfigFindings(old, proposed *schema.Fleet, cluster string, identities *sealed.Identities) ([]Finding, error) {

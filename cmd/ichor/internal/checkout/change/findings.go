@@ -59,12 +59,17 @@ func judgeAsAgent(engine *validate.Engine, c *Change, refused map[string]plan.Re
 	return findings, nil
 }
 
-// judge gives every finding about a change, as validate does. It renders only the clusters that the plan is for.
+// judge gives every finding about a change, as validate does. It renders only the cluster that the plan is
+// for or, offline, those whose configs can differ.
 func judge(engine *validate.Engine, c *Change, asked plan.Options, options []validate.Option) ([]validate.Finding, error) {
 	old, proposal := c.Old, c.Proposal
 	findings := append(validate.FromProblems(proposal.Problems), proposal.Findings...)
 	findings = append(findings, c.CheckRules(engine, options)...)
-	configs, err := validate.RenderChange(old, proposal.Only(asked.Cluster), asked.Identities, c.History)
+	rendered := proposal.Only(asked.Cluster)
+	if asked.Look == nil && asked.Cluster == "" {
+		rendered = validate.ChangedPart(old, rendered)
+	}
+	configs, err := validate.RenderChange(old, rendered, asked.Identities, c.History)
 	if err != nil {
 		return nil, err
 	}
