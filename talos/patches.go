@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -243,7 +242,7 @@ func content(document *yaml.Node) *yaml.Node {
 // words gives the parser's or patcher's own words, but not of a sealed patch: they may quote it.
 func (p *loadedPatch) words(err error, instead string) error {
 	if p.sealed {
-		return fmt.Errorf("%s (details are hidden because the file is encrypted; view it with 'age -d -i IDENTITY %s')", instead, path.Base(p.name))
+		return fmt.Errorf("%s (details are hidden because the file is encrypted; open it with 'ichor secrets edit %s')", instead, p.name)
 	}
 	return err
 }

@@ -106,7 +106,11 @@ func (c credential) save(replace bool) error {
 // keyNeedsFile refuses to print a key to a terminal, before anything is asked or opened.
 func (a *app) keyNeedsFile(out, what string) error {
 	if out == "" && a.printsToTerminal() {
-		return usageError(fmt.Errorf("refusing to print a %s to a terminal, because it contains a private key", what), "set --out FILE")
+		alternative := ""
+		if what == "kubeconfig" {
+			alternative = ", or --merge"
+		}
+		return usageError(fmt.Errorf("refusing to print a %s to a terminal, because it contains a private key", what), "set --out FILE"+alternative)
 	}
 	return nil
 }
@@ -126,7 +130,7 @@ func (a *app) writeCredential(c credential) error {
 	}
 	old, err := readAtMost(c.out, maxSecretFile) // a pipe would be waited for
 	if err == nil && !c.replaces(old, c.cluster) {
-		return answerNo(fmt.Errorf("%s already exists and is not a %s for %s only", c.out, c.what, a.clean(c.cluster)), "write to another file, and "+c.merge)
+		return answerNo(fmt.Errorf("%s already exists and is not a %s for %s only", c.out, c.what, a.clean(c.cluster)), "write to another file, "+c.merge)
 	}
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return cannot(fmt.Errorf("cannot read %s: %w", c.out, err), "write to another file")

@@ -12,9 +12,12 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 
+	"ichor.maesh.dev/cmd/ichor/internal/checkout/kubemerge"
+	"ichor.maesh.dev/cmd/ichor/internal/checkout/userconfig"
 	"ichor.maesh.dev/internal/network/nodeproxy"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )
 
@@ -24,7 +27,7 @@ type kubeconfigFlags struct {
 	identities       []string
 	groups           []string
 	life             time.Duration
-	nextCA           bool
+	nextCA, merge    bool
 
 	exec, execCredential     bool
 	oidcIssuer, oidcClientID string
@@ -40,14 +43,17 @@ func (a *app) kubeconfigCommand() *cobra.Command {
 		Long: `Issues a client certificate from the cluster's Kubernetes CA. It contacts a node only during a
 rotation of that CA. The server is the cluster's spec.endpoint. Files are written with mode 0600.
 
+With --merge, the cluster is added to your kubeconfig (KUBECONFIG, ~/.kube/config or --out), and
+becomes its current context. If another cluster has its name there, it gets a suffix such as -1.
+
 The default group, system:masters, bypasses RBAC. The certificate can be revoked only by rotating
 the CA.
 
 With --exec, the kubeconfig holds no key: kubectl runs Ichor to renew the certificate, which needs
 the checkout and the age identity. With --oidc-issuer, it holds no key and needs neither: each
 user signs in with the kubelogin plugin, so the file can be shared.`,
-		Example: `  ichor kubeconfig prod --age-identity key.txt --user alice@example.com --out ~/prod.kubeconfig
-  ichor kubeconfig prod --exec --out ~/.kube/prod
+		Example: `  ichor kubeconfig prod --exec --merge
+  ichor kubeconfig prod --age-identity key.txt --user alice@example.com --out ~/prod.kubeconfig
   ichor kubeconfig prod --oidc-issuer https://id.example.com --oidc-client-id kubernetes --out prod.kubeconfig`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error { return a.kubeconfig(cmd, f, args[0]) },
@@ -60,10 +66,11 @@ user signs in with the kubelogin plugin, so the file can be shared.`,
 	flags.DurationVar(&f.life, "ttl", time.Hour, "lifetime of the certificate, at most 24h")
 	flags.BoolVar(&f.nextCA, "next-ca", false, "use the CA of the next secrets bundle, during a rotation (default: ask the control planes)")
 	flags.StringVar(&f.out, "out", "", "output file (default: standard output, unless it is a terminal)")
+	flags.BoolVar(&f.merge, "merge", false, "add the cluster to your kubeconfig, or refresh it there")
 	flags.BoolVar(&f.exec, "exec", false, "write a kubeconfig that renews its certificate by running Ichor")
 	flags.StringVar(&f.oidcIssuer, "oidc-issuer", "", "write a kubeconfig that signs in with this OpenID Connect provider")
 	flags.StringVar(&f.oidcClientID, "oidc-client-id", "", "ID of a public client at the provider")
-	flags.StringVar(&f.oidcSecretFile, "oidc-shared-secret-file", "", "file with a client secret to put in the kubeconfig, as Google's desktop clients need; requires --out")
+	flags.StringVar(&f.oidcSecretFile, "oidc-shared-secret-file", "", "file with a client secret to put in the kubeconfig, as Google's desktop clients need; requires --out or --merge")
 	flags.StringSliceVar(&f.oidcScopes, "oidc-scope", []string{"email"}, "scope to request besides openid (may be repeated)")
 	flags.BoolVar(&f.execCredential, "exec-credential", false, "print a certificate for kubectl")
 	flags.Lookup("exec-credential").Hidden = true
@@ -80,7 +87,7 @@ func (a *app) kubeconfig(cmd *cobra.Command, f *kubeconfigFlags, name string) er
 		return a.printCredential(cmd, f, name)
 	case oidc && (f.exec || cmd.Flags().Changed("group")):
 		return usageError(errors.New("--oidc-issuer cannot be used with --exec or --group"), "omit them; the provider names the user and the groups")
-	case !oidc && !f.exec:
+	case !oidc && !f.exec && !f.merge:
 		if err := a.keyNeedsFile(f.out, "kubeconfig"); err != nil {
 			return err
 		}
@@ -89,7 +96,7 @@ func (a *app) kubeconfig(cmd *cobra.Command, f *kubeconfigFlags, name string) er
 	if err != nil {
 		return err
 	}
-	c := credential{out: f.out, what: "kubeconfig", cluster: name, replaces: onlyKubernetes, merge: "list both in KUBECONFIG, separated by a colon"}
+	c := credential{out: f.out, what: "kubeconfig", cluster: name, replaces: onlyKubernetes, merge: "or add --merge if it is a kubeconfig"}
 	switch {
 	case oidc:
 		f.user = "oidc"
@@ -106,18 +113,39 @@ func (a *app) kubeconfig(cmd *cobra.Command, f *kubeconfigFlags, name string) er
 	if proxy, _ := nodeproxy.Of(nodeproxy.Select(cmd.Context(), name)); proxy != nil && !oidc {
 		issued.cluster.ProxyURL = proxy.URL()
 	}
+	c.public = c.life == 0 && f.oidcSecretFile == ""
+	if f.merge {
+		return a.mergeKubeconfig(c, kubemerge.Access{ClusterID: issued.clusterID, ClusterName: name, UserName: f.user,
+			Cluster: issued.cluster, User: issued.user, Secret: !c.public})
+	}
 	if c.text, err = kubeconfigText(name, f.user, issued.cluster, issued.user); err != nil {
 		return cannot(err, "")
 	}
-	c.public = c.life == 0 && f.oidcSecretFile == ""
 	return a.writeCredential(c)
+}
+
+func (a *app) mergeKubeconfig(c credential, access kubemerge.Access) error {
+	files := []string{c.out}
+	if c.out == "" {
+		files = kubemerge.Files(a.getenv, userconfig.Home(a.getenv))
+	}
+	merged, err := kubemerge.Merge(files, access)
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(a.err, "Merged %s into %s; the current context is %s\n", a.clean(c.cluster), a.clean(merged.File), a.clean(merged.Context))
+	if c.life > 0 {
+		fmt.Fprintf(a.err, "Its certificate expires at %s; with --exec, it renews itself\n", a.clock.Now().Add(c.life).UTC().Format(time.RFC3339))
+	}
+	return nil
 }
 
 // kubernetesAccess is a cluster's server and a certificate for it.
 type kubernetesAccess struct {
-	cluster *clientcmdapi.Cluster
-	user    *clientcmdapi.AuthInfo
-	expires time.Time
+	clusterID string
+	cluster   *clientcmdapi.Cluster
+	user      *clientcmdapi.AuthInfo
+	expires   time.Time
 }
 
 func (a *app) issueKubernetes(cmd *cobra.Command, f *kubeconfigFlags, name string) (*kubernetesAccess, error) {
@@ -142,7 +170,8 @@ func (a *app) mintKubernetes(f *kubeconfigFlags, endpoint string, bundle *talos.
 		return nil, cannot(fmt.Errorf("encoding the key of the kubeconfig: %w", err), "")
 	}
 	return &kubernetesAccess{
-		cluster: &clientcmdapi.Cluster{Server: endpoint, CertificateAuthorityData: bundle.KubernetesCA()},
+		clusterID: schema.ClusterID(bundle.ClusterID()),
+		cluster:   &clientcmdapi.Cluster{Server: endpoint, CertificateAuthorityData: bundle.KubernetesCA()},
 		user: &clientcmdapi.AuthInfo{
 			ClientCertificateData: pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: minted.Leaf.Raw}),
 			ClientKeyData:         pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key}),

@@ -39,12 +39,12 @@ type secretsFlags struct {
 func (a *app) secretsCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "secrets",
-		Short: "Generate, import, encrypt and rotate secrets",
+		Short: "Generate, import, encrypt, edit and rotate secrets",
 		Long: `Secrets are encrypted with age to the nearest recipients.txt, which lists one age or SSH public
-key per line. These commands never write plaintext to disk.`,
+key per line. Only edit writes plaintext to disk, while the editor runs.`,
 	}
-	cmd.AddCommand(a.secretsGenerateCommand(), a.secretsImportCommand(), a.secretsSealCommand(), a.secretsRegistryCommand(),
-		a.secretsRekeyCommand(), a.secretsRotateCommand())
+	cmd.AddCommand(a.secretsGenerateCommand(), a.secretsImportCommand(), a.secretsSealCommand(), a.secretsEditCommand(),
+		a.secretsRegistryCommand(), a.secretsRekeyCommand(), a.secretsRotateCommand())
 	return cmd
 }
 
@@ -126,7 +126,7 @@ func (a *app) secretsSealCommand() *cobra.Command {
 		Short: "Encrypt a file, such as S3 credentials or a patch",
 		Long: `Writes an encrypted copy of FILE with the extension .age, or to --out. Use - with --out to read
 standard input. The original is excluded from Git commits. Delete it afterwards.`,
-		Example: "  ichor secrets seal clusters/prod/s3.yaml\n  ichor secrets seal --force clusters/prod/s3.yaml   # rotate: replace s3.age",
+		Example: "  ichor secrets seal clusters/prod/s3.yaml",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
 			if f.out == "" && args[0] == "-" {
@@ -142,7 +142,7 @@ standard input. The original is excluded from Git commits. Delete it afterwards.
 				return err
 			}
 			if sealed.IsSealed(data) {
-				return answerNo(fmt.Errorf("%s is already encrypted", args[0]), "to re-encrypt it for the current "+
+				return answerNo(fmt.Errorf("%s is already encrypted", args[0]), "to change it, run 'ichor secrets edit'; to re-encrypt it for the current "+
 					"recipients.txt, run 'ichor secrets rekey'")
 			}
 			if _, err := os.Lstat(f.out); err == nil && !f.force {

@@ -72,7 +72,7 @@ func (a *app) talosconfig(cmd *cobra.Command, f *talosconfigFlags, name string) 
 		return cannot(err, "")
 	}
 	return a.writeCredential(credential{out: f.out, what: "talosconfig", cluster: name, life: f.life, text: text, replaces: onlyCluster,
-		merge: "merge it with 'talosctl config merge'"})
+		merge: "and merge it with 'talosctl config merge'"})
 }
 
 func onlyCluster(text []byte, name string) bool {

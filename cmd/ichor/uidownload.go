@@ -41,7 +41,7 @@ func (a *app) downloadKubeconfig(f *uiFlags) operator.Download {
 			issued.cluster.ProxyURL = proxy.URL()
 		}
 		text, err := kubeconfigText(name, options.user, issued.cluster, issued.user)
-		return operator.File{Name: name + ".kubeconfig", Data: text, Note: fmt.Sprintf("It holds a private key, and expires at %s. For one that renews itself, run 'ichor kubeconfig %s --exec'.",
+		return operator.File{Name: name + ".kubeconfig", Data: text, Note: fmt.Sprintf("It holds a private key, and expires at %s. For one that renews itself, run 'ichor kubeconfig %s --exec --merge'.",
 			issued.expires.UTC().Format("15:04 UTC"), name)}, err
 	}
 }

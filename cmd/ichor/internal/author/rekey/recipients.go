@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"slices"
 
+	"ichor.maesh.dev/cmd/ichor/internal/checkout/change"
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/problem/failure"
 	"ichor.maesh.dev/internal/secret/sealed"
@@ -25,6 +26,14 @@ func RecipientsFor(tree fs.FS, name string) (string, []sealed.Recipient, error) 
 		return "", nil, failure.New(err, "nothing was changed")
 	}
 	return list, recipients, nil
+}
+
+// RecipientsChanged reports whether Git shows that a file with the given content was encrypted for
+// other recipients. It is false if Git does not tell.
+func RecipientsChanged(ctx context.Context, repo *change.Repository, name string, content []byte, recipients []sealed.Recipient) bool {
+	file := &File{Name: name, Recipients: recipients, RecipientsBefore: len(recipients), old: content}
+	(&Plan{repo: repo}).compareWithGit(ctx, file)
+	return len(file.Added)+len(file.Removed) > 0
 }
 
 // compareWithGit records the recipients added and removed since the file was committed.

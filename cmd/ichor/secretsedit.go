@@ -1,0 +1,137 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/signal"
+	"slices"
+	"strings"
+	"syscall"
+
+	"github.com/spf13/cobra"
+
+	"ichor.maesh.dev/cmd/ichor/internal/author/editor"
+	"ichor.maesh.dev/cmd/ichor/internal/author/secretedit"
+	"ichor.maesh.dev/cmd/ichor/internal/checkout/userconfig"
+	"ichor.maesh.dev/internal/secret/sealed"
+	"ichor.maesh.dev/internal/text/plural"
+)
+
+type editFlags struct {
+	identities         []string
+	recipients, resume string
+}
+
+func (a *app) secretsEditCommand() *cobra.Command {
+	f := &editFlags{}
+	cmd := &cobra.Command{
+		Use:   "edit FILE",
+		Short: "Edit an encrypted file",
+		Long: `Opens the plaintext in SOPS_EDITOR or EDITOR (default: vim, nano or vi), validates the result, and
+encrypts it for the same recipients. The values of a secrets bundle cannot be changed.
+
+The plaintext is in a private temporary directory until the editor exits. An edit that cannot be
+saved is kept in an encrypted file, for --resume.`,
+		Example: "  ichor secrets edit clusters/prod/patches/registry-ghcr.io.age\n  EDITOR='code --wait' ichor secrets edit clusters/prod/s3.age",
+		Args:    cobra.ExactArgs(1),
+		RunE:    func(cmd *cobra.Command, args []string) error { return a.secretsEdit(cmd.Context(), f, args[0]) },
+	}
+	flags := cmd.Flags()
+	flags.StringSliceVar(&f.identities, "age-identity", nil, "age identity or SSH key file that decrypts secrets (may be repeated)")
+	flags.StringVar(&f.recipients, "recipients", "", "file with one recipient per line (default: the nearest recipients.txt in the checkout)")
+	flags.StringVar(&f.resume, "resume", "", "start from this unsaved edit")
+	return cmd
+}
+
+func (a *app) secretsEdit(ctx context.Context, f *editFlags, name string) error {
+	program, err := editor.Find(a.getenv, a.interactive)
+	if err != nil {
+		return err
+	}
+	identities, err := sealed.LoadIdentities(f.identities...)
+	if err != nil {
+		return cannot(fmt.Errorf("--age-identity: %w", err), "")
+	}
+	file, err := secretedit.Open(ctx, name, secretedit.Options{Identities: identities, Recipients: f.recipients, Home: userconfig.Home(a.getenv), Paths: a.paths})
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	text := file.Plain
+	if f.resume != "" {
+		if _, text, err = secretedit.Decrypt(f.resume, identities); err != nil {
+			return err
+		}
+	}
+	text, err = a.editUntilValid(ctx, program, file, text)
+	changed := !bytes.Equal(text, file.Plain)
+	if err == nil && changed {
+		err = file.Save(text)
+	}
+	switch {
+	case err != nil && changed:
+		return f.setAside(file, name, text, err)
+	case err != nil:
+		return fmt.Errorf("%s was not changed: %w", name, err)
+	case changed:
+		fmt.Fprintf(a.err, "Encrypted %s for %s\n", a.clean(name), plural.Count(len(file.Recipients), "recipient"))
+	default:
+		fmt.Fprintf(a.err, "%s is unchanged\n", a.clean(name))
+	}
+	return nil
+}
+
+// editUntilValid returns the user's last text, even with an error.
+func (a *app) editUntilValid(ctx context.Context, program *editor.Editor, file *secretedit.File, text []byte) ([]byte, error) {
+	for {
+		edited, err := program.Edit(file.PlainName(), text)
+		if err != nil {
+			return text, err
+		}
+		text = edited
+		if bytes.Equal(text, file.Plain) {
+			return text, nil
+		}
+		problems := file.Check(text)
+		if len(problems) == 0 {
+			return text, nil
+		}
+		for _, problem := range problems {
+			fmt.Fprintln(a.err, a.clean(problem.Error()))
+		}
+		if !a.editAgain(ctx) {
+			return text, answerNo(errors.New("the edit is not valid, so nothing was changed"), "")
+		}
+	}
+}
+
+func (a *app) editAgain(ctx context.Context) bool {
+	if !a.interactive {
+		return false
+	}
+	// A Ctrl-C in the editor may have ended ctx already.
+	ctx, stop := signal.NotifyContext(context.WithoutCancel(ctx), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
+	defer stop()
+	fmt.Fprint(a.err, "Edit again? [Y/n] ")
+	answer, err := a.readLine(ctx)
+	return err == nil && !slices.Contains([]string{"n", "no"}, strings.ToLower(answer))
+}
+
+// setAside keeps an edit that was not saved, and adds the way back to it to the error.
+func (f *editFlags) setAside(file *secretedit.File, name string, text []byte, cause error) error {
+	kept, err := file.SetAside(text)
+	if err != nil {
+		return fmt.Errorf("%w; cannot keep your edit: %w", cause, err)
+	}
+	command := "ichor secrets edit " + quoted(name) + " --resume " + quoted(kept)
+	if f.recipients != "" {
+		command += " --recipients " + quoted(f.recipients)
+	}
+	for _, identity := range f.identities {
+		command += " --age-identity " + quoted(identity)
+	}
+	return &exitError{code: asExit(cause).code, err: cause, hint: "your edit is kept, encrypted; to continue it, run: " + command}
+}
