@@ -16,11 +16,11 @@ import (
 	"ichor.maesh.dev/internal/git/gitexec"
 )
 
-// withoutFleet lists the commands that read no fleet, or only the files that their arguments name.
+// withoutFleet lists the commands that read no fleet, or only what belongs to the files that their arguments name.
 // Every other command must find the fleet in the common way.
 var withoutFleet = []string{
 	"agent", "config", "flags", "import", "init", "op sign", "op verify", "operation sign", "operation verify",
-	"policy test", "schema", "secrets generate", "secrets import", "secrets seal", "version",
+	"policy test", "schema", "secrets edit", "secrets generate", "secrets import", "secrets seal", "version",
 }
 
 // fleetCommands returns the words of every command that reads a fleet.

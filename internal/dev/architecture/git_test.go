@@ -20,6 +20,7 @@ var starters = map[string]string{
 	"internal/git/gitexec.Command":            `"git"`,
 	"cmd/ichor/internal/author/importer.SOPS": `"sops"`,
 	"backup/internal/childprocess.Run":        "self",
+	"cmd/ichor/internal/author/editor.Edit":   "e.command[0]",
 }
 
 // A git command that is built elsewhere inherits GIT_DIR from a hook, and reads the wrong repository.
