@@ -410,7 +410,12 @@ func AgreeShards(ctx context.Context, store Store, shards int) error {
 		if !errors.Is(err, ErrConflict) && !errors.Is(err, ErrUnacknowledged) {
 			return fmt.Errorf("recording the number of shards: %w", err)
 		}
-		if there, err = ReadShards(ctx, store); err != nil {
+		writeErr := err
+		there, err = ReadShards(ctx, store)
+		if errors.Is(err, ErrNotFound) {
+			return fmt.Errorf("recording the number of shards: %w", writeErr)
+		}
+		if err != nil {
 			return err
 		}
 	} else if err != nil {

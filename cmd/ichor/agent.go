@@ -23,11 +23,9 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/access"
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/setting"
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/watched"
-	"ichor.maesh.dev/cmd/ichor/internal/operate/preflight"
 	"ichor.maesh.dev/cmd/ichor/internal/screen"
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/file/userfile"
-	"ichor.maesh.dev/internal/helper/sleep"
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/operation"
@@ -39,20 +37,18 @@ import (
 
 // agentFlags are the agent's command line.
 type agentFlags struct {
-	state    stateFlags
-	git      gitsource.Config
-	interval time.Duration
-	once     bool
-	shards   int
-	single   bool
-	// unconditional is set if the state backend was found to lack conditional writes.
-	unconditional bool
-	trusted       []string
-	logFormat     string
-	logLevel      string
-	timeScale     float64
-	allowRewind   bool
-	spool         string
+	state       stateFlags
+	git         gitsource.Config
+	interval    time.Duration
+	once        bool
+	shards      int
+	single      bool
+	trusted     []string
+	logFormat   string
+	logLevel    string
+	timeScale   float64
+	allowRewind bool
+	spool       string
 	// backups are the destinations for which the agent's own keys serve.
 	backups []string
 	// backupRoot is the directory below which backups may be stored.
@@ -156,46 +152,14 @@ func (a *app) runAgent(ctx context.Context, f *agentFlags, once func(context.Con
 	}
 	requests := &statefile.Requests{}
 	f.state.requests, f.web.config.Requests = requests, requests
-	store, err := f.state.open(ctx, scrubber, true)
-	if err != nil {
-		return err
-	}
-	defer store.Close()
-	page := &page{}
-	if !f.once {
-		f.web.config.CommitURL = f.commitURL()
-		if page, err = f.web.serve(ctx, a.clock, log, scrubber); err != nil {
-			return err
-		}
-		defer page.stop()
-	}
-	if err := f.awaitStore(ctx, a, store, log, scrubber, page.waiting); err != nil || ctx.Err() != nil {
-		return err
-	}
-	if f.unconditional {
-		store = statefile.EmulateConditions(store)
-	}
 	f.git.AllowRewind = f.allowRewind
 	f.hideGitSecrets(scrubber)
-	if f.checkout == nil {
-		if err := watched.PinBranch(ctx, &f.git, slices.Contains(a.configured, "repo"), store, log); err != nil {
-			return err
-		}
-	}
-	gitConfig := f.git
-	gitConfig.Cache = cmp.Or(f.clone, filepath.Join(f.git.Cache, "git"))
-	source, err := gitsource.Open(gitConfig, a.clock)
-	if err != nil {
-		return cannot(scrubber.Error(err), "")
-	}
-	defer source.Close()
-	if err := access.CheckProxyClusters(ctx, store, source, f.git.Paths); err != nil {
+	start := &startup{flags: f, app: a, log: log, scrubber: scrubber, page: &page{}}
+	defer start.close()
+	if started, err := start.run(ctx); !started {
 		return err
 	}
-	config, err := f.config(ctx, a, store, log, scrubber)
-	if err != nil {
-		return err
-	}
+	config, store, source := start.config, start.store, start.source
 	config.Source, config.TrustedNetworks = source, networks
 	if f.checkout != nil {
 		config.Source = reconcile.WithCommits(source, f.checkout.Revision)
@@ -206,7 +170,7 @@ func (a *app) runAgent(ctx context.Context, f *agentFlags, once func(context.Con
 	if f.once {
 		return once(ctx, agent)
 	}
-	page.attach(agent, store, source)
+	start.page.attach(agent, store, source)
 	return agent.Run(ctx)
 }
 
@@ -302,7 +266,7 @@ func (f *agentFlags) hideGitSecrets(scrubber *scrub.Scrubber) {
 // work puts the leases and the handles on the states into the config.
 func (f *agentFlags) work(ctx context.Context, a *app, config *reconcile.Config, store statefile.Store) error {
 	if err := statefile.AgreeShards(ctx, store, f.shards); err != nil {
-		return cannot(config.Scrubber.Error(err), "start every agent of this state with the same --shards")
+		return cannot(config.Scrubber.Error(err), "")
 	}
 	writer := statefile.NewNonce()
 	for shard := range f.shards {
@@ -374,46 +338,6 @@ func (f *agentFlags) keep(scrubber *scrub.Scrubber, store statefile.Store) (*rec
 		return nil, cannot(err, "set --spool to a private directory on disk")
 	}
 	return &reconcile.Backups{Opener: places, Spool: spool, Limits: keeper.NewLimits(takesAtOnce)}, nil
-}
-
-// storeRetry is how often a store that can't be reached when the agent starts is tried again.
-const storeRetry = 5 * time.Second
-
-// awaitStore is prove for an agent that stays: it waits, and says so once, while the store can't be reached.
-func (f *agentFlags) awaitStore(ctx context.Context, a *app, store statefile.Store, log *slog.Logger, scrubber *scrub.Scrubber,
-	waiting func(why string)) error {
-	for said := false; ; said = true {
-		err := f.prove(ctx, store, log, scrubber)
-		if f.once || !errors.Is(err, statefile.ErrUnavailable) || ctx.Err() != nil {
-			return err
-		}
-		waiting("waiting for the state backend: " + err.Error())
-		if !said {
-			log.Error("waiting for the state backend; reconciliation has not started", "problem", err)
-		}
-		if sleep.For(ctx, a.clock, storeRetry) != nil {
-			return nil
-		}
-	}
-}
-
-// prove refuses a store that doesn't honour conditions.
-func (f *agentFlags) prove(ctx context.Context, store statefile.Store, log *slog.Logger, scrubber *scrub.Scrubber) error {
-	result, err := statefile.Probe(ctx, store)
-	switch {
-	case err == nil:
-		if skew := result.LocalTime.Sub(result.StoreTime); !result.StoreTime.IsZero() && (skew > 5*time.Minute || skew < -5*time.Minute) {
-			log.Warn("the local clock and the state backend's clock differ by more than 5 minutes", "difference", skew.Round(time.Second))
-		}
-		return nil
-	case errors.Is(err, statefile.ErrNoConditions) && f.single:
-		f.unconditional = true
-		log.Warn("the state backend does not support conditional writes; no other agent may use this state (--single-agent)")
-		return nil
-	case errors.Is(err, statefile.ErrNoConditions):
-		return cannot(scrubber.Error(err), preflight.NoConditionsFix)
-	}
-	return cannot(scrubber.Error(fmt.Errorf("cannot use the state backend: %w", err)), "")
 }
 
 // identities reads the identity files anew each time they changed, so that a corrected one is used without a restart.

@@ -5,6 +5,7 @@ package watched
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"os"
@@ -62,12 +63,18 @@ func PinBranch(ctx context.Context, git *gitsource.Config, repoIsSaved bool, sto
 		git.Branch = branch
 	}
 	if git.Branch == "" {
-		if git.Branch = firstBranch(ctx, checkout, repoIsSaved, store); git.Branch == "" {
+		var err error
+		if git.Branch, err = firstBranch(ctx, checkout, repoIsSaved, store); err != nil {
+			return err
+		}
+		if git.Branch == "" {
 			return nil // A detached HEAD, as in a CI job, has no branch to stay on.
 		}
 	}
-	if err := cmp.Or(os.MkdirAll(git.Cache, 0o700), wholefile.Write(file, []byte(git.Branch+"\n"+checkout.Dir))); err != nil {
-		return failure.New(fmt.Errorf("cannot record the watched branch: %w", err), "set --cache to a writable directory")
+	if pin := git.Branch + "\n" + checkout.Dir; pin != string(pinned) { // A restart must not need free space.
+		if err := cmp.Or(os.MkdirAll(git.Cache, 0o700), wholefile.Write(file, []byte(pin))); err != nil {
+			return failure.New(fmt.Errorf("cannot record the watched branch: %w", err), "set --cache to a writable directory")
+		}
 	}
 	log.Info("watching one branch of the checkout; set --branch to select another", "branch", git.Branch)
 	return nil
@@ -75,9 +82,13 @@ func PinBranch(ctx context.Context, git *gitsource.Config, repoIsSaved bool, sto
 
 // firstBranch returns the branch that the previous agent watched, or main for the settings that an
 // earlier 'ichor init' saved, or else the current one.
-func firstBranch(ctx context.Context, checkout *gitsource.Checkout, repoIsSaved bool, store statefile.Store) string {
+func firstBranch(ctx context.Context, checkout *gitsource.Checkout, repoIsSaved bool, store statefile.Store) (string, error) {
 	var candidates []string
-	if beat, err := access.ReadHeartbeat(ctx, store, ""); err == nil && beat.Branch != nil && beat.Runner != statefile.RunnerApply {
+	beat, err := access.ReadHeartbeat(ctx, store, "")
+	if errors.Is(err, statefile.ErrUnavailable) { // A guess would stay pinned after the outage.
+		return "", fmt.Errorf("cannot read which branch was watched: %w", err)
+	}
+	if err == nil && beat.Branch != nil && beat.Runner != statefile.RunnerApply {
 		candidates = append(candidates, beat.Branch.Name)
 	}
 	if repoIsSaved {
@@ -85,10 +96,10 @@ func firstBranch(ctx context.Context, checkout *gitsource.Checkout, repoIsSaved 
 	}
 	for _, name := range candidates {
 		if _, err := checkout.Revision("refs/heads/" + name); err == nil && name != "" {
-			return name
+			return name, nil
 		}
 	}
-	return worktree.Tree{Dir: checkout.Dir}.Branch(ctx)
+	return worktree.Tree{Dir: checkout.Dir}.Branch(ctx), nil
 }
 
 // SavedCheckout returns the directory of the checkout that the config file names, or "".
