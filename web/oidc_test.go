@@ -7,6 +7,7 @@ import (
 	"net/http/httptest"
 	"net/url"
 	"os"
+	"strings"
 	"testing"
 	"time"
 
@@ -122,6 +123,26 @@ func (b *loginBench) signedIn(next string) (*http.Cookie, *url.URL) {
 	cookies := jar.Cookies(response.Request.URL)
 	require.Len(b.t, cookies, 1)
 	return cookies[0], response.Request.URL
+}
+
+func TestOIDC_ClientWithoutTheGroupsScope(t *testing.T) {
+	b := newLoginBench(t)
+	// refuse answers an attempt as Keycloak does, and returns the scopes that it had asked for.
+	refuse := func(attempt *httptest.ResponseRecorder) (string, *httptest.ResponseRecorder) {
+		require.Equal(t, http.StatusFound, attempt.Code)
+		asked, err := url.Parse(attempt.Header().Get("Location"))
+		require.NoError(t, err)
+		return asked.Query().Get("scope"), b.ask(http.MethodGet, "/auth/callback?error=invalid_scope&state="+asked.Query().Get("state"), func(r *http.Request) {
+			for _, cookie := range attempt.Result().Cookies() {
+				r.AddCookie(cookie)
+			}
+		})
+	}
+	scopes, second := refuse(b.ask(http.MethodGet, "/auth/login", host(strings.TrimPrefix(b.url, "http://"))))
+	require.Equal(t, "openid email profile groups", scopes)
+	scopes, last := refuse(second)
+	require.Equal(t, "openid email profile", scopes)
+	require.Equal(t, http.StatusUnauthorized, last.Code, "there is no third attempt")
 }
 
 func TestOIDC_Sessions(t *testing.T) {

@@ -65,7 +65,11 @@ type Login struct {
 }
 
 // attempt ties the provider's answer to the browser that asked.
-type attempt struct{ Nonce, Verifier, Next string }
+type attempt struct {
+	Nonce, Verifier, Next string
+	// AsksGroups is set if the scope groups was requested.
+	AsksGroups bool
+}
 
 // session names the rule that admitted the user, so that removing the rule ends it.
 type session struct{ User, Rule string }
@@ -106,14 +110,23 @@ func (l *Login) Register(mux *http.ServeMux) {
 }
 
 func (l *Login) start(w http.ResponseWriter, r *http.Request) {
+	l.sendToProvider(w, r, r.URL.Query().Get("next"), true)
+}
+
+// sendToProvider begins an attempt that ends at the path next.
+func (l *Login) sendToProvider(w http.ResponseWriter, r *http.Request, next string, mayAskGroups bool) {
 	ctx, cancel := providerContext(r)
 	defer cancel()
-	state, a := rand.Text(), attempt{Nonce: rand.Text(), Verifier: oauth2.GenerateVerifier(), Next: r.URL.Query().Get("next")}
+	state, a := rand.Text(), attempt{Nonce: rand.Text(), Verifier: oauth2.GenerateVerifier(), Next: next}
 	if !strings.HasPrefix(a.Next, "/") || len(a.Next) > maxNext {
 		a.Next = "/"
 	}
 	_, config, err := l.discover(ctx)
 	if err == nil {
+		if !mayAskGroups {
+			config.Scopes = slices.DeleteFunc(config.Scopes, func(scope string) bool { return scope == groupsScope })
+		}
+		a.AsksGroups = slices.Contains(config.Scopes, groupsScope)
 		err = setCookie(l, w, attemptCookie+state, a, attemptLife)
 	}
 	if err != nil {
@@ -131,6 +144,11 @@ func (l *Login) finish(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	l.deleteCookie(w, attemptCookie+query.Get("state"))
+	// Keycloak lists the scopes of all its clients, and rejects those that this one lacks. A mapper can still supply the groups.
+	if query.Get("error") == "invalid_scope" && a.AsksGroups {
+		l.sendToProvider(w, r, a.Next, false)
+		return
+	}
 	ctx, cancel := providerContext(r)
 	defer cancel()
 	var c claims

@@ -21,6 +21,7 @@ const (
 	// from flooding the provider.
 	discoveryAge = 10 * time.Second
 	maxReply     = 1 << 20
+	groupsScope  = "groups"
 )
 
 // boundedTransport limits the size of the provider's replies.
@@ -69,8 +70,8 @@ func (l *Login) scopes() []string {
 	}
 	scopes := []string{oidc.ScopeOpenID, "email", "profile"}
 	usesGroups := slices.ContainsFunc(l.Allow, func(rule string) bool { return strings.HasPrefix(rule, "group:") })
-	if usesGroups && l.provider.Claims(&metadata) == nil && slices.Contains(metadata.Scopes, "groups") {
-		scopes = append(scopes, "groups")
+	if usesGroups && l.provider.Claims(&metadata) == nil && slices.Contains(metadata.Scopes, groupsScope) {
+		scopes = append(scopes, groupsScope)
 	}
 	return scopes
 }
