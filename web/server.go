@@ -13,7 +13,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/net/netutil"
 	"k8s.io/utils/clock"
 
 	"ichor.maesh.dev/gitsource"
@@ -21,6 +20,7 @@ import (
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/web/internal/login"
 )
 
 // Bounds of a server. A page is made in milliseconds; what takes longer is a client that holds on.
@@ -30,7 +30,6 @@ const (
 	writeTimeout   = 30 * time.Second
 	idleTimeout    = 30 * time.Second
 	maxHeaderBytes = 16 << 10
-	maxConnections = 256
 	// closing is how long requests may take to end once the server is told to stop.
 	closing = 500 * time.Millisecond
 )
@@ -130,7 +129,7 @@ func Listen(config Config) (*Server, error) {
 	s.pacer = newPacer(config.Clock, hookGap, s.poke)
 	s.hook = &hook{secrets: hookSecrets, asked: s.pacer.ask, log: config.Log, said: newThrottle(config.Clock, saidGap)}
 	s.http = &http.Server{
-		Handler: s.access.guard(s.routes()), TLSConfig: secure,
+		Handler: s.access.guard(s.routes()), TLSConfig: secure, ConnState: newConnections().track,
 		ReadHeaderTimeout: headerTimeout, ReadTimeout: readTimeout, WriteTimeout: writeTimeout, IdleTimeout: idleTimeout,
 		MaxHeaderBytes: maxHeaderBytes, DisableGeneralOptionsHandler: true,
 		// What clients do wrong (a scanner's TLS hello, a broken request) is for a verbose log only.
@@ -234,12 +233,11 @@ func (s *Server) Run(ctx context.Context) error {
 	s.http.BaseContext = func(net.Listener) context.Context { return context.WithoutCancel(ctx) }
 	ended := make(chan error, 1)
 	go func() {
-		limited := netutil.LimitListener(s.listener, maxConnections)
 		if s.http.TLSConfig != nil {
-			ended <- s.http.ServeTLS(limited, "", "")
+			ended <- s.http.ServeTLS(s.listener, "", "")
 			return
 		}
-		ended <- s.http.Serve(limited)
+		ended <- s.http.Serve(s.listener)
 	}()
 	select {
 	case err := <-ended:
@@ -258,22 +256,34 @@ func (s *Server) Run(ctx context.Context) error {
 // Close closes the listener of a server on which Run was never called.
 func (s *Server) Close() { _ = s.listener.Close() }
 
-// routes says who answers what. Methods and access were judged before.
+// routes says who answers what. Methods and access were judged before. Each kind of client takes its
+// own turns, so that pages delay no scrape or probe, and anonymous requests delay no page.
 func (s *Server) routes() http.Handler {
 	mux := http.NewServeMux()
-	metrics := s.metricsHandler()
-	s.site().Register(mux)
 	if s.access.login != nil {
-		s.access.login.Register(mux)
+		signIn := http.NewServeMux()
+		s.access.login.Register(signIn)
+		limited := inTurns(signIn)
+		for _, path := range []string{login.PathLogin, login.PathCallback, login.PathLogout} {
+			mux.Handle(path, limited)
+		}
 	}
+	mux.Handle("/metrics", inTurns(s.metricsHandler()))
+	mux.HandleFunc(pathLive, s.live)
+	mux.Handle(pathReady, inTurns(http.HandlerFunc(s.ready)))
+	mux.Handle(pathHook, s.hook)
+	mux.Handle("/", inTurns(s.statusRoutes()))
+	return mux
+}
+
+// statusRoutes serves the pages and the API.
+func (s *Server) statusRoutes() http.Handler {
+	mux := http.NewServeMux()
+	s.site().Register(mux)
 	mux.HandleFunc("/api/v1/status", s.apiStatus)
 	mux.HandleFunc("/api/v1/agent", s.apiAgent)
 	mux.HandleFunc("/api/v1/clusters/{cluster}", s.apiCluster)
 	mux.HandleFunc("/api/v1/clusters/{cluster}/machines/{machine}", s.apiMachine)
-	mux.Handle("/metrics", metrics)
-	mux.HandleFunc(pathLive, s.live)
-	mux.HandleFunc(pathReady, s.ready)
-	mux.Handle(pathHook, s.hook)
 	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
 		refuse(w, r, http.StatusNotFound, "not found; the status page is at /, and docs/output.md lists all paths")
 	})

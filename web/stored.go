@@ -46,6 +46,8 @@ type stored struct {
 	histories map[string]storedHistory
 	// reading is closed when the reading that is under way ends; nil: none is.
 	reading chan struct{}
+	// began is when that reading began, in real time.
+	began time.Time
 }
 
 type storedStatus struct {
@@ -74,8 +76,9 @@ var errNoSealer = errors.New("this agent does not manage the cluster")
 // get gives the status of each cluster of others and of every one that the store holds beside those that the agent works for, as far as they
 // can be read.
 func (s *stored) get(ctx context.Context, others []string, working map[string]bool) map[string]*reconcile.ClusterStatus {
-	if reading := s.begin(others, working); reading != nil {
-		timer := time.NewTimer(s.limit)
+	if reading, began := s.begin(others, working); reading != nil {
+		// Pages take turns, so their waits for one reading must not add up.
+		timer := time.NewTimer(s.limit - time.Since(began))
 		defer timer.Stop()
 		select {
 		case <-reading:
@@ -99,7 +102,7 @@ func (s *stored) get(ctx context.Context, others []string, working map[string]bo
 }
 
 // begin has read what is old, and gives the reading that is under way; nil where nothing is old.
-func (s *stored) begin(others []string, working map[string]bool) <-chan struct{} {
+func (s *stored) begin(others []string, working map[string]bool) (<-chan struct{}, time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	age := listedAge
@@ -109,7 +112,7 @@ func (s *stored) begin(others []string, working map[string]bool) <-chan struct{}
 	list := !s.fresh(s.listed, age)
 	if s.reading == nil && (list || len(s.old(others)) > 0 || len(s.old(without(s.names, working))) > 0) {
 		reading := make(chan struct{})
-		s.reading = reading
+		s.reading, s.began = reading, time.Now()
 		go func() {
 			defer close(reading)
 			s.read(others, working, list)
@@ -118,7 +121,7 @@ func (s *stored) begin(others []string, working map[string]bool) <-chan struct{}
 			s.reading = nil
 		}()
 	}
-	return s.reading
+	return s.reading, s.began
 }
 
 // read reads the named clusters, and then those that only the store knows.
