@@ -56,7 +56,7 @@ var prod = cluster{"prod-id", "prod-secret"}
 
 func bucketAt(t *testing.T, server *s3gateway.Child, prefix string) *statefile.Bucket {
 	t.Helper()
-	bucket, err := statefile.OpenBucket(t.Context(), statefile.S3Config{Endpoint: server.Endpoint, Bucket: "backups", Prefix: prefix,
+	bucket, err := statefile.OpenBucket(t.Context(), statefile.S3Config{Endpoint: server.Endpoint, Bucket: "backups", Prefix: prefix, WriteGap: time.Nanosecond,
 		Credentials: &statefile.S3Credentials{AccessKeyID: access, SecretAccessKey: secret}})
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, bucket.Close()) })

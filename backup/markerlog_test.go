@@ -140,7 +140,7 @@ func TestDestination_WithoutConditionalWrites(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			ctx := t.Context()
 			d, err := backup.OpenDestination(ctx, statefile.S3Config{Endpoint: s3quirks.Start(t, server.Endpoint, access, secret, quirk), Bucket: "backups",
-				Prefix: name, Credentials: &statefile.S3Credentials{AccessKeyID: access, SecretAccessKey: secret}}, prod.owner(t))
+				WriteGap: time.Nanosecond, Prefix: name, Credentials: &statefile.S3Credentials{AccessKeyID: access, SecretAccessKey: secret}}, prod.owner(t))
 			require.NoError(t, err)
 			_, err = d.Probe(ctx)
 			require.NoError(t, err)

@@ -31,7 +31,8 @@ const (
 	digestMetadata = "sha256"
 )
 
-// ErrLocked means that Object Lock prevents deleting the object for now.
+// ErrLocked means that Object Lock prevents deleting the object for now, or that a bucket lock
+// prevents deleting or replacing it.
 var ErrLocked = errors.New("the object is locked")
 
 // Bucket extends a [Store] with support for objects of any size.
@@ -127,7 +128,8 @@ func (b *Bucket) Upload(ctx context.Context, key string, content *io.SectionRead
 	if _, err = b.Stat(ctx, key); err != nil {
 		err = send(ctx, key, content, sums, all)
 	}
-	if err != nil && !errors.Is(err, ErrConflict) && !errors.Is(err, ErrUnacknowledged) {
+	mayExist := errors.Is(err, ErrConflict) || errors.Is(err, ErrUnacknowledged) || errors.Is(err, ErrLocked)
+	if err != nil && !mayExist {
 		return Stat{}, err
 	}
 	stat, statErr := b.Stat(ctx, key)

@@ -11,7 +11,7 @@ import (
 
 // EmulateConditions wraps a store whose conditional writes do not work, and sends it no condition.
 // It checks each one with a read, which excludes other goroutines but not other processes or late
-// requests.
+// requests. On S3, it leaves a second between the writes of one key.
 func EmulateConditions(store Store) Store {
 	return &emulated{Store: store, lacksConditions: func(context.Context) bool { return true }}
 }
@@ -45,6 +45,12 @@ func (s *emulated) Put(ctx context.Context, key string, data []byte, cond If) (s
 		etag, err := putConditionally(ctx, s.Store, key, data, cond)
 		if !errors.Is(err, ErrNoConditions) {
 			return etag, err
+		}
+	}
+	// The wait comes first, because another process can write unnoticed between the check and the write.
+	if paced, ok := s.Store.(pacedStore); ok {
+		if err := paced.awaitGap(ctx, key); err != nil {
+			return "", err
 		}
 	}
 	if err := s.check(ctx, key, cond); err != nil {

@@ -89,6 +89,43 @@ func TestOptionalConditions_KeysThatCannotProbe(t *testing.T) {
 	}
 }
 
+func TestEmulatedWrites_AreASecondApart(t *testing.T) {
+	tier.Integration(t)
+	t.Parallel()
+	server := startS3(t)
+	config := s3ConfigOf(server)
+	withQuirk(t, s3quirks.ReordersQuickWrites())(&config)
+	config.WriteGap = 0 // The default is under test.
+	open := func() statefile.Store {
+		return statefile.EmulateConditions(openS3(t, server, func(c *statefile.S3Config) { *c = config }))
+	}
+	write := func(store statefile.Store, text string, cond statefile.If) string {
+		t.Helper()
+		etag, err := store.Put(t.Context(), "state", []byte(text), cond)
+		require.NoError(t, err)
+		object, err := store.Get(t.Context(), "state", "")
+		require.NoError(t, err)
+		require.Equal(t, text, string(object.Data))
+		return etag
+	}
+	store := open()
+	etag := write(store, "created", statefile.IfAbsent())
+	write(store, "replaced", statefile.IfMatch(etag))
+	etag = write(store, "without a condition", statefile.If{})
+	next := open()
+	write(next, "by the next process", statefile.IfMatch(etag))
+
+	// A lease is released just after it was written, within the deadline of that call.
+	lease, err := statefile.NewLease(next, statefile.LeaseOptions{Holder: "a"})
+	require.NoError(t, err)
+	_, err = lease.Tick(t.Context())
+	require.NoError(t, err)
+	require.NoError(t, lease.Release(t.Context()))
+	released, err := statefile.ReadLease(t.Context(), next, 0)
+	require.NoError(t, err)
+	require.False(t, released.Held)
+}
+
 // cachingStore serves the first version that it read of an object for ever.
 type cachingStore struct {
 	statefile.Store

@@ -56,6 +56,8 @@ type S3Config struct {
 	Use      string
 	// Timeout bounds each call, and each page of a listing; zero is 10 s.
 	Timeout time.Duration
+	// WriteGap separates the writes of one key if conditions are emulated; zero is 1 s.
+	WriteGap time.Duration
 }
 
 type s3Store struct {
@@ -69,6 +71,7 @@ type s3Store struct {
 	dates    *s3http.Dates
 	close    func()
 	etagForm atomic.Int32
+	pacer    *pacer
 	// conditional caches the result of probeConditions.
 	conditional atomic.Pointer[bool]
 }
@@ -124,7 +127,7 @@ func openS3(config S3Config, transport http.RoundTripper) (*s3Store, error) {
 	store := &s3Store{
 		client: client, core: minio.Core{Client: client}, creds: keys, bucket: config.Bucket, prefix: prefix,
 		location: "s3://" + strings.ToLower(endpoint.Host) + "/" + config.Bucket + "/" + strings.TrimSuffix(prefix, "/"),
-		timeout:  config.Timeout, dates: clock, close: func() {},
+		timeout:  config.Timeout, dates: clock, close: func() {}, pacer: newPacer(cmp.Or(config.WriteGap, defaultWriteGap)),
 	}
 	if store.timeout <= 0 {
 		store.timeout = defaultS3Timeout
@@ -326,6 +329,9 @@ func (s *s3Store) wrap(verb, key string, err error) error {
 		if access.message != "" { // Redact first: truncation could split a key.
 			text += fmt.Sprintf("; server message: %.500s", s.creds.redact(access.message))
 		}
+	}
+	if errors.Is(err, ErrLocked) && verb == "writing" {
+		text += "; remove the bucket's lock rule or, for backups, limit it to the prefix " + s.prefix + "etcd-2, which covers only snapshots"
 	}
 	return &storeError{text: s.creds.redact(text), cause: err}
 }

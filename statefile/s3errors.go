@@ -81,11 +81,13 @@ func classifyRead(err error) error {
 		return errors.New("the bucket does not exist; create it, or correct its name")
 	case noSuchKey(response):
 		return ErrNotFound
+	case response.Code == bucketLockCode:
+		return bucketLocked(response)
 	case isDenied(response):
 		return denied(response)
 	case otherRegion(response):
 		return elsewhere(response)
-	case status == http.StatusTooManyRequests, status >= 500 && status != http.StatusNotImplemented:
+	case status == http.StatusTooManyRequests, requestTimedOut(response), status >= 500 && status != http.StatusNotImplemented:
 		return fmt.Errorf("%w: HTTP %d %s", ErrUnavailable, status, response.Code)
 	default:
 		return fmt.Errorf("the store returned HTTP %d %s: %w", status, response.Code, err)
@@ -105,13 +107,15 @@ func classifyWrite(err error, connected bool) error {
 	switch status := response.StatusCode; {
 	case response.Code == minio.NoSuchBucket:
 		return errors.New("the bucket does not exist; create it, or correct its name")
+	case response.Code == bucketLockCode:
+		return bucketLocked(response)
 	case isDenied(response):
 		return denied(response)
 	case otherRegion(response):
 		return elsewhere(response)
 	case noSuchKey(response), status == http.StatusConflict, status == http.StatusPreconditionFailed:
 		return fmt.Errorf("%w (HTTP %d %s)", ErrConflict, status, response.Code)
-	case status == http.StatusTooManyRequests:
+	case status == http.StatusTooManyRequests, requestTimedOut(response):
 		return fmt.Errorf("nothing was written: %w: HTTP %d %s", ErrUnavailable, status, response.Code)
 	case status == http.StatusNotImplemented, status == http.StatusBadRequest && response.Code == "NotImplemented":
 		return fmt.Errorf("%w (HTTP %d %s)", ErrNoConditions, status, response.Code)
@@ -121,6 +125,18 @@ func classifyWrite(err error, connected bool) error {
 	default:
 		return fmt.Errorf("nothing was written: the store returned HTTP %d %s: %w", status, response.Code, err)
 	}
+}
+
+// bucketLockCode is how Cloudflare R2 refuses to replace or delete an object under a bucket lock.
+const bucketLockCode = "ObjectLockedByBucketPolicy"
+
+func bucketLocked(response *minio.ErrorResponse) error {
+	return fmt.Errorf("%w by a bucket lock (HTTP %d %s)", ErrLocked, response.StatusCode, response.Code)
+}
+
+// requestTimedOut reports whether the server gave up before it had the whole request. AWS answers 400 for that.
+func requestTimedOut(response *minio.ErrorResponse) bool {
+	return response.StatusCode == http.StatusRequestTimeout || response.Code == "RequestTimeout"
 }
 
 // noSuchKey says whether the server itself said that there is no object. A 404 without S3's own error is some other server's, in front

@@ -35,6 +35,11 @@ func (s *s3Store) Put(ctx context.Context, key string, data []byte, cond If) (st
 	if _, err := s.creds.get(ctx); err != nil {
 		return "", s.wrap("writing", key, err)
 	}
+	if cond == (If{}) && s.pacer.needed.Load() {
+		if err := s.awaitGap(ctx, key); err != nil {
+			return "", err
+		}
+	}
 	ctx, cancel, late := oneCall(ctx, s.timeout)
 	defer cancel()
 	// Without a connection nothing was sent; with one, anything may have been.
@@ -55,9 +60,15 @@ func (s *s3Store) Put(ctx context.Context, key string, data []byte, cond If) (st
 			s.etagForm.Store(form)
 		}
 	}
+	if err != nil {
+		err = classifyWrite(late(err), connected.Load())
+	}
+	if err == nil || errors.Is(err, ErrUnacknowledged) {
+		s.pacer.wrote(key)
+	}
 	switch {
 	case err != nil:
-		return "", s.wrap("writing", key, classifyWrite(late(err), connected.Load()))
+		return "", s.wrap("writing", key, err)
 	case etag == "":
 		return "", fmt.Errorf("writing %s: %w: %w", s.name(key), errNoETag, ErrUnacknowledged)
 	}

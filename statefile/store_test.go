@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -47,6 +48,7 @@ func s3ConfigOf(server *s3gateway.Child) statefile.S3Config {
 	return statefile.S3Config{
 		Endpoint: server.Endpoint, Bucket: "state", Prefix: fmt.Sprintf("fleet/%d", prefixes.Add(1)),
 		Credentials: &statefile.S3Credentials{AccessKeyID: canaryAccess, SecretAccessKey: canarySecret},
+		WriteGap:    time.Nanosecond,
 	}
 }
 

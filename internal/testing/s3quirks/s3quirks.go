@@ -2,6 +2,7 @@
 package s3quirks
 
 import (
+	"crypto/md5"
 	"fmt"
 	"io"
 	"net/http"
@@ -11,11 +12,12 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/minio/minio-go/v7/pkg/signer"
 )
 
-// Refusal is an S3 error response.
+// Refusal is an S3 error response. With status 200, it acknowledges a write that has no effect.
 type Refusal struct {
 	Status        int
 	Code, Message string
@@ -35,7 +37,12 @@ func Start(t testing.TB, endpoint, access, secret string, quirk Quirk) string {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		headers := len(r.Header)
 		if refusal := quirk(r); refusal != nil {
-			_, _ = io.Copy(io.Discard, r.Body)
+			sum := md5.New()
+			_, _ = io.Copy(sum, r.Body)
+			if refusal.Status == http.StatusOK {
+				w.Header().Set("ETag", fmt.Sprintf(`"%x"`, sum.Sum(nil)))
+				return
+			}
 			w.Header().Set("Retry-After", "0")
 			w.WriteHeader(refusal.Status)
 			fmt.Fprintf(w, "<Error><Code>%s</Code><Message>%s</Message></Error>", refusal.Code, refusal.Message)
@@ -72,6 +79,40 @@ func IgnoresConditions(r *http.Request) *Refusal {
 // RejectsConditions models Backblaze B2.
 func RejectsConditions(r *http.Request) *Refusal {
 	return refuseIf(writes(r) && r.Header.Get("If-Match")+r.Header.Get("If-None-Match") != "", http.StatusNotImplemented, "NotImplemented", "")
+}
+
+// ReordersQuickWrites models Backblaze B2 at its worst. It rejects conditions, and of two writes of
+// a key within a second, it keeps the first.
+func ReordersQuickWrites() Quirk {
+	var mu sync.Mutex
+	written := map[string]time.Time{}
+	return func(r *http.Request) *Refusal {
+		if refusal := RejectsConditions(r); refusal != nil || r.Method != http.MethodPut {
+			return refusal
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		object := r.URL.RequestURI() // The parts of an upload are independent.
+		quick := time.Since(written[object]) < time.Second
+		written[object] = time.Now()
+		return refuseIf(quick, http.StatusOK, "", "")
+	}
+}
+
+// BucketLock models a bucket lock of Cloudflare R2 for the paths with a prefix, which starts with
+// /BUCKET/. An object there can be neither replaced nor deleted.
+func BucketLock(prefix string) Quirk {
+	var created sync.Map
+	return func(r *http.Request) *Refusal {
+		if !writes(r) || !strings.HasPrefix(r.URL.Path, prefix) {
+			return nil
+		}
+		_, exists := created.Load(r.URL.Path)
+		if r.Method == http.MethodPut && r.URL.RawQuery == "" {
+			created.Store(r.URL.Path, true)
+		}
+		return refuseIf(exists, http.StatusConflict, "ObjectLockedByBucketPolicy", "The object is locked by the bucket policy.")
+	}
 }
 
 // RejectsQuotedETags models a bucket of Ceph RGW 16.2 without versioning.

@@ -53,6 +53,8 @@ func (c *checker) checkState(ctx context.Context) Result {
 		return warned(where+" lacks conditional writes", "never run a second agent on this state")
 	case errors.Is(err, statefile.ErrNoConditions):
 		return failed(err, NoConditionsFix)
+	case errors.Is(err, statefile.ErrLocked):
+		return failed(err, "remove the bucket's lock rule from the state's prefix")
 	case err != nil:
 		return failed(err, fix)
 	}
@@ -116,6 +118,8 @@ func (c *checker) checkBackup(ctx context.Context, b *schema.TalosEtcdBackup, bu
 		c.recordSkew(probe)
 	}
 	switch {
+	case errors.Is(err, statefile.ErrLocked):
+		return failed(err, "lock only the snapshots; see docs/security.md#bucket-access")
 	case err != nil:
 		return failed(err, fix)
 	case slices.Contains(probe.Missing, "delete"):
