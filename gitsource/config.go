@@ -24,7 +24,7 @@ type Config struct {
 	Cache string
 
 	// Token, or the content of TokenFile, is sent over HTTP(S) as the password for Username
-	// (default "x-access-token"), or as a bearer token if Bearer is set.
+	// (default: the one that the host expects), or as a bearer token if Bearer is set.
 	Token     string
 	TokenFile string
 	Bearer    bool

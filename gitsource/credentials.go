@@ -103,7 +103,7 @@ func httpCredentials(c Config, l gitlocation.Location) (credentials, error) {
 	case token != "" && c.Bearer:
 		out.http = &githttp.TokenAuth{Token: token}
 	case token != "":
-		username = cmp.Or(username, "x-access-token")
+		username = cmp.Or(username, tokenUser(l.Endpoint.Host, token))
 		out.http = &githttp.BasicAuth{Username: username, Password: token}
 	case username != "" || password != "":
 		out.http = &githttp.BasicAuth{Username: username, Password: password}
@@ -194,4 +194,16 @@ func (c *credentials) scrub(text string) string {
 		text = strings.ReplaceAll(text, secret, "[redacted]")
 	}
 	return clipTo(printable.Text(strings.TrimSpace(text)), 300)
+}
+
+// tokenUser returns the user name that a host expects with a token. Bitbucket has one for Atlassian's
+// API tokens, and another for its own access tokens.
+func tokenUser(host, token string) string {
+	switch {
+	case !strings.EqualFold(host, "bitbucket.org"):
+		return "x-access-token"
+	case strings.HasPrefix(token, "ATAT"):
+		return "x-bitbucket-api-token-auth"
+	}
+	return "x-token-auth"
 }
