@@ -78,6 +78,8 @@ jobs:
         go-version: "1.26"
         check-latest: true
     - run: make test-race
+      env:
+        TMPDIR: ${{ runner.temp }} # /tmp can be a small RAM disk.
 
   vulnerabilities:
     runs-on: ubuntu-latest
@@ -92,3 +94,5 @@ jobs:
         check-latest: true
         cache: false # It would take the key of the race job, which has far more to compile.
     - run: make vulncheck
+      env:
+        TMPDIR: ${{ runner.temp }}

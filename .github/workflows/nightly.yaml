@@ -27,6 +27,8 @@ jobs:
     # step; see docs/dev/reliability.md#which-failures-to-fix. It times out before the job, so that the next steps run.
     - run: make soak SERIOUS=1 LARGE=1 FULL=1 SEEDS=500 FIRST=$((10000000 + GITHUB_RUN_NUMBER * 500)) 2>&1 | tee soak.log
       timeout-minutes: 230
+      env:
+        TMPDIR: ${{ runner.temp }} # /tmp can be a small RAM disk.
     - name: Publish the result and the record of each failure
       if: ${{ !cancelled() }}
       run: |
@@ -53,3 +55,5 @@ jobs:
         check-latest: true
         cache: false
     - run: make --keep-going everyday test-weeks tour crash
+      env:
+        TMPDIR: ${{ runner.temp }}

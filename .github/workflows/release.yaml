@@ -32,6 +32,8 @@ jobs:
         check-latest: true
         cache: false
     - name: Build and test the artifacts
+      env:
+        TMPDIR: ${{ runner.temp }} # /tmp can be a small RAM disk.
       run: make test-dist
     - uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
       with:
@@ -76,6 +78,7 @@ jobs:
     - name: Publish
       env:
         GH_TOKEN: ${{ github.token }}
+        TMPDIR: ${{ runner.temp }}
       run: |
         repository="ghcr.io/${GITHUB_REPOSITORY,,}"
         docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<< "$GH_TOKEN"
