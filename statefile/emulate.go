@@ -26,6 +26,16 @@ func OptionalConditions(store Store) Store {
 	return &emulated{Store: store, lacksConditions: func(context.Context) bool { return false }}
 }
 
+// ProbeEarly starts the probe of a store from [OptionalConditions], so that it overlaps the caller's
+// reads. wait returns when it has ended.
+func ProbeEarly(ctx context.Context, store Store) (wait func()) {
+	var probing sync.WaitGroup
+	if optional, is := store.(*emulated); is {
+		probing.Go(func() { optional.lacksConditions(ctx) })
+	}
+	return probing.Wait
+}
+
 type emulated struct {
 	Store
 	// lacksConditions reports whether the store is known to have no working conditions.

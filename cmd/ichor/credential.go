@@ -37,7 +37,7 @@ func (a *app) openCluster(cmd *cobra.Command, folder, name string, files []strin
 	if err := access.CheckProxy(cmd.Context(), fleet); err != nil {
 		return nil, nil, nil, err
 	}
-	bundle, err := openBundle(fleet, cluster, identities)
+	bundle, err := decryptBundle(fleet, cluster, identities)
 	if err != nil {
 		return nil, nil, nil, cannot(err, "")
 	}

@@ -3,6 +3,7 @@ package main
 import (
 	"crypto/tls"
 	"crypto/x509"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -15,6 +16,7 @@ import (
 
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/talos"
 )
 
 func TestAKubeconfigOpensWithKubernetesOwnReaderAndIsOfTheClustersAuthority(t *testing.T) {
@@ -61,4 +63,13 @@ func clientCertificate(t *testing.T, config *rest.Config) *x509.Certificate {
 	pair, err := tls.X509KeyPair(config.CertData, config.KeyData)
 	require.NoError(t, err)
 	return pair.Leaf
+}
+
+// bundleFromCheckout opens the secrets bundle of a cluster in a directory.
+func bundleFromCheckout(dir, name string, identities *sealed.Identities) (*talos.Bundle, error) {
+	fleet, problems := loadTree(dir)
+	if fleet.Cluster(name) == nil {
+		return nil, fmt.Errorf("%s has no cluster %s: %v", dir, name, problems)
+	}
+	return decryptBundle(fleet, fleet.Cluster(name), identities)
 }

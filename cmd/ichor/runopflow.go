@@ -117,6 +117,9 @@ func (r *runOpRun) prepare(ctx context.Context) (err error) {
 	if f.state.url != "" {
 		r.store, stateErr = f.state.open(ctx, r.scrubber, false)
 	}
+	if f.destination() == submit.Inbox && !f.dryRun && !f.print {
+		defer statefile.ProbeEarly(ctx, r.store)()
+	}
 	r.route, err = submit.ChooseRoute(ctx, r.clock, r.getenv, r.store,
 		submit.RouteRequest{Request: f.request, Workspace: f.workspace.WorkspaceOptions, Destination: f.destination(), Branch: f.branch})
 	if err != nil && !f.dryRun && !f.print {

@@ -46,7 +46,7 @@ func (f *statusFlags) sealers(clusters []string) sealerMaker {
 		if cluster == nil {
 			return nil, fmt.Errorf("%s contains no valid TalosCluster %s; set --fleet to a checkout, or run 'ichor validate' to find errors", f.fleet, name)
 		}
-		bundle, err := openBundle(fleet, cluster, identities)
+		bundle, err := decryptBundle(fleet, cluster, identities)
 		if err != nil {
 			return nil, err
 		}
@@ -54,8 +54,8 @@ func (f *statusFlags) sealers(clusters []string) sealerMaker {
 	}
 }
 
-// openBundle decrypts the secrets bundle of a cluster.
-func openBundle(fleet *schema.Fleet, cluster *schema.TalosCluster, identities *sealed.Identities) (*talos.Bundle, error) {
+// decryptBundle decrypts the secrets bundle of a cluster.
+func decryptBundle(fleet *schema.Fleet, cluster *schema.TalosCluster, identities *sealed.Identities) (*talos.Bundle, error) {
 	file, data, err := fleet.ReadRef(cluster.Source.File, cluster.Spec.Secrets)
 	if err != nil {
 		return nil, err
