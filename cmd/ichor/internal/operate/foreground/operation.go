@@ -92,7 +92,7 @@ func (r *Runner) afterDelivery(ctx context.Context, target applyTarget, receipt 
 	if err != nil {
 		return target, errNotPulled
 	}
-	// Commits that only add operations count as applied, so that they need no run of their own.
+	// Commits that only add or delete operations count as applied, so that they need no run of their own.
 	if delivered.Commit == head.Commit && target.onlyOperationsUntil(ctx, head) {
 		target.head = head
 		target.operations = nil

@@ -10,6 +10,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/access"
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/worktree"
 	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/internal/file/filecache"
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/problem/failure"
 	"ichor.maesh.dev/internal/text/plural"
@@ -111,8 +112,12 @@ func (t applyTarget) onlyOperationsUntil(ctx context.Context, revision *gitsourc
 		return false
 	}
 	fleet, _ := access.LoadFleet(revision.Tree, t.paths) // A file that does not decode is not an operation.
+	// The commit of an operation also deletes forgotten ones. It never deletes a removal, which the rules read.
+	deleted := xslices.Filter(t.fleet.Operations, func(op *schema.TalosOperation) bool {
+		return !op.Spec.IsRemoval() && filecache.ID(revision.Tree, op.Source.File) == ""
+	})
 	operations := map[string]bool{}
-	for _, op := range fleet.Operations {
+	for _, op := range slices.Concat(fleet.Operations, deleted) {
 		operations[op.Source.File] = true
 		operations[op.Source.File+operation.SignatureSuffix] = true
 	}
