@@ -13,14 +13,17 @@ import (
 // AsWritten returns the changes between two configs under the names of their own fields. If settings
 // move between the v1alpha1 document and the others, it returns those of Compare, which ignores the move.
 func AsWritten(before, after config.Provider) []Change {
+	const oldForm = v1alpha1.Version + "."
 	written := func(c config.Provider) Settings {
 		s := Settings{}
 		for _, document := range c.Documents() {
 			s.addDocument(document)
 		}
+		// Differing can leave a section empty, which would count as a setting.
+		delete(s, oldForm+"machine")
+		delete(s, oldForm+"cluster")
 		return s
 	}
-	const oldForm = v1alpha1.Version + "."
 	from, to := Differing(before, after)
 	changes := written(from).Changes(written(to))
 	has := func(old, added bool) bool {
