@@ -56,6 +56,9 @@ type CommitOutcome struct {
 // WasReverted reports whether Git has undone the commit before it landed.
 func (o CommitOutcome) WasReverted() bool { return o.Reason == ReasonReverted }
 
+// MaxHistory is how many entries a cluster's history keeps.
+const MaxHistory = 100
+
 // HistoryEntry is a commit that changed a cluster's files, or an upgrade.
 type HistoryEntry struct {
 	// Commit is, for an upgrade, the one that asked for it.

@@ -10,16 +10,12 @@ import (
 	"ichor.maesh.dev/validate"
 )
 
-// recentChanges is how many of the newest changes to a cluster always get their own verdict. The search
-// for the suspects of a failure goes back as far.
-const recentChanges = 20
-
 // backlog finds the commits that a cluster need not validate on its way to the newest one.
 //
 // Among commits that differ only in the content of patches, the rules see the same base whichever of them
 // is accepted, and the other checks use the base only to tolerate its findings. A commit without any
 // finding is therefore accepted after each of them, and their own verdicts change nothing. They get no
-// Step, so they are never applied, and the history does not name them.
+// Step, so they are never applied. Only commits that are too old for the cluster's history are passed over.
 type backlog struct {
 	history *History
 	cluster string
@@ -46,7 +42,7 @@ type outline struct {
 func (b *backlog) nextAfter(accepted int) int {
 	next := accepted + 1
 	// Without identities nothing is rendered, so there is little to save.
-	if b.history.config.Identities == nil || next < b.searched || len(b.commits)-next <= recentChanges {
+	if b.history.config.Identities == nil || next < b.searched || len(b.commits)-next <= b.history.recentChanges {
 		return next
 	}
 	if b.outlines == nil {
@@ -72,8 +68,8 @@ func (b *backlog) readOutlines(from int) {
 			changes = append(changes, n)
 		}
 	}
-	if len(changes) >= recentChanges {
-		b.recent = changes[len(changes)-recentChanges]
+	if len(changes) >= b.history.recentChanges {
+		b.recent = changes[len(changes)-b.history.recentChanges]
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/internal/testing/fleettest"
+	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/validate"
 )
 
@@ -23,6 +24,9 @@ const (
 	leakingPatch      = "machine: {registries: {config: {r.test: {auth: {username: a, password: made9up4value}}}}}\n# %d\n"
 	validPatch        = "machine: {sysctls: {vm.swappiness: '%d'}}\n"
 )
+
+// recentChanges stands in for the length of a history, to keep the branches short.
+const recentChanges = 20
 
 // patchedFleet is a branch with one machine, whose commits edit a patch, the Kubernetes version or a README.
 type patchedFleet struct {
@@ -63,7 +67,9 @@ func (f *patchedFleet) selectBoth(t *testing.T) (late, stepwise Selection) {
 	t.Helper()
 	commits := f.revisions()
 	at := Position{Applied: commits[0].Commit}
-	late, err := New(f.config).Select(t.Context(), "prod", at, commits[len(commits)-1], Selection{})
+	shortened := New(f.config)
+	shortened.recentChanges = recentChanges
+	late, err := shortened.Select(t.Context(), "prod", at, commits[len(commits)-1], Selection{})
 	require.NoError(t, err)
 
 	h, good := New(f.config), commits[0]
@@ -171,5 +177,12 @@ func TestSelect_BacklogCostsItsRecentChanges(t *testing.T) {
 	got, err := New(f.config).Select(t.Context(), "prod", Position{Applied: commits[0].Commit}, commits[len(commits)-1], Selection{})
 	require.NoError(t, err)
 	require.Equal(t, f.Tip(), got.Good.Revision.Commit)
-	require.Less(t, validator.steps, recentChanges+5)
+	require.Less(t, validator.steps, statefile.MaxHistory+5)
+
+	// The history and the outcome of each commit in it need every one of these steps.
+	changes := xslices.Filter(got.Steps, func(s Step) bool { return s.Touches })
+	for n, step := range changes[len(changes)-statefile.MaxHistory:] {
+		require.Equal(t, commits[200+n].Commit, step.Revision.Commit)
+		require.Equal(t, commits[199+n].Commit, step.Base.Commit)
+	}
 }

@@ -15,6 +15,7 @@ import (
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/validate"
 )
 
@@ -61,6 +62,8 @@ const (
 // History loads and validates the revisions of a branch. It is safe for concurrent use.
 type History struct {
 	config Config
+	// recentChanges is how many of the newest changes to a cluster always get their own verdict.
+	recentChanges int
 	// decoded and searched skip the files that a commit leaves unchanged.
 	decoded  schema.LoadCache
 	searched validate.SecretCache
@@ -93,7 +96,7 @@ func New(config Config) *History {
 		config.Roots = []string{"."}
 	}
 	return &History{
-		config: config, loaded: map[string]*Contents{}, rewound: map[string]bool{},
+		config: config, recentChanges: statefile.MaxHistory, loaded: map[string]*Contents{}, rewound: map[string]bool{},
 		verdicts: map[step]func() validate.Stopped{}, changes: map[step]func() contentChange{},
 		findings: map[[2]Digest][]validate.Finding{}, keys: map[Digest][]uint64{},
 	}

@@ -11,7 +11,7 @@ import (
 
 // The bounds of a cluster's history.
 const (
-	maxHistory = 100
+	maxHistory = statefile.MaxHistory
 	maxCause   = 1000
 )
 
