@@ -12,7 +12,6 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/operate/explain"
 	"ichor.maesh.dev/cmd/ichor/internal/operate/foreground"
 	"ichor.maesh.dev/cmd/ichor/internal/operate/progress"
-	"ichor.maesh.dev/internal/helper/sleep"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile"
 )
@@ -30,6 +29,8 @@ func (a *app) waitForStatus(ctx context.Context, f *statusFlags, clusters []stri
 		return usageError(err, "run it in a checkout, set --fleet to one, or pass the commit's full hash")
 	}
 	f.history = f.commit != ""
+	ticker := a.clock.NewTicker(time.Second)
+	defer ticker.Stop()
 	var pace await.Pace
 	start, shown := a.clock.Now(), a.startWaitProgress(f.wait, goal)
 	defer shown.stop()
@@ -48,8 +49,12 @@ func (a *app) waitForStatus(ctx context.Context, f *statusFlags, clusters []stri
 			return result
 		}
 		pause := min(pace.Next(status, a.clock.Now()), f.wait-a.clock.Since(start))
-		if sleep.For(ctx, a.clock, pause) != nil {
-			return waitInterrupted()
+		for ; pause > 0; pause -= time.Second {
+			select {
+			case <-ctx.Done():
+				return waitInterrupted()
+			case <-ticker.C():
+			}
 		}
 	}
 }

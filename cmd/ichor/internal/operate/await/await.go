@@ -104,7 +104,7 @@ func (g *Goal) head(c *reconcile.ClusterStatus) string {
 		return newest
 	}
 	// An unknown commit may also belong to another repository, or be very old.
-	if g.descends(pushed, newest) {
+	if g.descends(pushed.Commit, newest) {
 		return pushed.Commit
 	}
 	if g.checkout.Shallow() && slices.Contains(g.clustersIn(pushed), c.Name) {
@@ -113,12 +113,13 @@ func (g *Goal) head(c *reconcile.ClusterStatus) string {
 	return newest
 }
 
-// descends reports whether the checkout shows that a revision has a commit in its history.
-func (g *Goal) descends(revision *gitsource.Revision, commit string) bool {
-	ancestor, err := g.checkout.Revision(commit)
-	if err != nil {
+// descends reports whether the checkout shows that a commit has another in its history.
+func (g *Goal) descends(commit, ancestor string) bool {
+	later, laterErr := g.checkout.Revision(commit)
+	earlier, earlierErr := g.checkout.Revision(ancestor)
+	if laterErr != nil || earlierErr != nil {
 		return false
 	}
-	base, err := g.checkout.Parted(ancestor, revision)
-	return err == nil && base.Commit == commit
+	base, err := g.checkout.Parted(earlier, later)
+	return err == nil && base.Commit == ancestor
 }

@@ -131,6 +131,12 @@ func TestCheck_FollowsThePushedBranch(t *testing.T) {
 	goal, err = NewGoal(checkoutOf(t, dir), "HEAD~1", true)
 	require.NoError(t, err)
 	require.Equal(t, old, goal.commit)
+	mistake, fix := push(), push()
+	tooOld := readyAt(fix, mistake)
+	tooOld.Clusters[0].History = []statefile.HistoryEntry{
+		{Commit: statefile.Commit{Hash: mistake}, CommitOutcome: statefile.CommitOutcome{Result: statefile.ResultFailure, Message: "a later mistake"}},
+	}
+	require.True(t, goal.Check(tooOld, time.Time{}).Reached(), "an old commit is no part of the oldest one that the status lists")
 	_, err = NewGoal(checkoutOf(t, dir), "no-such-branch", true)
 	require.ErrorContains(t, err, "no-such-branch")
 

@@ -22,6 +22,11 @@ func (g *Goal) onBranch(c *reconcile.ClusterStatus) string {
 	if _, known := g.merges[head]; !known {
 		g.merges = map[string]string{head: g.mergeOf(c.Branch.Commits)}
 	}
+	// If even the oldest known commit has it, no record of it is left, and only the applied commit can answer.
+	oldest := c.Branch.Commits[len(c.Branch.Commits)-1].Hash
+	if g.merges[head] == oldest && g.descends(c.Revision.Applied, g.commit) {
+		return c.Revision.Applied
+	}
 	return cmp.Or(g.merges[head], g.commit)
 }
 
