@@ -153,6 +153,8 @@ func (a *app) printOperation(d runop.Detail) {
 		if d.Phase == string(statefile.OperationRefused) {
 			line("fix", refusalRemedy(operation.Reason(d.FailureReason)))
 		}
+	} else if expires, err := time.Parse(time.RFC3339, d.ExpiresAt); err == nil && operation.Forgotten(expires, a.clock.Now()) {
+		line("status", "it expired more than 30 days ago, so the state has no record of it")
 	} else {
 		line("status", "no agent has seen it yet")
 	}

@@ -97,6 +97,9 @@ func (c *clusterPlan) operations() {
 		if o.Spec.ClusterRef.Name != c.name || slices.Contains(had, o.Metadata.Name) {
 			continue
 		}
+		if operation.Forgotten(o.Spec.ExpiresAt, c.options.Now) { // A revert has restored it, and the agent ignores it.
+			continue
+		}
 		// Without a base, every operation that was ever merged is still here.
 		if c.change.Base == nil && c.options.Look != nil && !c.options.Now.Before(o.Spec.ExpiresAt) {
 			continue

@@ -195,6 +195,10 @@ func Prepare(ctx context.Context, sources Sources, request Request) (*Proposal, 
 	if proposal.forgotten, err = p.forgotten(proposal.Draft); err != nil {
 		return nil, err
 	}
+	if n := len(proposal.forgotten); n > 0 {
+		deletion := "its commit deletes " + plural.Count(n, "operation") + " that expired more than 30 days ago"
+		proposal.Plan.Warnings = append(proposal.Plan.Warnings, deletion)
+	}
 	proposal.Plan.Warnings = append(proposal.Plan.Warnings, p.budgetWarnings(ctx, proposal.Plan.Drains)...)
 	return proposal, nil
 }
