@@ -116,7 +116,7 @@ func (a *app) kubeconfig(cmd *cobra.Command, f *kubeconfigFlags, name string) er
 	c.public = c.life == 0 && f.oidcSecretFile == ""
 	if f.merge {
 		return a.mergeKubeconfig(c, kubemerge.Access{ClusterID: issued.clusterID, ClusterName: name, UserName: f.user,
-			Cluster: issued.cluster, User: issued.user, Secret: !c.public})
+			Cluster: issued.cluster, User: issued.user, Secret: !c.public, KeepProxy: oidc})
 	}
 	if c.text, err = kubeconfigText(name, f.user, issued.cluster, issued.user); err != nil {
 		return cannot(err, "")

@@ -17,6 +17,8 @@ const extensionName = "ichor.maesh.dev/cluster"
 // marker identifies a cluster after its endpoint or CA has changed.
 type marker struct {
 	ID string `json:"id"`
+	// Proxy is the proxy that Ichor has set. Any other is the user's.
+	Proxy string `json:"proxy,omitempty"`
 }
 
 // Access is what a user needs to reach a cluster.
@@ -27,6 +29,8 @@ type Access struct {
 	User                             *clientcmdapi.AuthInfo
 	// Secret is set if User holds a key or another secret.
 	Secret bool
+	// KeepProxy leaves the proxy of an existing entry alone, because other contexts may need it.
+	KeepProxy bool
 }
 
 // names are the keys of the three entries of an [Access].
@@ -84,9 +88,28 @@ func (a Access) namesFor(config *clientcmdapi.Config, cluster string) (names, bo
 
 // marks reports whether an entry is from an earlier merge of this cluster.
 func (a Access) marks(entry *clientcmdapi.Cluster) bool {
+	found, ok := markerOf(entry)
+	return ok && found.ID == a.ClusterID
+}
+
+func markerOf(entry *clientcmdapi.Cluster) (marker, bool) {
 	var found marker
 	extension, ok := entry.Extensions[extensionName].(*runtime.Unknown)
-	return ok && json.Unmarshal(extension.Raw, &found) == nil && found.ID == a.ClusterID
+	ok = ok && json.Unmarshal(extension.Raw, &found) == nil
+	return found, ok
+}
+
+// proxyFor returns the proxy for an entry that replaces old, which may be nil, and the one for its marker.
+func (a Access) proxyFor(old *clientcmdapi.Cluster) (proxy, own string) {
+	if old == nil {
+		return a.Cluster.ProxyURL, a.Cluster.ProxyURL
+	}
+	mark, _ := markerOf(old)
+	setByHand := old.ProxyURL != "" && old.ProxyURL != mark.Proxy
+	if setByHand || a.KeepProxy {
+		return old.ProxyURL, mark.Proxy
+	}
+	return a.Cluster.ProxyURL, a.Cluster.ProxyURL
 }
 
 // equals reports whether an entry, such as one from talosctl, reaches this cluster in the same way.
@@ -97,7 +120,8 @@ func (a Access) equals(entry *clientcmdapi.Cluster) bool {
 
 // clusterEntry returns the marked entry. It keeps the settings of the old one, which may be nil, that Ichor does not write.
 func (a Access) clusterEntry(old *clientcmdapi.Cluster) (*clientcmdapi.Cluster, error) {
-	mark, err := json.Marshal(marker{ID: a.ClusterID})
+	proxy, own := a.proxyFor(old)
+	mark, err := json.Marshal(marker{ID: a.ClusterID, Proxy: own})
 	if err != nil {
 		return nil, err
 	}
@@ -108,7 +132,7 @@ func (a Access) clusterEntry(old *clientcmdapi.Cluster) (*clientcmdapi.Cluster, 
 		maps.Copy(entry.Extensions, old.Extensions)
 	}
 	entry.Server = a.Cluster.Server
-	entry.ProxyURL = a.Cluster.ProxyURL
+	entry.ProxyURL = proxy
 	entry.CertificateAuthorityData = a.Cluster.CertificateAuthorityData
 	entry.Extensions[extensionName] = &runtime.Unknown{Raw: mark, ContentType: runtime.ContentTypeJSON}
 	return entry, nil

@@ -148,9 +148,9 @@ func load(file string) (*clientcmdapi.Config, error) {
 		return clientcmdapi.NewConfig(), nil
 	}
 	config, err := clientcmd.Load(text)
-	// Any YAML mapping loads as an empty config. The error is dropped because it can quote credentials.
+	// Any YAML mapping loads as an empty config.
 	if err != nil || clientcmdapi.IsConfigEmpty(config) && !bytes.Contains(text, []byte("clusters")) && !bytes.Contains(text, []byte("Config")) {
-		return nil, failure.Refuse(fmt.Errorf("%s is not a valid kubeconfig; nothing was changed", file), "correct it, "+elsewhere)
+		return nil, failure.Refuse(fmt.Errorf("%s is not a valid kubeconfig: %s; nothing was changed", file, damageOf(text)), "correct it, "+elsewhere)
 	}
 	return config, nil
 }
