@@ -242,9 +242,14 @@ func content(document *yaml.Node) *yaml.Node {
 // words gives the parser's or patcher's own words, but not of a sealed patch: they may quote it.
 func (p *loadedPatch) words(err error, instead string) error {
 	if p.sealed {
-		return fmt.Errorf("%s (details are hidden because the file is encrypted; open it with 'ichor secrets edit %s')", instead, p.name)
+		return errors.New(instead + HiddenDetails(p.name))
 	}
 	return err
+}
+
+// HiddenDetails returns the end of a message that cannot quote the named encrypted patch.
+func HiddenDetails(name string) string {
+	return fmt.Sprintf(" (details are hidden because the file is encrypted; open it with 'ichor secrets edit %s')", name)
 }
 
 // decode returns the documents of a patch, or nil if it has none. No other patch affects its errors.
@@ -307,7 +312,8 @@ func (r *renderer) mergeProblem(patch *loadedPatch, err error) error {
 	if misplaced := r.misplacedDeletion(patch, where, match[1]); misplaced != nil {
 		return misplaced
 	}
-	return patch.problem(where, patch.words(fmt.Errorf("the patch deletes %s, which is not in the config; remove the '$patch: delete'", match[1]), failed))
+	return patch.problem(where, patch.words(fmt.Errorf("the patch deletes %s, which is not in the config; remove the '$patch: delete'", match[1]),
+		failed+": it deletes a setting that is not in the config"))
 }
 
 // documentSpot gives the place of the document with that ID.

@@ -9,7 +9,6 @@ import (
 	"os/signal"
 	"slices"
 	"strings"
-	"syscall"
 
 	"github.com/spf13/cobra"
 
@@ -31,10 +30,12 @@ func (a *app) secretsEditCommand() *cobra.Command {
 		Use:   "edit FILE",
 		Short: "Edit an encrypted file",
 		Long: `Opens the plaintext in SOPS_EDITOR or EDITOR (default: vim, nano or vi), validates the result, and
-encrypts it for the same recipients. The values of a secrets bundle cannot be changed.
+encrypts it for the same recipients. The values of a secrets bundle cannot be changed. FILE may be
+relative to the top of the checkout.
 
-The plaintext is in a private temporary directory until the editor exits. An edit that cannot be
-saved is kept in an encrypted file, for --resume.`,
+The plaintext is in a private directory in XDG_RUNTIME_DIR, or else TMPDIR, until the editor exits.
+If Ichor is killed, the next edit removes it. An unsaved edit is kept, encrypted, as
+TMPDIR/ichor-unsaved-*.age. If FILE has changed since, --resume marks the conflicts.`,
 		Example: "  ichor secrets edit clusters/prod/patches/registry-ghcr.io.age\n  EDITOR='code --wait' ichor secrets edit clusters/prod/s3.age",
 		Args:    cobra.ExactArgs(1),
 		RunE:    func(cmd *cobra.Command, args []string) error { return a.secretsEdit(cmd.Context(), f, args[0]) },
@@ -55,6 +56,7 @@ func (a *app) secretsEdit(ctx context.Context, f *editFlags, name string) error 
 	if err != nil {
 		return cannot(fmt.Errorf("--age-identity: %w", err), "")
 	}
+	name = secretedit.Find(name)
 	file, err := secretedit.Open(ctx, name, secretedit.Options{Identities: identities, Recipients: f.recipients, Home: userconfig.Home(a.getenv), Paths: a.paths})
 	if err != nil {
 		return err
@@ -62,10 +64,13 @@ func (a *app) secretsEdit(ctx context.Context, f *editFlags, name string) error 
 	defer file.Close()
 	text := file.Plain
 	if f.resume != "" {
-		if _, text, err = secretedit.Decrypt(f.resume, identities); err != nil {
+		if text, err = file.Resume(f.resume); err != nil {
 			return err
 		}
 	}
+	// No signal may end the process until the edit is saved or kept.
+	ctx, release := program.HoldSignals()
+	defer release()
 	text, err = a.editUntilValid(ctx, program, file, text)
 	changed := !bytes.Equal(text, file.Plain)
 	if err == nil && changed {
@@ -87,19 +92,15 @@ func (a *app) secretsEdit(ctx context.Context, f *editFlags, name string) error 
 // editUntilValid returns the user's last text, even with an error.
 func (a *app) editUntilValid(ctx context.Context, program *editor.Editor, file *secretedit.File, text []byte) ([]byte, error) {
 	for {
-		edited, err := program.Edit(file.PlainName(), text)
-		if err != nil {
+		var err error
+		if text, err = program.Edit(ctx, file.PlainName(), text); err != nil || bytes.Equal(text, file.Plain) {
 			return text, err
 		}
-		text = edited
-		if bytes.Equal(text, file.Plain) {
-			return text, nil
+		verdict := file.Check(text)
+		if len(verdict.Problems) == 0 {
+			return text, a.reportBroken(verdict)
 		}
-		problems := file.Check(text)
-		if len(problems) == 0 {
-			return text, nil
-		}
-		for _, problem := range problems {
+		for _, problem := range verdict.Problems {
 			fmt.Fprintln(a.err, a.clean(problem.Error()))
 		}
 		if !a.editAgain(ctx) {
@@ -108,12 +109,27 @@ func (a *app) editUntilValid(ctx context.Context, program *editor.Editor, file *
 	}
 }
 
+// reportBroken prints the errors of other files that prevent validation. Only a repair may be saved
+// in spite of them, because two broken files would otherwise block each other.
+func (a *app) reportBroken(verdict secretedit.Verdict) error {
+	if len(verdict.Broken) == 0 {
+		return nil
+	}
+	for _, broken := range verdict.Broken {
+		fmt.Fprintln(a.err, a.clean(broken.Error()))
+	}
+	if !verdict.Repairs {
+		return answerNo(errors.New("cannot validate the edit until the errors above are fixed, so nothing was changed"), "")
+	}
+	fmt.Fprintln(a.err, "The patch was checked only on its own; fix the errors above, and run 'ichor validate'")
+	return nil
+}
+
 func (a *app) editAgain(ctx context.Context) bool {
-	if !a.interactive {
+	if !a.interactive || ctx.Err() != nil {
 		return false
 	}
-	// A Ctrl-C in the editor may have ended ctx already.
-	ctx, stop := signal.NotifyContext(context.WithoutCancel(ctx), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
+	ctx, stop := signal.NotifyContext(ctx, os.Interrupt)
 	defer stop()
 	fmt.Fprint(a.err, "Edit again? [Y/n] ")
 	answer, err := a.readLine(ctx)

@@ -25,16 +25,28 @@ type draft struct {
 	lock      *flock.Flock
 }
 
-// draftParent prefers the user's runtime directory, which is in memory, unless TMPDIR is set.
-func draftParent(getenv func(string) string) string {
-	if dir := getenv("XDG_RUNTIME_DIR"); getenv("TMPDIR") == "" && localpath.Exists(dir) {
-		return dir
+// draftParents prefers the user's runtime directory, which is in memory.
+func draftParents(getenv func(string) string) []string {
+	if dir := getenv("XDG_RUNTIME_DIR"); filepath.IsAbs(dir) {
+		return []string{dir, os.TempDir()}
 	}
-	return os.TempDir()
+	return []string{os.TempDir()}
 }
 
-func newDraft(parent, name string, text []byte) (*draft, error) {
-	removeAbandoned(parent)
+// newDraft uses the first parent that is writable. After su, the runtime directory is another user's.
+func newDraft(parents []string, name string, text []byte) (d *draft, err error) {
+	for _, parent := range parents {
+		removeAbandoned(parent)
+	}
+	for _, parent := range parents {
+		if d, err = newDraftIn(parent, name, text); err == nil {
+			break
+		}
+	}
+	return d, err
+}
+
+func newDraftIn(parent, name string, text []byte) (*draft, error) {
 	dir, err := os.MkdirTemp(parent, draftPrefix)
 	if err != nil {
 		return nil, err

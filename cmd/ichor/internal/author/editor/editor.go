@@ -35,8 +35,8 @@ var forgetfulVim = []string{"-n", "-i", "NONE", "-c", "set nobackup nowritebacku
 // Editor runs the user's editor on the process's own standard streams.
 type Editor struct {
 	command []string
-	// parent is the directory for the drafts.
-	parent string
+	// parents are the directories for the drafts, in order of preference.
+	parents []string
 	// onTerminal leaves Ctrl-C to the editor, for which it is an ordinary key.
 	onTerminal bool
 }
@@ -54,7 +54,7 @@ func Find(getenv func(string) string, onTerminal bool) (*Editor, error) {
 	if isVim(program) {
 		command = slices.Insert(command, 1, forgetfulVim...)
 	}
-	return &Editor{command: command, parent: draftParent(getenv), onTerminal: onTerminal}, nil
+	return &Editor{command: command, parents: draftParents(getenv), onTerminal: onTerminal}, nil
 }
 
 func commandLine(getenv func(string) string) ([]string, error) {
@@ -88,14 +88,12 @@ func isVim(program string) bool {
 	return slices.Contains([]string{"vim", "nvim", "gvim"}, name)
 }
 
-// Edit returns the text that the user has saved in a file with the given base name. That file exists
-// only during the call. A signal ends the editor, and discards the text.
-func (e *Editor) Edit(name string, text []byte) (edited []byte, err error) {
-	ctx, release := e.holdSignals()
-	defer release()
-	draft, err := newDraft(e.parent, name, text)
+// Edit returns the text that the user has last saved in a file with the given base name, even with an
+// error. That file exists only during the call. The context must be that of [Editor.HoldSignals].
+func (e *Editor) Edit(ctx context.Context, name string, text []byte) (edited []byte, err error) {
+	draft, err := newDraft(e.parents, name, text)
 	if err != nil {
-		return nil, failure.New(fmt.Errorf("cannot write a temporary file: %w", err), "set TMPDIR to a writable directory")
+		return text, failure.New(fmt.Errorf("cannot write a temporary file: %w", err), "set TMPDIR to a writable directory")
 	}
 	defer func() { err = errors.Join(err, draft.remove()) }()
 
@@ -105,24 +103,28 @@ func (e *Editor) Edit(name string, text []byte) (edited []byte, err error) {
 	cmd.WaitDelay = exitTime
 	err = cmd.Run()
 	if ctx.Err() != nil {
-		return nil, errors.New("interrupted")
+		err = errors.New("interrupted")
+	} else if err != nil {
+		err = fmt.Errorf("the editor %s failed: %w", e.command[0], err)
 	}
-	if err != nil {
-		return nil, fmt.Errorf("the editor %s failed: %w", e.command[0], err)
+	edited, readErr := os.ReadFile(draft.file)
+	diedWhileSaving := err != nil && len(edited) == 0
+	if readErr != nil || diedWhileSaving {
+		return text, errors.Join(err, readErr)
 	}
-	return os.ReadFile(draft.file)
+	return edited, err
 }
 
-// holdSignals keeps any number of signals from ending the process before release is called. The
+// HoldSignals keeps any number of signals from ending the process before release is called. The
 // context ends with the first one that is not meant for the editor.
-func (e *Editor) holdSignals() (ctx context.Context, release func()) {
+func (e *Editor) HoldSignals() (ctx context.Context, release func()) {
 	keyboard := []os.Signal{os.Interrupt, syscall.SIGQUIT}
 	ending := []os.Signal{syscall.SIGTERM, syscall.SIGHUP}
 	if !e.onTerminal {
 		ending = append(ending, keyboard...)
 	}
 	ignored := make(chan os.Signal, 1)
-	signal.Notify(ignored, keyboard...)
+	signal.Notify(ignored, append(keyboard, syscall.SIGPIPE)...) // A dropped session can close standard error.
 	ctx, stop := signal.NotifyContext(context.Background(), ending...)
 	return ctx, func() {
 		stop()

@@ -3,12 +3,15 @@ package secretedit
 import (
 	"bytes"
 	"crypto/x509"
+	"encoding/pem"
 	"errors"
 	"fmt"
+	"regexp"
 
 	"go.yaml.in/yaml/v4"
 
 	"ichor.maesh.dev/cmd/ichor/internal/author/rekey"
+	"ichor.maesh.dev/internal/file/userfile"
 	"ichor.maesh.dev/internal/problem/failure"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/internal/yaml/yamllimit"
@@ -16,40 +19,74 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
-// Check returns what is wrong with a new text for the file. No problem quotes a secret.
-func (f *File) Check(text []byte) []error {
-	switch {
-	case len(bytes.TrimSpace(text)) == 0:
-		return []error{errors.New("the text is empty")}
-	case len(text) > rekey.MaxFileSize:
-		return []error{fmt.Errorf("the text is larger than %d MiB", rekey.MaxFileSize>>20)}
-	case sealed.IsSealed(text):
-		return []error{errors.New("the text is already encrypted")}
-	}
-	if bundle, err := talos.LoadBundle(f.Plain); err == nil {
-		return asList(checkBundle(bundle, text))
-	}
-	if _, err := statefile.ParseS3Credentials(f.Plain); err == nil {
-		_, err = statefile.ParseS3Credentials(text)
-		return asList(err)
-	}
-	if f.fleet != nil {
-		encrypted, err := sealed.Seal(f.Recipients, text)
-		if err != nil {
-			return []error{err}
-		}
-		if problems := f.fleet.newErrors(encrypted, f.identities); len(problems) > 0 {
-			return problems
-		}
-	}
-	return asList(checkSyntax(f.Plain, text))
+// Verdict is the result of checking a new text. No error quotes a secret.
+type Verdict struct {
+	// Problems are what is wrong with the text.
+	Problems []error
+	// Broken are the errors of other files that prevent a full validation.
+	Broken []error
+	// Repairs is set if the file's old text kept a config from rendering.
+	Repairs bool
 }
 
-func asList(err error) []error {
+// refuse returns an empty verdict for nil.
+func refuse(err error) Verdict {
 	if err == nil {
-		return nil
+		return Verdict{}
 	}
-	return []error{err}
+	return Verdict{Problems: []error{err}}
+}
+
+// Check judges a new text for the file.
+func (f *File) Check(text []byte) Verdict {
+	switch {
+	case len(bytes.TrimSpace(text)) == 0:
+		return refuse(errors.New("the text is empty"))
+	case len(text) > rekey.MaxFileSize:
+		return refuse(fmt.Errorf("the text is larger than %d MiB", rekey.MaxFileSize>>20))
+	case sealed.IsSealed(text):
+		return refuse(errors.New("the text is already encrypted"))
+	}
+	if err := f.checkResolved(text); err != nil {
+		return refuse(err)
+	}
+	if bundle, err := talos.LoadBundle(f.Plain); err == nil {
+		return refuse(checkBundle(bundle, text))
+	}
+	if isCredentials(f.Plain) || isCredentials(text) && !f.isPatch() {
+		return refuse(checkCredentials(text))
+	}
+	if err := f.checkAlone(text); err != nil {
+		return refuse(fmt.Errorf("%s: %w", f.name, err))
+	}
+	if f.fleet == nil {
+		return Verdict{}
+	}
+	encrypted, err := sealed.Seal(f.Recipients, text)
+	if err != nil {
+		return refuse(err)
+	}
+	return f.fleet.check(encrypted, f.identities)
+}
+
+func isCredentials(text []byte) bool {
+	_, err := statefile.ParseS3Credentials(text)
+	return err == nil
+}
+
+// checkCredentials also refuses what the agent ignores: all that follows the first document.
+func checkCredentials(text []byte) error {
+	documents, err := parseYAML(text)
+	if err != nil {
+		return err
+	}
+	for n, document := range documents {
+		if n > 0 && len(document.Content) > 0 && document.Content[0].ShortTag() != "!!null" {
+			return fmt.Errorf("line %d: a second YAML document would be ignored; put all keys in the first", document.Content[0].Line)
+		}
+	}
+	_, err = statefile.ParseS3Credentials(text)
+	return err
 }
 
 // checkBundle lets no value of a bundle change. Machines, backups and the state depend on each of them.
@@ -81,16 +118,63 @@ func (f *File) checkNotBrokenBundle() error {
 	return nil
 }
 
-// checkSyntax requires a text to keep its format. It covers the files that no cluster uses yet.
-func checkSyntax(old, text []byte) error {
-	if isMapping(old) {
-		if _, err := yamllimit.Parse(text); err != nil { // The parser's error may quote the text.
-			return errors.New("the text is not valid YAML")
+// isPatch reports whether the file is a patch that Talos reads as it is written. If no document is
+// known to use the file, its old text decides.
+func (f *File) isPatch() bool {
+	if f.fleet != nil {
+		if use := f.fleet.patchUse(); len(use.clusters) > 0 {
+			return !use.expanded
 		}
-		return nil
 	}
-	if hasCertificate(old) && !hasCertificate(text) {
+	return isMapping(f.Plain) && talos.CheckPatch(f.Plain) == nil
+}
+
+// checkAlone requires a text to keep its format. It does not depend on any other file.
+func (f *File) checkAlone(text []byte) error {
+	switch {
+	case f.isPatch():
+		return talos.CheckPatch(text)
+	case isMapping(f.Plain):
+		_, err := parseYAML(text)
+		return err
+	case hasCertificate(f.Plain):
+		return checkCertificates(f.Plain, text)
+	}
+	return nil
+}
+
+func parseYAML(text []byte) ([]*yaml.Node, error) {
+	var documents []*yaml.Node
+	mistake, failed := userfile.Read(text, &yamllimit.Usage{}, func(document *yaml.Node) { documents = append(documents, document) })
+	if failed != nil {
+		return nil, failed
+	}
+	if mistake != nil { // Its message may quote the text.
+		return nil, fmt.Errorf("line %d has a repeated key, a YAML tag or an invisible character", mistake.Line)
+	}
+	return documents, nil
+}
+
+var pemBlock = regexp.MustCompile(`(?ms)^-----BEGIN .*?^-----END [^\n]*?-----`)
+
+// checkCertificates refuses the new text that a PEM reader would skip, apart from comments.
+func checkCertificates(old, text []byte) error {
+	if !hasCertificate(text) {
 		return errors.New("the text contains no PEM certificate")
+	}
+	rest := pemBlock.ReplaceAllFunc(text, func(block []byte) []byte {
+		decoded, _ := pem.Decode(block)
+		if decoded == nil || bytes.Count(block, []byte("-----BEGIN ")) > 1 || decoded.Type == "CERTIFICATE" && !hasCertificate(block) {
+			return block
+		}
+		return bytes.Repeat([]byte("\n"), bytes.Count(block, []byte("\n")))
+	})
+	oldRest := pemBlock.ReplaceAll(old, nil)
+	for n, line := range bytes.Split(rest, []byte("\n")) {
+		line = bytes.TrimSpace(line)
+		if !bytes.HasPrefix(line, []byte("#")) && !bytes.Contains(oldRest, line) {
+			return fmt.Errorf("line %d would be ignored, because it is not part of a valid PEM certificate", n+1)
+		}
 	}
 	return nil
 }

@@ -83,7 +83,7 @@ func (f *File) read() error {
 	if err != nil {
 		return failure.New(err, "")
 	}
-	if f.encrypted, f.Plain, err = Decrypt(f.name, f.identities); err != nil {
+	if f.encrypted, f.Plain, err = decrypt(f.name, f.identities); err != nil {
 		return err
 	}
 	if bytes.IndexByte(f.Plain, 0) >= 0 {
@@ -92,8 +92,8 @@ func (f *File) read() error {
 	return nil
 }
 
-// Decrypt returns the content of an encrypted file, and its plaintext.
-func Decrypt(name string, identities *sealed.Identities) (encrypted, plain []byte, err error) {
+// decrypt returns the content of an encrypted file, and its plaintext.
+func decrypt(name string, identities *sealed.Identities) (encrypted, plain []byte, err error) {
 	if encrypted, err = boundedfile.Read(name); err != nil {
 		return nil, nil, failure.New(err, "")
 	}
@@ -172,18 +172,4 @@ func (f *File) Save(text []byte) error {
 		return fmt.Errorf("writing %s: %w", f.name, err)
 	}
 	return nil
-}
-
-// SetAside encrypts a text that cannot be saved to a new temporary file, and returns its name.
-func (f *File) SetAside(text []byte) (string, error) {
-	encrypted, err := sealed.Seal(f.Recipients, text)
-	if err != nil {
-		return "", err
-	}
-	file, err := os.CreateTemp("", "ichor-unsaved-*.age")
-	if err != nil {
-		return "", err
-	}
-	_, err = file.Write(encrypted)
-	return file.Name(), errors.Join(err, file.Close())
 }
