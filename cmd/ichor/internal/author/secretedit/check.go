@@ -54,7 +54,7 @@ func (f *File) Check(text []byte) Verdict {
 		return refuse(checkBundle(bundle, text))
 	}
 	if isCredentials(f.Plain) || isCredentials(text) && !f.isPatch() {
-		return refuse(checkCredentials(text))
+		return refuse(checkCredentials(f.Plain, text))
 	}
 	if err := f.checkAlone(text); err != nil {
 		return refuse(fmt.Errorf("%s: %w", f.name, err))
@@ -75,7 +75,7 @@ func isCredentials(text []byte) bool {
 }
 
 // checkCredentials also refuses what the agent ignores: all that follows the first document.
-func checkCredentials(text []byte) error {
+func checkCredentials(old, text []byte) error {
 	documents, err := parseYAML(text)
 	if err != nil {
 		return err
@@ -85,8 +85,21 @@ func checkCredentials(text []byte) error {
 			return fmt.Errorf("line %d: a second YAML document would be ignored; put all keys in the first", document.Content[0].Line)
 		}
 	}
-	_, err = statefile.ParseS3Credentials(text)
-	return err
+	edited, err := statefile.ParseS3Credentials(text)
+	if err != nil {
+		return err
+	}
+	var oldCA []byte
+	if stored, err := statefile.ParseS3Credentials(old); err == nil {
+		oldCA = stored.CA
+	}
+	if len(edited.CA) == 0 || bytes.Equal(edited.CA, oldCA) {
+		return nil
+	}
+	if err := checkCertificates(oldCA, edited.CA); err != nil {
+		return fmt.Errorf("ca.crt: %w", err)
+	}
+	return nil
 }
 
 // checkBundle lets no value of a bundle change. Machines, backups and the state depend on each of them.
