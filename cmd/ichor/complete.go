@@ -17,7 +17,7 @@ type completion = func(cmd *cobra.Command, args []string, typed string) ([]strin
 
 // complete makes a completion of one argument out of what is committed in the checkout: a shell waits for it, so no server is asked.
 func (a *app) complete(f *workspaceFlags, words func(fleet *schema.Fleet, cluster string) []string) completion {
-	return func(cmd *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
+	return func(cmd *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
 		if len(args) > 0 {
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
@@ -38,6 +38,14 @@ func (a *app) complete(f *workspaceFlags, words func(fleet *schema.Fleet, cluste
 			paths = a.defaultOf("path")
 		}
 		cluster, _ := cmd.Flags().GetString("cluster")
+		// The shell keeps only the names that contain the typed text, so no other file need be decoded.
+		if cluster == "" && typed != "" {
+			mentioning, _ := access.LoadFleet(head.Tree, paths, schema.Mentioning(typed))
+			found := words(mentioning, cluster)
+			if slices.ContainsFunc(found, func(word string) bool { return strings.HasPrefix(word, typed) }) {
+				return found, cobra.ShellCompDirectiveNoFileComp
+			}
+		}
 		fleet, _ := access.FleetsIn(head.Tree, access.Scope{Paths: paths, Clusters: strings.Fields(cluster)}).Of(cluster) // A file that does not decode offers no name.
 		if fleet.Incomplete {
 			cobra.CompErrorln("cannot read all of HEAD: " + reconcile.ErrIncompleteFleet.Error())

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -137,8 +136,8 @@ func (a *app) followStatus(ctx context.Context, f *statusFlags, clusters []strin
 			failed = err.Error()
 			fmt.Fprintf(a.err, "ichor: %s\n", a.clean(failed))
 		case err == nil:
-			text, _ := json.Marshal(await.WithoutAge(status))
-			if string(text) != last {
+			text := await.Content(status)
+			if text != last {
 				if last != "" && f.output == "table" {
 					fmt.Fprintln(a.out)
 				}
@@ -146,7 +145,7 @@ func (a *app) followStatus(ctx context.Context, f *statusFlags, clusters []strin
 					return err
 				}
 			}
-			last, failed = string(text), ""
+			last, failed = text, ""
 		}
 		select {
 		case <-ctx.Done():

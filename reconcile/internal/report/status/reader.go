@@ -95,8 +95,8 @@ func (r StatusReader) withDefaults() StatusReader {
 	return r
 }
 
-// ParallelReads is how many clusters a command reads at once.
-const ParallelReads = 8
+// ParallelReads is how many clusters a command reads at once. Each observation takes about 10 MiB.
+const ParallelReads = 4
 
 // Read reads the status of the named clusters.
 func (r StatusReader) Read(ctx context.Context, clusters []string) (*Status, error) {

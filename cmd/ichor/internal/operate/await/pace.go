@@ -1,7 +1,7 @@
 package await
 
 import (
-	"reflect"
+	"encoding/json"
 	"slices"
 	"time"
 
@@ -10,14 +10,14 @@ import (
 
 const (
 	busyPause = time.Second
-	idlePause = 3 * time.Second
+	idlePause = 5 * time.Second
 	// idleAfter is how long a status must stay the same before it is read less often.
 	idleAfter = 5 * time.Second
 )
 
 // Pace decides when a wait reads the status again. The zero value is ready to use.
 type Pace struct {
-	last    []reconcile.ClusterStatus
+	last    string
 	changed time.Time
 }
 
@@ -26,9 +26,9 @@ func (p *Pace) Next(status *reconcile.Status, now time.Time) time.Duration {
 	if status == nil {
 		return busyPause
 	}
-	clusters := WithoutAge(status)
-	if !reflect.DeepEqual(clusters, p.last) {
-		p.last = clusters
+	content := Content(status)
+	if content != p.last {
+		p.last = content
 		p.changed = now
 	}
 	if now.Sub(p.changed) < idleAfter {
@@ -37,11 +37,12 @@ func (p *Pace) Next(status *reconcile.Status, now time.Time) time.Duration {
 	return idlePause
 }
 
-// WithoutAge returns the clusters without what changes on every heartbeat.
-func WithoutAge(status *reconcile.Status) []reconcile.ClusterStatus {
+// Content encodes what a status reports, without what changes on every heartbeat.
+func Content(status *reconcile.Status) string {
 	clusters := slices.Clone(status.Clusters)
 	for n, c := range clusters {
 		clusters[n].Freshness = &reconcile.Freshness{Problem: c.Freshness.Problem, Observed: c.Freshness.Observed}
 	}
-	return clusters
+	text, _ := json.Marshal(clusters) // A status always encodes.
+	return string(text)
 }

@@ -18,6 +18,6 @@ func TestPace_SlowsDownOnlyWhileNothingHappens(t *testing.T) {
 	}
 	require.Equal(t, time.Second, next(0, "Rebooting"))
 	require.Equal(t, time.Second, next(4, "Rebooting"))
-	require.Equal(t, 3*time.Second, next(5, "Rebooting"))
-	require.Equal(t, time.Second, next(8, "Ready"))
+	require.Equal(t, 5*time.Second, next(5, "Rebooting"))
+	require.Equal(t, time.Second, next(10, "Ready"))
 }
