@@ -121,6 +121,7 @@ func (a *aging) requestBackup(b *testing.B, f *fleet) measured {
 	added := f.git(b, nil, "-C", f.checkout(), "show", "--name-only", "--format=", "--no-renames", "--diff-filter=A", "HEAD", "--", "*.yaml")
 	require.NotEmpty(b, added)
 	f.operation = strings.TrimSuffix(filepath.Base(added), ".yaml")
+	f.settle(b)
 	return m
 }
 

@@ -17,6 +17,7 @@ import (
 
 	"ichor.maesh.dev/internal/testing/fleettest"
 	"ichor.maesh.dev/operation"
+	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
 
@@ -68,6 +69,8 @@ type fleet struct {
 	key     fleettest.Key
 	signer  ssh.Signer
 	bundles []*talos.Bundle
+	// states are those that were stored, by cluster.
+	states []*statefile.State
 	// operation is the name of one that the program has signed.
 	operation string
 }

@@ -30,6 +30,7 @@ func (f *fleet) writeStore(b *testing.B) {
 		state.Audit = f.writeAudit(b, c, state.Writer)
 		state.Backups = map[string]*statefile.BackupState{"hourly": f.writeSnapshots(b, c, database)}
 		f.putRecord(b, c, "state.json", state.Audit.Sequence, state)
+		f.states = append(f.states, state)
 		var entries []statefile.HistoryEntry
 		for n, commit := range commits {
 			at := f.moment(n, len(commits))
@@ -47,6 +48,17 @@ func (f *fleet) writeStore(b *testing.B) {
 		key := path.Join("state", f.name, statefile.InboxKey(clusterName(0), name))
 		f.store.put(b, key, data, at)
 		f.store.put(b, key+operation.SignatureSuffix, signature, at)
+	}
+}
+
+// settle pushes another commit and records it as applied, as on the day after an operation.
+func (f *fleet) settle(b *testing.B) {
+	f.git(b, nil, "-C", f.checkout(), "commit", "-q", "--allow-empty", "-m", "Continue")
+	f.git(b, nil, "-C", f.checkout(), "push", "-q")
+	head := f.git(b, nil, "-C", f.checkout(), "rev-parse", "HEAD")
+	for c, state := range f.states {
+		state.Revision = statefile.RevisionState{Observed: head, Applied: head}
+		f.putRecord(b, c, "state.json", state.Audit.Sequence+1, state)
 	}
 }
 
