@@ -105,7 +105,7 @@ func (v *Values) AddMachine(machine *schema.TalosMachine, read Reader) {
 // addFields adds the values of a spec, including its inline patches.
 func (v *Values) addFields(spec any) {
 	if text, err := json.Marshal(spec); err == nil {
-		v.add(sealed.PublicScalars(text)...)
+		v.AddPatch(text) // Both sides of a change have mostly the same specs.
 	}
 }
 
