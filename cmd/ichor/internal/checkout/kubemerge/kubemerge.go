@@ -148,9 +148,14 @@ func load(file string) (*clientcmdapi.Config, error) {
 		return clientcmdapi.NewConfig(), nil
 	}
 	config, err := clientcmd.Load(text)
-	// Any YAML mapping loads as an empty config.
-	if err != nil || clientcmdapi.IsConfigEmpty(config) && !bytes.Contains(text, []byte("clusters")) && !bytes.Contains(text, []byte("Config")) {
-		return nil, failure.Refuse(fmt.Errorf("%s is not a valid kubeconfig: %s; nothing was changed", file, damageOf(text)), "correct it, "+elsewhere)
+	var damage string
+	if err != nil {
+		damage = damageOf(text)
+	} else {
+		damage = lossIn(text, config)
+	}
+	if damage != "" {
+		return nil, failure.Refuse(fmt.Errorf("%s is not a valid kubeconfig: %s; nothing was changed", file, damage), "correct it, "+elsewhere)
 	}
 	return config, nil
 }
