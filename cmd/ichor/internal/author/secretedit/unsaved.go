@@ -7,11 +7,13 @@ import (
 	"fmt"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/go-git/go-git/v5/utils/diff"
 	"github.com/sergi/go-diff/diffmatchpatch"
 
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/secret/sealed"
 )
 
@@ -83,10 +85,11 @@ func wholeLines(text []byte) string { return strings.TrimSuffix(string(text), "\
 
 // checkResolved refuses a text with a conflict marker that the file does not have itself.
 func (f *File) checkResolved(text []byte) error {
+	own := xslices.Map(strings.Split(string(f.Plain), "\n"), strings.TrimSpace)
 	for n, line := range strings.Split(string(text), "\n") {
 		line = strings.TrimSpace(line)
 		isMarker := line == conflictStart || line == conflictMiddle || line == conflictEnd
-		if isMarker && !bytes.Contains(f.Plain, []byte(line)) {
+		if isMarker && !slices.Contains(own, line) {
 			return fmt.Errorf("line %d: %s has changed since your edit; keep the lines that you want, and delete the conflict markers", n+1, f.name)
 		}
 	}
