@@ -40,6 +40,9 @@ type File struct {
 	mode       fs.FileMode
 	encrypted  []byte
 	identities *sealed.Identities
+	// list is the file that names the recipients, and listed is its content.
+	list   string
+	listed []byte
 	// fleet is nil for a file outside any checkout or fleet.
 	fleet *surroundings
 }
@@ -74,7 +77,7 @@ func (f *File) Close() {
 func (f *File) read() error {
 	info, err := os.Stat(f.name)
 	if err != nil {
-		return failure.New(err, "name an encrypted file; 'ichor secrets seal' creates one")
+		return failure.New(err, "name an encrypted file, restore it with 'git restore', or create it with 'ichor secrets seal'")
 	}
 	f.mode = info.Mode().Perm()
 	if f.path, err = filepath.Abs(f.name); err == nil {
@@ -117,6 +120,8 @@ func (f *File) findRecipients(ctx context.Context, given string) error {
 	if err != nil {
 		return failure.New(fmt.Errorf("cannot read the recipients for %s: %w", f.name, err), "set --recipients to a file with their public keys, one per line")
 	}
+	f.list = list
+	f.listed = text
 	if f.Recipients, err = sealed.ParseRecipients(list, text); err != nil {
 		return failure.New(err, "")
 	}
@@ -159,7 +164,7 @@ func (f *File) PlainName() string {
 	return name + ".yaml"
 }
 
-// Save replaces the file as a whole, unless it has changed since it was opened.
+// Save replaces the file as a whole, unless it or its recipients have changed since it was opened.
 func (f *File) Save(text []byte) error {
 	encrypted, err := sealed.Seal(f.Recipients, text)
 	if err != nil {
@@ -167,6 +172,10 @@ func (f *File) Save(text []byte) error {
 	}
 	if now, err := boundedfile.Read(f.path); err != nil || !bytes.Equal(now, f.encrypted) {
 		return failure.Refuse(fmt.Errorf("%s was changed while you edited it, and your edit lacks that change", f.name), "")
+	}
+	// Someone who has been removed from the list must not get the new text.
+	if now, err := boundedfile.Read(f.list); err != nil || !bytes.Equal(now, f.listed) {
+		return failure.Refuse(fmt.Errorf("the recipients in %s were changed while you edited %s", f.list, f.name), "")
 	}
 	if err := wholefile.Save(f.path, encrypted, f.mode, true); err != nil {
 		return fmt.Errorf("writing %s: %w", f.name, err)
