@@ -59,8 +59,8 @@ a fault, and so is an agent that has been down for a minute.
 If the state's bucket does not respond, it observes the machines that HEAD of the checkout declares,
 reports everything else as unknown, and exits 2.
 
-With --commit, only that commit counts as work, and its failure as a fault. If it rolls out together
-with a later commit, the outcome of that one counts.
+With --commit, only that commit counts as work. Its failure is a fault, and other faults still count.
+If it rolls out together with a later commit, the outcome of that one counts.
 
 --wait ends early if the commit fails, needs a person, or cannot start before the time is up.`,
 		Example: "  ichor status --state s3://ichor/prod\n  ichor status --wait 30m --commit HEAD\n  ichor status --state s3://ichor/prod prod --follow",

@@ -49,7 +49,7 @@ func (h *recorder) markReverted(fates map[string]Fate) {
 	for _, e := range h.open() {
 		if e != newest && fates[e.Hash] == Reverted && e.Result == statefile.ResultSuperseded && e.Reason == "" {
 			e.Reason = statefile.ReasonReverted
-			e.Message = fmt.Sprintf("commit %.12s reverted it before it had landed", newest.Hash)
+			e.Message = fmt.Sprintf("it was reverted before it had landed, by commit %.12s or an earlier one", newest.Hash)
 			e.FinishedAt = h.now
 		}
 	}

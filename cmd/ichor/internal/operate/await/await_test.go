@@ -2,6 +2,7 @@ package await
 
 import (
 	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -137,6 +138,8 @@ func TestCheck_FollowsThePushedBranch(t *testing.T) {
 		{Commit: statefile.Commit{Hash: mistake}, CommitOutcome: statefile.CommitOutcome{Result: statefile.ResultFailure, Message: "a later mistake"}},
 	}
 	require.True(t, goal.Check(tooOld, time.Time{}).Reached(), "an old commit is no part of the oldest one that the status lists")
+	tooOld.Clusters[0].History = slices.Repeat(tooOld.Clusters[0].History, statefile.MaxHistory)
+	require.Contains(t, check(goal, tooOld), "is unknown, because it is older than the history")
 	_, err = NewGoal(checkoutOf(t, dir), "no-such-branch", true)
 	require.ErrorContains(t, err, "no-such-branch")
 

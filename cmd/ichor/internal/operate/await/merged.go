@@ -14,20 +14,31 @@ func (g *Goal) onBranch(c *reconcile.ClusterStatus) string {
 		return g.commit
 	}
 	published := slices.ContainsFunc(c.Branch.Commits, func(commit statefile.Commit) bool { return commit.Hash == g.commit })
-	recorded := slices.ContainsFunc(c.History, func(e statefile.HistoryEntry) bool { return e.Hash == g.commit || e.Tip == g.commit })
-	if published || recorded || g.commit == c.Revision.Applied {
+	if published || g.isRecorded(c) || g.commit == c.Revision.Applied {
 		return g.commit
 	}
 	head := c.Branch.Commits[0].Hash
 	if _, known := g.merges[head]; !known {
 		g.merges = map[string]string{head: g.mergeOf(c.Branch.Commits)}
 	}
-	// If even the oldest known commit has it, no record of it is left, and only the applied commit can answer.
+	// If even the oldest listed commit has it, that is no merge. Without an entry, it did not change the cluster.
 	oldest := c.Branch.Commits[len(c.Branch.Commits)-1].Hash
 	if g.merges[head] == oldest && g.descends(c.Revision.Applied, g.commit) {
 		return c.Revision.Applied
 	}
 	return cmp.Or(g.merges[head], g.commit)
+}
+
+func (g *Goal) isRecorded(c *reconcile.ClusterStatus) bool {
+	return slices.ContainsFunc(c.History, func(e statefile.HistoryEntry) bool { return e.Hash == g.commit || e.Tip == g.commit })
+}
+
+// predatesHistory reports whether the history may have dropped the goal's commit, which may have failed.
+func (g *Goal) predatesHistory(c *reconcile.ClusterStatus) bool {
+	if g.checkout == nil || len(c.History) < statefile.MaxHistory || g.commit == "" || g.isRecorded(c) {
+		return false
+	}
+	return g.commit != c.Revision.Applied && g.descends(c.History[0].Hash, g.commit)
 }
 
 // mergeOf returns the oldest of the branch's commits that descends from the goal's, or "". branch has the newest first.

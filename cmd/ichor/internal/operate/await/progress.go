@@ -72,6 +72,10 @@ func (g *Goal) checkCluster(c *reconcile.ClusterStatus, givesUp time.Time) Progr
 	if c.Reason == "NoCluster" && c.Verdict.Status != reconcile.VerdictFault && !slices.Contains(g.clusters, c.Name) {
 		return Progress{Verdict: reconcile.VerdictOK}
 	}
+	if g.predatesHistory(c) {
+		return Progress{Verdict: reconcile.VerdictFault, Final: true, Message: fmt.Sprintf(
+			"the outcome of commit %.12s is unknown, because it is older than the history of cluster %s; ask about a newer commit", g.commit, c.Name)}
+	}
 	commit, outcome := g.outcome(c)
 	p := Progress{Verdict: c.Verdict.Status, Message: fmt.Sprintf("cluster %s: %s", c.Name, c.Verdict.Message)}
 	switch {
