@@ -9,6 +9,7 @@ var statuses = []Info{
 	{"Unknown", Fault, 0, "The last reported status is too old to trust", either{do("check that an agent is running")}, "monitoring.md#status-age"},
 	{"Starting", Progress, 0, "The agent has not reconciled the cluster yet", nil, ""},
 	{"Standby", None, 0, "Another agent holds the lease or serves the shard", nil, ""},
+	{"Unchanged", None, 0, "In a plan, the change does not touch the cluster", nil, ""},
 	{"NoCluster", None, 0, "The cluster is not in Git, so its machines run unmanaged", nil, ""},
 	{"Paused", Notice, NeedsOperator | BlocksRotation, "The cluster or machine is paused in Git", either{edit("remove the annotation ichor.maesh.dev/paused to continue")}, "rollouts.md#pause-a-cluster-or-machine"},
 	{"Locked", Notice, 0, "Another process, such as a recovery, holds the cluster lock", either{do("let that process finish, or run it again if it was interrupted")}, "restore.md#if-a-recovery-stops"},
