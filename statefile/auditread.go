@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/sync/errgroup"
+	"ichor.maesh.dev/internal/helper/parallel"
 )
 
 // auditLog reads the audit log of one cluster. Without a sealer, it checks no MAC.
@@ -37,19 +37,12 @@ func (l auditLog) sequenceOfKey(key string) (uint64, bool) {
 
 // readAll reads events in parallel, and returns them in the given order. It stops at the first failure of the store.
 func (l auditLog) readAll(ctx context.Context, sequences []uint64) ([]foundEvent, error) {
-	found := make([]foundEvent, len(sequences))
-	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(AtOnce)
-	for n, sequence := range sequences {
-		group.Go(func() (err error) {
-			if err := ctx.Err(); err != nil {
-				return err
-			}
-			found[n], err = l.read(ctx, sequence)
-			return err
-		})
-	}
-	return found, group.Wait()
+	return parallel.Map(ctx, AtOnce, sequences, func(ctx context.Context, sequence uint64) (foundEvent, error) {
+		if err := ctx.Err(); err != nil { // A store that does not answer is not asked for each of the others.
+			return foundEvent{}, err
+		}
+		return l.read(ctx, sequence)
+	})
 }
 
 func (l auditLog) read(ctx context.Context, sequence uint64) (foundEvent, error) {

@@ -9,8 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
+	"ichor.maesh.dev/internal/helper/parallel"
 	"ichor.maesh.dev/internal/helper/xslices"
 )
 
@@ -132,25 +131,13 @@ func (i *Inbox) Read(ctx context.Context, wanted func(InboxFile) bool) (files []
 		files = files[:inboxMost]
 		slices.SortFunc(files, func(a, b InboxFile) int { return strings.Compare(a.Key, b.Key) })
 	}
-	found := make([]bool, len(files))
-	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(AtOnce)
-	for n := range files {
-		group.Go(func() (err error) {
-			found[n], err = files[n].read(ctx, i.store, i.sizes)
-			return err
-		})
-	}
-	if err := group.Wait(); err != nil {
-		return nil, false, err
-	}
-	var kept []InboxFile
-	for n, file := range files {
-		if found[n] {
-			kept = append(kept, file)
+	files, err = parallel.Map(ctx, AtOnce, files, func(ctx context.Context, file InboxFile) (InboxFile, error) {
+		if found, err := file.read(ctx, i.store, i.sizes); !found {
+			return InboxFile{}, err
 		}
-	}
-	return kept, more, nil
+		return file, nil
+	})
+	return xslices.Filter(files, func(file InboxFile) bool { return file.Key != "" }), more, err
 }
 
 // ReadInbox lists a cluster's inbox, and reads the files that were submitted after a time.

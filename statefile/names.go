@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"github.com/minio/minio-go/v7"
-	"golang.org/x/sync/errgroup"
 
+	"ichor.maesh.dev/internal/helper/parallel"
 	"ichor.maesh.dev/internal/helper/xslices"
 )
 
@@ -25,18 +25,13 @@ func Clusters(ctx context.Context, store Store) ([]string, error) {
 	}
 	slices.Sort(dirs) // "a-2/" comes before "a/"
 	names := slices.DeleteFunc(slices.Compact(dirs), func(name string) bool { return !clusterName.MatchString(name) || name == leasesFolder })
-	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(AtOnce)
-	for n, name := range names {
-		group.Go(func() error {
-			found, err := firstKey(ctx, store, stateKey(name), "")
-			if found != stateKey(name) {
-				names[n] = ""
-			}
-			return err
-		})
-	}
-	if err := group.Wait(); err != nil {
+	names, err = parallel.Map(ctx, AtOnce, names, func(ctx context.Context, name string) (string, error) {
+		if found, err := firstKey(ctx, store, stateKey(name), ""); found != stateKey(name) {
+			return "", err
+		}
+		return name, nil
+	})
+	if err != nil {
 		return nil, fmt.Errorf("listing the clusters of the state: %w", err)
 	}
 	return xslices.Filter(names, func(name string) bool { return name != "" }), nil

@@ -8,12 +8,12 @@ import (
 	"slices"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/sync/errgroup"
 	"sigs.k8s.io/yaml"
 
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/access"
 	"ichor.maesh.dev/cmd/ichor/internal/operate/submit"
 	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/internal/helper/parallel"
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/internal/text/stepname"
@@ -152,24 +152,17 @@ func (l *opLook) readState(ctx context.Context, f *opLookFlags, wanted inboxFilt
 type inboxFilter = func(known []reconcile.OperationStatus) func(statefile.InboxFile) bool
 
 func (l *opLook) readInboxes(ctx context.Context, clusters []string, wanted inboxFilter) error {
-	signed := make([][]reconcile.QueuedOperation, len(clusters))
-	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(reconcile.ParallelReads)
-	for n, name := range clusters {
+	signed, err := parallel.Map(ctx, reconcile.ParallelReads, clusters, func(ctx context.Context, name string) ([]reconcile.QueuedOperation, error) {
 		var known []reconcile.OperationStatus
 		if c := xslices.Find(l.clusters, func(c reconcile.ClusterStatus) bool { return c.Name == name }); c != nil {
 			known = c.Operations
 		}
-		group.Go(func() error {
-			inbox, err := submit.ListInbox(ctx, l.store, name)
-			if err != nil {
-				return err
-			}
-			signed[n], err = submit.SignedIn(ctx, inbox, wanted(known))
-			return err
-		})
-	}
-	err := group.Wait()
+		inbox, err := submit.ListInbox(ctx, l.store, name)
+		if err != nil {
+			return nil, err
+		}
+		return submit.SignedIn(ctx, inbox, wanted(known))
+	})
 	l.inbox = xslices.Map(slices.Concat(signed...), func(op reconcile.QueuedOperation) *schema.TalosOperation { return op.TalosOperation })
 	return err
 }

@@ -9,10 +9,10 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
+	"ichor.maesh.dev/internal/helper/parallel"
 	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/statefile"
@@ -101,22 +101,24 @@ const ParallelReads = 4
 // Read reads the status of the named clusters.
 func (r StatusReader) Read(ctx context.Context, clusters []string) (*Status, error) {
 	r = r.withDefaults()
-	status := &Status{Clusters: make([]ClusterStatus, len(clusters))}
-	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(ParallelReads)
-	for n, name := range clusters {
-		sealer, unchecked := r.Sealer(name) // It may ask for a passphrase, so only one runs at a time.
-		group.Go(func() (err error) {
-			if status.Clusters[n], err = r.cluster(ctx, name, sealer, unchecked); err != nil {
-				return fmt.Errorf("%s: %w", name, err)
-			}
-			return nil
-		})
+	var sealing sync.Mutex // A sealer may ask for a passphrase.
+	sealerOf := func(name string) (*statefile.Sealer, error) {
+		sealing.Lock()
+		defer sealing.Unlock()
+		return r.Sealer(name)
 	}
-	if err := group.Wait(); err != nil {
+	read, err := parallel.Map(ctx, ParallelReads, clusters, func(ctx context.Context, name string) (ClusterStatus, error) {
+		sealer, unchecked := sealerOf(name)
+		one, err := r.cluster(ctx, name, sealer, unchecked)
+		if err != nil {
+			return ClusterStatus{}, fmt.Errorf("%s: %w", name, err)
+		}
+		return one, nil
+	})
+	if err != nil {
 		return nil, err
 	}
-	return status, nil
+	return &Status{Clusters: read}, nil
 }
 
 // cluster reads one cluster. unchecked is why it has no sealer.

@@ -8,10 +8,9 @@ import (
 	"slices"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/access"
 	"ichor.maesh.dev/internal/file/filecache"
+	"ichor.maesh.dev/internal/helper/parallel"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"
@@ -33,21 +32,23 @@ type Queue struct {
 // and assesses the cluster again. After an error, the status has those that could be read.
 func AddQueued(ctx context.Context, status *reconcile.Status, q *Queue, now time.Time) error {
 	q.inboxes.refresh(ctx, q.Store, now)
-	failures := make([]error, len(status.Clusters))
-	var group errgroup.Group
-	group.SetLimit(reconcile.ParallelReads)
+	var clusters []*reconcile.ClusterStatus
 	for n := range status.Clusters {
-		group.Go(func() error {
-			c := &status.Clusters[n]
-			inGit, gitErr := q.inGit(ctx, c)
-			inInbox, inboxErr := q.inInbox(ctx, c, now)
-			c.AddQueued(slices.Concat(inGit, inInbox), now)
-			c.Assess()
-			failures[n] = errors.Join(gitErr, inboxErr)
-			return nil
-		})
+		clusters = append(clusters, &status.Clusters[n])
 	}
-	return cmp.Or(group.Wait(), cmp.Or(failures...))
+	// One cluster's failure is a result, so that it does not cancel the reads of the others.
+	failures, err := parallel.Map(ctx, reconcile.ParallelReads, clusters, func(ctx context.Context, c *reconcile.ClusterStatus) (error, error) {
+		return q.add(ctx, c, now), nil
+	})
+	return cmp.Or(err, cmp.Or(failures...))
+}
+
+func (q *Queue) add(ctx context.Context, c *reconcile.ClusterStatus, now time.Time) error {
+	inGit, gitErr := q.inGit(ctx, c)
+	inInbox, inboxErr := q.inInbox(ctx, c, now)
+	c.AddQueued(slices.Concat(inGit, inInbox), now)
+	c.Assess()
+	return errors.Join(gitErr, inboxErr)
 }
 
 func (q *Queue) inInbox(ctx context.Context, c *reconcile.ClusterStatus, now time.Time) ([]reconcile.QueuedOperation, error) {
