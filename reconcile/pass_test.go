@@ -125,6 +125,7 @@ func TestAFileOfAFullInboxThatWasNotReadIsNotTakenForOneThatIsGone(t *testing.T)
 	w.agent.config.Inbox = func(context.Context, string) ([]statefile.InboxFile, bool, error) { return nil, full, nil }
 	head, _ := w.agent.head()
 	op := &statefile.OperationState{Name: "reboot", Phase: statefile.OperationPending, Source: core.SourceInbox, File: statefile.InboxKey("c-0", "reboot")}
+	op.ExpiresAt = f.clock.Now().Add(time.Hour)
 	state := &statefile.State{Operations: []*statefile.OperationState{op}}
 	known := w.operations.gather(t.Context(), w.revision.good.Cluster("c-0"), state, head, "")
 	require.False(t, known.Gone[core.FileLocation(op.Source, op.File)])
@@ -133,6 +134,10 @@ func TestAFileOfAFullInboxThatWasNotReadIsNotTakenForOneThatIsGone(t *testing.T)
 	known = w.operations.gather(t.Context(), w.revision.good.Cluster("c-0"), state, head, "")
 	require.True(t, known.Gone[core.FileLocation(op.Source, op.File)])
 	require.Empty(t, known.Stale)
+
+	op.ExpiresAt = f.clock.Now().AddDate(0, 0, -31)
+	known = w.operations.gather(t.Context(), w.revision.good.Cluster("c-0"), state, head, "")
+	require.False(t, known.Gone[core.FileLocation(op.Source, op.File)], "nor is one that is too old to be read")
 }
 
 func TestAnInboxIsListedOftenWhileGitCannotBeRead(t *testing.T) {
