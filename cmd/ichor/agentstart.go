@@ -66,7 +66,7 @@ func (s *startup) retries(err error) bool {
 	return mayPass && !s.flags.once
 }
 
-// persist repeats a step until it succeeds, fails for good, or ctx ends. It logs only the first failure.
+// persist repeats a step until it succeeds, fails permanently, or ctx ends. It logs only the first failure.
 func (s *startup) persist(ctx context.Context, step func(context.Context) error) error {
 	for first := true; ; first = false {
 		err := step(ctx)
@@ -144,7 +144,8 @@ func (s *startup) pinBranch(ctx context.Context) error {
 func (s *startup) openSource(context.Context) (err error) {
 	config := s.flags.git
 	config.Cache = cmp.Or(s.flags.clone, filepath.Join(config.Cache, "git"))
-	if s.source, err = gitsource.Open(config, s.app.clock); err != nil {
+	s.source, err = gitsource.Open(config, s.app.clock)
+	if err != nil {
 		return cannot(s.scrubber.Error(err), "")
 	}
 	return nil

@@ -77,7 +77,8 @@ func (f *kubeconfigFlags) oidcUser() (*clientcmdapi.AuthInfo, error) {
 			return nil, cannot(fmt.Errorf("--oidc-shared-secret-file: %w", err), "")
 		}
 		secret, err := userfile.Token(text)
-		if err != nil || secret == "" || f.out == "" && !f.merge {
+		wouldBePrinted := f.out == "" && !f.merge
+		if err != nil || secret == "" || wouldBePrinted {
 			return nil, usageError(errors.New("--oidc-shared-secret-file needs a file with one secret and nothing else, and --out or --merge"), "")
 		}
 		args = append(args, "--oidc-client-secret="+secret)

@@ -136,7 +136,7 @@ func (a *app) editAgain(ctx context.Context) bool {
 	return err == nil && !slices.Contains([]string{"n", "no"}, strings.ToLower(answer))
 }
 
-// setAside keeps an edit that was not saved, and adds the way back to it to the error.
+// setAside keeps an edit that was not saved, and adds the command that resumes it to the error.
 func (f *editFlags) setAside(file *secretedit.File, name string, text []byte, cause error) error {
 	kept, err := file.SetAside(text)
 	if err != nil {

@@ -176,8 +176,7 @@ func checkCertificates(old, text []byte) error {
 		return errors.New("the text contains no PEM certificate")
 	}
 	rest := pemBlock.ReplaceAllFunc(text, func(block []byte) []byte {
-		decoded, _ := pem.Decode(block)
-		if decoded == nil || bytes.Count(block, []byte("-----BEGIN ")) > 1 || decoded.Type == "CERTIFICATE" && !hasCertificate(block) {
+		if !isValidBlock(block) {
 			return block
 		}
 		return bytes.Repeat([]byte("\n"), bytes.Count(block, []byte("\n")))
@@ -192,9 +191,23 @@ func checkCertificates(old, text []byte) error {
 	return nil
 }
 
+// isValidBlock reports whether a PEM reader would use all of a block.
+func isValidBlock(block []byte) bool {
+	decoded, _ := pem.Decode(block)
+	lacksItsEnd := bytes.Count(block, []byte("-----BEGIN ")) > 1
+	if decoded == nil || lacksItsEnd {
+		return false
+	}
+	return decoded.Type != "CERTIFICATE" || hasCertificate(block)
+}
+
 func isMapping(text []byte) bool {
 	documents, err := yamllimit.Parse(text)
-	return err == nil && len(documents) > 0 && len(documents[0].Content) > 0 && documents[0].Content[0].Kind == yaml.MappingNode
+	if err != nil || len(documents) == 0 {
+		return false
+	}
+	roots := documents[0].Content
+	return len(roots) > 0 && roots[0].Kind == yaml.MappingNode
 }
 
 func hasCertificate(text []byte) bool { return x509.NewCertPool().AppendCertsFromPEM(text) }

@@ -54,7 +54,8 @@ func Open(ctx context.Context, name string, options Options) (*File, error) {
 		return nil, err
 	}
 	var err error
-	if f.fleet, err = openSurroundings(f.path, options); err != nil {
+	f.fleet, err = openSurroundings(f.path, options)
+	if err != nil {
 		return nil, err
 	}
 	if err = f.findRecipients(ctx, options.Recipients); err == nil {
@@ -80,13 +81,16 @@ func (f *File) read() error {
 		return failure.New(err, "name an encrypted file, restore it with 'git restore', or create it with 'ichor secrets seal'")
 	}
 	f.mode = info.Mode().Perm()
-	if f.path, err = filepath.Abs(f.name); err == nil {
-		f.path, err = filepath.EvalSymlinks(f.path)
-	}
+	absolute, err := filepath.Abs(f.name)
 	if err != nil {
 		return failure.New(err, "")
 	}
-	if f.encrypted, f.Plain, err = decrypt(f.name, f.identities); err != nil {
+	f.path, err = filepath.EvalSymlinks(absolute)
+	if err != nil {
+		return failure.New(err, "")
+	}
+	f.encrypted, f.Plain, err = decrypt(f.name, f.identities)
+	if err != nil {
 		return err
 	}
 	if bytes.IndexByte(f.Plain, 0) >= 0 {
@@ -122,7 +126,8 @@ func (f *File) findRecipients(ctx context.Context, given string) error {
 	}
 	f.list = list
 	f.listed = text
-	if f.Recipients, err = sealed.ParseRecipients(list, text); err != nil {
+	f.Recipients, err = sealed.ParseRecipients(list, text)
+	if err != nil {
 		return failure.New(err, "")
 	}
 	header, err := sealed.ReadHeader(f.encrypted)

@@ -68,7 +68,9 @@ func (a Access) namesFor(config *clientcmdapi.Config, cluster string) (names, bo
 	var own []string
 	for name, context := range config.Contexts {
 		usesCluster, usesUser := context.Cluster == cluster, context.AuthInfo == user
-		if usesCluster && isNew || usesUser && !usesCluster {
+		wouldBeRedirected := usesCluster && isNew
+		wouldLoseItsUser := usesUser && !usesCluster
+		if wouldBeRedirected || wouldLoseItsUser {
 			return found, false
 		}
 		if usesCluster && usesUser {

@@ -63,13 +63,14 @@ func PinBranch(ctx context.Context, git *gitsource.Config, repoIsSaved bool, sto
 		git.Branch = branch
 	}
 	if git.Branch == "" {
-		var err error
-		if git.Branch, err = firstBranch(ctx, checkout, repoIsSaved, store); err != nil {
+		branch, err := firstBranch(ctx, checkout, repoIsSaved, store)
+		if err != nil {
 			return err
 		}
-		if git.Branch == "" {
+		if branch == "" {
 			return nil // A detached HEAD, as in a CI job, has no branch to stay on.
 		}
+		git.Branch = branch
 	}
 	if pin := git.Branch + "\n" + checkout.Dir; pin != string(pinned) { // A restart must not need free space.
 		if err := cmp.Or(os.MkdirAll(git.Cache, 0o700), wholefile.Write(file, []byte(pin))); err != nil {

@@ -35,10 +35,12 @@ func (g *Goal) isRecorded(c *reconcile.ClusterStatus) bool {
 
 // predatesHistory reports whether the history may have dropped the goal's commit, which may have failed.
 func (g *Goal) predatesHistory(c *reconcile.ClusterStatus) bool {
-	if g.checkout == nil || len(c.History) < statefile.MaxHistory || g.commit == "" || g.isRecorded(c) {
+	if g.checkout == nil || g.commit == "" {
 		return false
 	}
-	return g.commit != c.Revision.Applied && g.descends(c.History[0].Hash, g.commit)
+	historyIsFull := len(c.History) >= statefile.MaxHistory
+	hasOutcome := g.isRecorded(c) || g.commit == c.Revision.Applied
+	return historyIsFull && !hasOutcome && g.descends(c.History[0].Hash, g.commit)
 }
 
 // mergeOf returns the oldest of the branch's commits that descends from the goal's, or "". branch has the newest first.
