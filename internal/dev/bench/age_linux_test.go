@@ -23,7 +23,7 @@ const (
 type aging struct {
 	dir, ichor, before string
 	store              *farStore
-	old, young         *fleet
+	old, fresh         *fleet
 }
 
 // BenchmarkAge compares an old fleet with a new one. Each step finds the fleets as the one before left them.
@@ -37,19 +37,19 @@ func BenchmarkAge(b *testing.B) {
 		a.before = filepath.Join(source, "before")
 	}
 	a.store = startStore(b, a.dir)
-	a.old, a.young = a.generate(b, oldFleet), a.generate(b, newFleet)
+	a.old, a.fresh = a.generate(b, oldFleet), a.generate(b, newFleet)
 
-	a.compare(b, "unpruned", readingCommands[0], a.old, a.young)
+	a.compare(b, "unpruned", readingCommands[0], a.old, a.fresh)
 	a.prune(b)
 	for _, c := range readingCommands {
-		a.compare(b, c.name(""), c, a.old, a.young)
+		a.compare(b, c.name(""), c, a.old, a.fresh)
 	}
 	a.allClusters(b)
 	a.plans(b)
 	a.audits(b)
 	a.ui(b)
 	for _, c := range signingCommands {
-		a.compare(b, c.name(""), c, a.old, a.young)
+		a.compare(b, c.name(""), c, a.old, a.fresh)
 	}
 	// An agent finds the machines unreachable, which blocks further operations.
 	a.agentStarts(b)
@@ -112,7 +112,7 @@ func (a *aging) againstBefore(b *testing.B, c command, f *fleet) {
 // prune commits an operation, which removes those that expired long ago.
 func (a *aging) prune(b *testing.B) {
 	before := a.earlier(a.invoke(command{args: "backup now --cluster c01 --yes"}, a.old)).run(b)
-	own, peer := a.requestBackup(b, a.old), a.requestBackup(b, a.young)
+	own, peer := a.requestBackup(b, a.old), a.requestBackup(b, a.fresh)
 	b.Run("pruning", func(b *testing.B) { report(b, own, peer, before) })
 }
 

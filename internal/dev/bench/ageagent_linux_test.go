@@ -68,14 +68,14 @@ func (a *aging) agentStarts(b *testing.B) {
 		require.NoError(b, os.RemoveAll(filepath.Join(i.fleet.dir, "agent")))
 		return next(i, b)
 	}
-	a.measure(b, "first_start", first, a.agent(a.old, anyPort), a.agent(a.young, anyPort))
-	a.measure(b, "next_start", next, a.agent(a.old, anyPort), a.agent(a.young, anyPort))
+	a.measure(b, "first_start", first, a.agent(a.old, anyPort), a.agent(a.fresh, anyPort))
+	a.measure(b, "next_start", next, a.agent(a.old, anyPort), a.agent(a.fresh, anyPort))
 }
 
 // withAgents makes the rows that need a running agent in both fleets.
 func (a *aging) withAgents(b *testing.B) {
 	var urls []string
-	for _, f := range []*fleet{a.old, a.young} {
+	for _, f := range []*fleet{a.old, a.fresh} {
 		agent := a.agent(f, anyPort)
 		agent.near = true
 		p, url := serve(b, agent)
@@ -84,7 +84,7 @@ func (a *aging) withAgents(b *testing.B) {
 	}
 	b.Run("wait", a.idleWait)
 	for _, c := range agentCommands {
-		a.compare(b, c.name(agentPrefix), c, a.old, a.young)
+		a.compare(b, c.name(agentPrefix), c, a.old, a.fresh)
 	}
 	pages := func(name string, paths ...string) {
 		b.Run(name, func(b *testing.B) {
@@ -137,7 +137,7 @@ func (a *aging) ui(b *testing.B) {
 		}
 		return p.stop(b)
 	}
-	a.measure(b, "ui", browse, a.invoke(command{args: "ui"}, a.old), a.invoke(command{args: "ui"}, a.young))
+	a.measure(b, "ui", browse, a.invoke(command{args: "ui"}, a.old), a.invoke(command{args: "ui"}, a.fresh))
 }
 
 // catchUp starts an agent whose state is some commits behind. The commit before would take minutes,
