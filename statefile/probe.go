@@ -147,7 +147,13 @@ func (p *probe) write(ctx context.Context) error {
 	if p.refused(err, "write") {
 		return nil
 	}
-	if err != nil && !errors.Is(err, ErrConflict) {
+	if err == nil {
+		_, _, err = p.put(ctx, p.key, IfAbsent()) // The object exists now, so the store must refuse this.
+	}
+	if err == nil {
+		return fmt.Errorf("%w: it overwrote the existing object %s (If-None-Match: *)", ErrNoConditions, p.key)
+	}
+	if !errors.Is(err, ErrConflict) {
 		return err
 	}
 	for range probeTries {
@@ -164,11 +170,6 @@ func (p *probe) write(ctx context.Context) error {
 
 // swap does one round; done is false when another agent came between.
 func (p *probe) swap(ctx context.Context) (done bool, err error) {
-	if _, _, err := p.put(ctx, p.key, IfAbsent()); err == nil {
-		return true, fmt.Errorf("%w: it overwrote the existing object %s (If-None-Match: *)", ErrNoConditions, p.key)
-	} else if !errors.Is(err, ErrConflict) {
-		return true, err
-	}
 	before, err := p.store.Get(ctx, p.key, "")
 	if errors.Is(err, ErrPermission) {
 		return true, nil // read says so
