@@ -25,8 +25,17 @@ type options struct {
 	running  map[string]Running
 	history  History
 	removals map[string]bool
+	only     *subject
 	// inherited is set by WithInherited.
 	inherited bool
+}
+
+// subject identifies the one object that [OnlyAbout] asks about.
+type subject struct{ kind, name string }
+
+// OnlyAbout evaluates the CEL rules only on the objects of one kind and name. The rules still see the whole fleet.
+func OnlyAbout(kind, name string) Option {
+	return func(o *options) { o.only = &subject{kind, name} }
 }
 
 // Without skips the named rules.
@@ -77,6 +86,7 @@ func (e *Engine) Check(old, proposed *schema.Fleet, opts ...Option) []Finding {
 	}
 	w := newWorld(e.compiler.set, withRestored(old, proposed), proposed, o.problems)
 	w.setRemovalOutcomes(o.removals)
+	w.only = o.only
 	policies, findings := e.policyRules(proposed)
 	asked := func(r *rule) bool { return !slices.Contains(o.skip, r.Name) && (old != nil || !r.needsBase) }
 	findings = append(findings, checkAll(w, xslices.Filter(e.rules, asked))...)

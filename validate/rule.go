@@ -74,6 +74,14 @@ func (r *rule) speaksOf(w *world, self *object) bool {
 
 // objects gives what the rules of a scope are evaluated on.
 func (w *world) objects(scope string, info scopeInfo) []*object {
+	objects := w.inScope(scope, info)
+	if w.only == nil {
+		return objects
+	}
+	return xslices.Filter(objects, func(o *object) bool { return subject{o.kind, o.name} == *w.only })
+}
+
+func (w *world) inScope(scope string, info scopeInfo) []*object {
 	switch {
 	case scope == scopeFile:
 		return w.references

@@ -36,6 +36,8 @@ type world struct {
 	hasBase    bool
 	fleet      *fleet
 	references []*object
+	// only, if set, limits the objects that rules are evaluated on.
+	only *subject
 	// spent is what the rules of policies cost so far; outcomes are what they said.
 	spent    uint64
 	outcomes map[*rule]*outcome

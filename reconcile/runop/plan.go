@@ -29,7 +29,8 @@ func Plan(engine *validate.Engine, fleet *schema.Fleet, state *statefile.State, 
 	proposed := current
 	proposed.Operations = append(slices.Clone(fleet.Operations), draft.Operation)
 	var objections, warnings []string
-	for _, f := range engine.Check(&current, &proposed, validate.WithRemovalOutcomes(reconcile.RemovalOutcomes(state))) {
+	only := validate.OnlyAbout(schema.KindOperation, draft.Operation.Metadata.Name)
+	for _, f := range engine.Check(&current, &proposed, only, validate.WithRemovalOutcomes(reconcile.RemovalOutcomes(state))) {
 		if f.Kind != schema.KindOperation || f.Name != draft.Operation.Metadata.Name {
 			continue
 		}
