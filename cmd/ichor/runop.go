@@ -23,7 +23,7 @@ Shows a plan, asks for confirmation, and pushes operations/NAME.yaml and its sig
 that the agent watches. The agent runs the operation once.
 
 The fleet is read from the tip of that branch. Your local changes are neither pushed nor modified; a
-clean, current checkout is fast-forwarded. With --state, the plan also considers running and paused
+current checkout is fast-forwarded. With --state, the plan also considers running and paused
 operations.`,
 		Example: `  ichor run-op node reboot w-1 --state s3://ichor/prod --follow
   ichor run-op node remove w-1 --dry-run

@@ -39,9 +39,17 @@ func TestSigning_UsesDefaultKeyAndAdvancesCheckout(t *testing.T) {
 	b.environment["HOME"] = home
 	require.NoError(t, os.Mkdir(filepath.Join(home, ".ssh"), 0o700))
 	require.NoError(t, os.Rename(b.key, filepath.Join(home, ".ssh", "id_ed25519")))
+	edited := filepath.Join(b.fleet, "notes.txt")
+	require.NoError(t, os.WriteFile(edited, nil, 0o600))
+	b.command("git", "-C", b.fleet, "add", "notes.txt")
+	require.NoError(t, os.WriteFile(edited, []byte("# not committed\n"), 0o600))
 	code, out, stderr := b.run("node", "reboot", "w-1", "--yes", "--allowed-signers", b.sig)
 	require.Equal(t, exitOK, code, stderr)
 	require.NotContains(t, out, "git pull")
+	kept, err := os.ReadFile(edited)
+	require.NoError(t, err)
+	require.Equal(t, "# not committed\n", string(kept))
+	b.command("git", "-C", b.fleet, "rm", "--force", "notes.txt")
 	b.command("git", "-C", b.fleet, "commit", "--allow-empty", "-m", "next")
 	b.command("git", "-C", b.fleet, "push")
 

@@ -159,8 +159,9 @@ func (t Tree) Push(ctx context.Context) (string, error) {
 	return branch, err
 }
 
-// FastForward advances a clean checkout of branch from the commit's parent to the commit, without
-// running hooks. It leaves any other checkout unchanged and returns false.
+// FastForward advances a checkout of branch from the commit's parent to the commit, without running
+// hooks. Git keeps uncommitted edits, and refuses if they overlap the commit. In that case, and for any
+// other checkout, FastForward changes nothing and returns false.
 func (t Tree) FastForward(ctx context.Context, branch, commit string) bool {
 	prints := func(want string, args ...string) bool {
 		got, err := t.git(ctx, args...)
@@ -169,8 +170,8 @@ func (t Tree) FastForward(ctx context.Context, branch, commit string) bool {
 	head, _ := t.git(ctx, "rev-parse", "HEAD")
 	return prints("refs/heads/"+branch, "symbolic-ref", "HEAD") &&
 		prints(head, "rev-parse", commit+"^") &&
-		prints("", "--no-optional-locks", "status", "--porcelain", "--untracked-files=no") &&
-		prints("", "-c", "core.hooksPath="+os.DevNull, "-c", "maintenance.auto=false", "merge", "--quiet", "--ff-only", "--no-overwrite-ignore", commit)
+		prints("", "-c", "core.hooksPath="+os.DevNull, "-c", "maintenance.auto=false", "-c", "merge.autoStash=false",
+			"merge", "--quiet", "--ff-only", "--no-overwrite-ignore", commit)
 }
 
 var userinfo = regexp.MustCompile(`://[^/\s]*@`)
