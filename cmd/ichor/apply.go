@@ -5,11 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/userconfig"
 	"ichor.maesh.dev/statefile"
@@ -64,9 +62,6 @@ run refuses is a fault too.`,
 	flags.BoolVar(&f.dryRun, "dry-run", false, "print the plan and change nothing; exit 1 if the commit is refused")
 	flags.DurationVar(&f.timeout, "timeout", 0, "stop after this long (default: no limit)")
 	flags.StringVar(&f.agent.logLevel, "log", "error", "minimum level of the reconciler's log: debug, info, warn or error, which needs --verbose")
-	flags.SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName { // The agent's flag is --log-level.
-		return pflag.NormalizedName(strings.Replace(name, "log-level", "log", 1))
-	})
 	return cmd
 }
 

@@ -17,12 +17,14 @@ import (
 )
 
 func (a *app) auditCommand() *cobra.Command {
-	cmd := a.auditVerifyCommand()
-	cmd.Use, cmd.Short, cmd.Args = "audit [CLUSTER...]", "Print and verify the audit log", cobra.ArbitraryArgs
-	cmd.Long, cmd.Example = "Prints every event, and then checks the log like 'ichor audit verify'.", "  ichor audit prod"
-	events := cmd.Flags().Lookup("events")
-	_ = events.Value.Set("true") // It is a valid boolean.
-	events.Hidden = true
+	cmd := &cobra.Command{
+		Use:     "audit [CLUSTER...]",
+		Short:   "Print and verify the audit log",
+		Long:    "Prints every event, and then checks the log like 'ichor audit verify'.",
+		Example: "  ichor audit prod",
+		Args:    cobra.ArbitraryArgs,
+	}
+	a.runAudit(cmd, &auditFlags{events: true})
 	cmd.AddCommand(a.auditVerifyCommand())
 	return cmd
 }
@@ -55,15 +57,20 @@ func (a *app) auditVerifyCommand() *cobra.Command {
 		Long: `Detects audit events that are missing, modified, out of order, or not authenticated by the cluster's
 secrets. Exits 1 if it finds any.`,
 		Example: "  ichor audit verify --state s3://ichor/prod --age-identity agent.key\n  ichor audit verify prod -o json",
-		RunE:    func(cmd *cobra.Command, args []string) error { return a.verifyAudits(cmd.Context(), f, args) },
 	}
+	a.runAudit(cmd, f)
+	cmd.Flags().BoolVar(&f.events, "events", false, "also print the events")
+	return cmd
+}
+
+// runAudit makes a command verify the audit log, and adds the flags that it needs for that.
+func (a *app) runAudit(cmd *cobra.Command, f *auditFlags) {
+	cmd.RunE = func(cmd *cobra.Command, args []string) error { return a.verifyAudits(cmd.Context(), f, args) }
 	f.state.add(cmd)
 	flags := cmd.Flags()
 	addOutput(flags, &f.output, "text", "json")
 	flags.StringVar(&f.fleet, "fleet", ".", "checkout of the fleet repository")
 	flags.BoolVar(&f.unsealed, "without-seals", false, "check only the sequence and hash chain; needs no identity, but cannot detect a fully rewritten log")
-	flags.BoolVar(&f.events, "events", false, "also print the events")
-	return cmd
 }
 
 func (a *app) verifyAudits(ctx context.Context, f *auditFlags, clusters []string) error {

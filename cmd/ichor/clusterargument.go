@@ -19,8 +19,8 @@ import (
 
 // Wherever it is unambiguous, a cluster can be named as an argument or with --cluster.
 
-// noEnvironmentNote marks a --cluster that ignores ICHOR_CLUSTER. Its command covers every cluster by
-// default, and did so with that variable set before it had the flag.
+// noEnvironmentNote marks a flag that ignores its variable. For example, ICHOR_CLUSTER must not narrow
+// a command that covers every cluster by default.
 const noEnvironmentNote = "no-environment"
 
 // clusterFilter refuses an empty name, so that an unset shell variable does not select every cluster.

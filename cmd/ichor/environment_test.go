@@ -23,8 +23,8 @@ func TestTheFormOfOutputInTheEnvironmentIsForTheCommandsThatHaveIt(t *testing.T)
 		"a restore that the agent makes":                {"restore --live", "json", "text"},
 		"its plan":                                      {"restore --live --dry-run", "json", "json"},
 		"a restore of a cluster that is lost":           {"restore --recover-cluster", "json", "text"},
-		"an operation that is shown":                    {"op show x", "json", "json"},
-		"an operation that is followed":                 {"op show x --follow", "json", "text"},
+		"an operation that is shown":                    {"operation get x", "json", "json"},
+		"an operation that is followed":                 {"operation get x --follow", "json", "text"},
 		"a command that prints one thing":               {"kubeconfig prod", "json", ""},
 	} {
 		t.Run(name, func(t *testing.T) {

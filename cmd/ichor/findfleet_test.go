@@ -19,7 +19,7 @@ import (
 // withoutFleet lists the commands that read no fleet, or only what belongs to the files that their arguments name.
 // Every other command must find the fleet in the common way.
 var withoutFleet = []string{
-	"agent", "config", "flags", "import", "init", "op sign", "op verify", "operation sign", "operation verify",
+	"agent", "config", "flags", "import", "init", "operation sign", "operation verify",
 	"policy test", "schema", "secrets edit", "secrets generate", "secrets import", "secrets seal", "version",
 }
 

@@ -21,6 +21,9 @@ import (
 
 // fillFlags parses the flags that were typed, and sets the others from the user's defaults.
 func (a *app) fillFlags(cmd *cobra.Command) error {
+	if err := useFleetAsRepo(cmd); err != nil {
+		return err
+	}
 	var typed []*pflag.Flag
 	cmd.Flags().Visit(func(flag *pflag.Flag) { typed = append(typed, flag) })
 	for _, flag := range typed {
@@ -107,6 +110,9 @@ func savedFlags(cmd *cobra.Command) map[string]*pflag.Flag {
 	flags := map[string]*pflag.Flag{}
 	for _, key := range userconfig.Keys() {
 		name := userconfig.Flag(key)
+		if key == "agent.log-level" && cmd.Name() == "apply" {
+			name = "log"
+		}
 		if flag := cmd.Flags().Lookup(name); flag != nil && (name == key || runsAgent) {
 			flags[key] = flag
 		}

@@ -53,7 +53,7 @@ func groupOf(groups []helpGroup, name string) string {
 	return ""
 }
 
-// groupHelp lists commands and flags under headings. ICHOR_HELP_ALL=true adds what is hidden or shared.
+// groupHelp lists commands and flags under headings. ICHOR_HELP_ALL=true also describes the shared flags.
 func (a *app) groupHelp(root *cobra.Command) {
 	for _, group := range commandGroups {
 		root.AddGroup(&cobra.Group{ID: group.title, Title: group.title})
@@ -73,10 +73,6 @@ func (a *app) groupHelp(root *cobra.Command) {
 		shared := sharedFlags(root)
 		if a.getenv("ICHOR_HELP_ALL") == "true" {
 			shared = pflag.NewFlagSet("", pflag.ContinueOnError)
-			cmd.Flags().VisitAll(func(flag *pflag.Flag) { flag.Hidden = false })
-			for _, child := range cmd.Commands() {
-				child.Hidden = false
-			}
 		}
 		if cmd.HasSubCommands() && cmd.Flags().Lookup("state") == nil {
 			return standard(cmd)

@@ -73,7 +73,7 @@ user signs in with the kubelogin plugin, so the file can be shared.`,
 	flags.StringVar(&f.oidcSecretFile, "oidc-shared-secret-file", "", "file with a client secret to put in the kubeconfig, as Google's desktop clients need; requires --out or --merge")
 	flags.StringSliceVar(&f.oidcScopes, "oidc-scope", []string{"email"}, "scope to request besides openid (may be repeated)")
 	flags.BoolVar(&f.execCredential, "exec-credential", false, "print a certificate for kubectl")
-	flags.Lookup("exec-credential").Hidden = true
+	flags.Lookup("exec-credential").Hidden = true // Only saved kubeconfigs pass it.
 	return cmd
 }
 

@@ -106,7 +106,7 @@ func wrongLetters(name, command string) int {
 func named(holder *cobra.Command, name string) []string {
 	var found []string
 	for _, child := range holder.Commands() {
-		if child.Hidden || child.Name() == "run-op" { // They repeat other commands.
+		if child.Hidden || child.Name() == "run-op" { // Cobra's completion command is hidden, and run-op repeats other commands.
 			continue
 		}
 		if child.Name() == name {

@@ -8,8 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/spf13/cobra"
-
 	"ichor.maesh.dev/internal/problem/reason"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/schema"
@@ -17,16 +15,6 @@ import (
 
 // maxOperation bounds what is read as an operation's file or its signature; both have smaller bounds of their own, with reasons.
 const maxOperation = 1 << 20
-
-func (a *app) opCommand() *cobra.Command {
-	cmd := &cobra.Command{
-		Use:   "op",
-		Short: "Inspect, sign and verify operation files",
-		Long:  "This is an earlier name of 'ichor operation'.",
-	}
-	cmd.AddCommand(a.opListCommand(), a.opShowCommand(), a.opSignCommand(), a.opVerifyCommand(), a.opRightsCommand())
-	return cmd
-}
 
 // readOperation reads the file of an operation.
 func readOperation(file string) ([]byte, error) {

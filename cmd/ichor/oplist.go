@@ -39,13 +39,13 @@ func (f *opLookFlags) add(cmd *cobra.Command) {
 	addOutput(flags, &f.output, "text", "json", "yaml")
 }
 
-// opListFlags are the command line of op list.
+// opListFlags are the command line of 'ichor operation list'.
 type opListFlags struct {
 	opLookFlags
 	all bool
 }
 
-// opList is the answer of op list in JSON.
+// opList is the answer of 'ichor operation list' in JSON.
 type opList struct {
 	Operations []runop.Entry `json:"operations"`
 }

@@ -12,7 +12,7 @@ import (
 	"ichor.maesh.dev/reconcile"
 )
 
-// opRightsFlags are the command line of op rights.
+// opRightsFlags are the command line of 'ichor operation rights'.
 type opRightsFlags struct {
 	signers       signerFlags
 	fleet, output string

@@ -20,7 +20,7 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
-// opShowFlags are the command line of op show.
+// opShowFlags are the command line of 'ichor operation get'.
 type opShowFlags struct {
 	opLookFlags
 	follow followFlags
@@ -29,7 +29,7 @@ type opShowFlags struct {
 func (a *app) opShowCommand() *cobra.Command {
 	f := &opShowFlags{}
 	cmd := &cobra.Command{
-		Use:   "show NAME",
+		Use:   "get NAME",
 		Short: "Show the details and progress of an operation",
 		Long: `Shows an operation's signer, steps and calls. For a paused operation, shows the cause and the
 commands that resume or cancel it.`,

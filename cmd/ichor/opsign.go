@@ -21,7 +21,7 @@ import (
 	"ichor.maesh.dev/schema"
 )
 
-// opSignFlags are the command line of op sign.
+// opSignFlags are the command line of 'ichor operation sign'.
 type opSignFlags struct {
 	key, certificate string
 	override, force  bool

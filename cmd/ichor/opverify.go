@@ -13,14 +13,14 @@ import (
 	"ichor.maesh.dev/schema"
 )
 
-// opVerifyFlags are the command line of op verify.
+// opVerifyFlags are the command line of 'ichor operation verify'.
 type opVerifyFlags struct {
 	signers    signerFlags
 	at, output string
 	override   bool
 }
 
-// opVerifyAnswer is what op verify says, and its -o json.
+// opVerifyAnswer is what 'ichor operation verify' says, and its -o json.
 type opVerifyAnswer struct {
 	File     string            `json:"file"`
 	At       time.Time         `json:"at"`

@@ -7,12 +7,14 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"reflect"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/internal/text/spelling"
@@ -75,7 +77,7 @@ func (r *reference) add(cmd *cobra.Command) {
 		}
 		return
 	}
-	children := slices.DeleteFunc(slices.Clone(cmd.Commands()), func(child *cobra.Command) bool { return child.Hidden })
+	children := cmd.Commands()
 	for _, child := range children {
 		fmt.Fprintf(r, "- [%s](#%s)\n", child.Name(), anchor(child))
 	}
@@ -93,9 +95,34 @@ func TestVocabulary_EveryOperationHasACommand(t *testing.T) {
 	}
 }
 
-// Only the general form's own help may use a second spelling.
+func TestVocabulary_NothingIsHidden(t *testing.T) {
+	var unlisted []string
+	var visit func(cmd *cobra.Command)
+	visit = func(cmd *cobra.Command) {
+		if cmd.Hidden || cmd.Deprecated != "" || len(cmd.Aliases) > 0 {
+			unlisted = append(unlisted, cmd.CommandPath())
+		}
+		// Only a normalizing function can give a flag a name that its help lacks.
+		standard := new(pflag.FlagSet).GetNormalizeFunc()
+		if reflect.ValueOf(cmd.Flags().GetNormalizeFunc()).Pointer() != reflect.ValueOf(standard).Pointer() {
+			unlisted = append(unlisted, cmd.CommandPath()+" renames flags")
+		}
+		cmd.LocalFlags().VisitAll(func(flag *pflag.Flag) {
+			if flag.Hidden || flag.ShorthandDeprecated != "" {
+				unlisted = append(unlisted, cmd.CommandPath()+" --"+flag.Name)
+			}
+		})
+		for _, child := range cmd.Commands() {
+			visit(child)
+		}
+	}
+	visit(parsed(t, ""))
+	require.Equal(t, []string{"ichor kubeconfig --exec-credential"}, unlisted, "only saved kubeconfigs may use an unlisted spelling")
+}
+
+// Only the help of run-op may name its commands, which repeat others.
 func TestVocabulary_OneSpellingInMessages(t *testing.T) {
-	other := regexp.MustCompile(`["' ]ichor (run-op \w|op \w|machine \w|node reset|etcd backup|etcd \S+ --node)`)
+	other := regexp.MustCompile(`["' ]ichor run-op \w`)
 	require.NoError(t, filepath.WalkDir("../..", func(name string, entry fs.DirEntry, err error) error {
 		if entry.IsDir() && slices.Contains([]string{"bin", "testdata", ".git"}, entry.Name()) {
 			return fs.SkipDir

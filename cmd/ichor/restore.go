@@ -71,13 +71,7 @@ planes, but no agent, Kubernetes API or state. A control plane with etcd data is
 	flags.BoolVar(&f.recover, "recover-cluster", false, "recover a cluster whose etcd is lost")
 	flags.StringVar(&f.options.Snapshot, "snapshot", "latest", "name from 'ichor backup list'; latest, which skips pre-restore snapshots; or pre-upgrade, with --live")
 	flags.StringArrayVar(&f.options.ControlPlanes, "control-plane", nil,
-		"control plane to use, as NAME or NAME=ADDRESS (may be repeated; default: all approved; alias: --node-endpoint)")
-	flags.SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
-		if name == "node-endpoint" {
-			return "control-plane"
-		}
-		return pflag.NormalizedName(name)
-	})
+		"control plane to use, as NAME or NAME=ADDRESS (may be repeated; default: all approved)")
 	flags.StringVar(&f.options.Target, "target", "", targetHelp)
 	flags.BoolVar(&f.options.CustomEncryption, "custom-encryption", false, customEncryptionHelp)
 	flags.StringArrayVar(&f.options.Without, "without", nil, "skip a control plane that is permanently off (may be repeated)")

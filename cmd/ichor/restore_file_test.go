@@ -31,7 +31,7 @@ func TestRecoverCluster_FileAndTarget(t *testing.T) {
 	code, said = run(key, "--dry-run", "--target", "cp-2")
 	require.Zero(t, code, said)
 	require.Contains(t, said, "cp-2 will recover etcd")
-	code, said = run(key, "--dry-run", "--target", "cp-2", "--node-endpoint", "cp-1=127.0.89.211", "--node-endpoint", "cp-3")
+	code, said = run(key, "--dry-run", "--target", "cp-2", "--control-plane", "cp-1=127.0.89.211", "--control-plane", "cp-3")
 	require.Equal(t, exitNo, code, said)
 	require.Contains(t, said, "cp-2 cannot be the target, because it is not one of the control planes being recovered")
 }

@@ -141,7 +141,6 @@ cannot run.`,
 	hinted(root)
 	acceptDays(root)
 	a.groupHelp(root)
-	aliasFleetFlag(root)
 	return root
 }
 
@@ -193,8 +192,6 @@ func (a *app) commands() []*cobra.Command {
 		a.manifestsCommand(),
 		a.migrateCommand(),
 		a.nodeCommand(),
-		hidden("machine", a.nodeCommand()),
-		hidden("op", a.opCommand()),
 		a.operationsCommand(),
 		a.planCommand(),
 		a.policyCommand(),

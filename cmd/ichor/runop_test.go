@@ -157,10 +157,10 @@ func (b *opBench) accepted(name string, change ...func(*statefile.OperationState
 func TestAPausedOperationIsShownWithWhatToTypeNextAndThatWorks(t *testing.T) {
 	b := newOpBench(t)
 	op := b.accepted("20261130-reboot-w-1")
-	code, out, errText := b.run(b.withState("op", "list")...)
+	code, out, errText := b.run(b.withState("operation", "list")...)
 	require.Zero(t, code, errText)
 	require.Regexp(t, `(?m)^prod +20261130-reboot-w-1 +node/reboot +w-1 +Paused +drain +`, out)
-	code, out, errText = b.run(b.withState("op", "show", op.Name)...)
+	code, out, errText = b.run(b.withState("operation", "get", op.Name)...)
 	require.Zero(t, code, errText)
 	require.NotContains(t, out, "\x1b")
 	for _, want := range []string{"status:   Paused (drain): shop/cart can't be evicted", "signer:   alice@example.com", "pauses:   2", "OperationAccepted git operations/",
@@ -168,7 +168,7 @@ func TestAPausedOperationIsShownWithWhatToTypeNextAndThatWorks(t *testing.T) {
 		require.Contains(t, out, want)
 	}
 	require.NotContains(t, out, "another's")
-	code, out, errText = b.run(b.withState("op", "show", op.Name, "-o", "json")...)
+	code, out, errText = b.run(b.withState("operation", "get", op.Name, "-o", "json")...)
 	require.Zero(t, code, errText)
 	var detail struct {
 		Name, Phase string
@@ -182,7 +182,7 @@ func TestAPausedOperationIsShownWithWhatToTypeNextAndThatWorks(t *testing.T) {
 	require.Len(t, detail.Next, 2)
 	require.Len(t, detail.Steps, 1)
 	require.Len(t, detail.Events, 2)
-	_, out, _ = b.run(b.withState("op", "show", op.Name, "-o", "yaml")...)
+	_, out, _ = b.run(b.withState("operation", "get", op.Name, "-o", "yaml")...)
 	require.Contains(t, out, "phase: Paused\n")
 
 	// A reboot of another machine waits for it; the resume that was shown is signed and pushed as it stands.
@@ -287,7 +287,7 @@ func TestWhoStopsFollowingDoesNotStopTheOperation(t *testing.T) {
 	})
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	code, out, errText := b.runFor(ctx, hurried{}, &cueWriter{cues: map[string]func(){"drain): shop/cart": cancel}}, b.withState("op", "show", op.Name, "--follow")...)
+	code, out, errText := b.runFor(ctx, hurried{}, &cueWriter{cues: map[string]func(){"drain): shop/cart": cancel}}, b.withState("operation", "get", op.Name, "--follow")...)
 	require.Equal(t, exitCannot, code)
 	require.Contains(t, out, "Running (drain)")
 	require.Contains(t, errText, "stopped following 20261130-reboot-w-1; that does not cancel it")

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"io"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -17,13 +18,11 @@ func TestShortcuts_MatchRunOp(t *testing.T) {
 		"node reboot w-1 --skip-drain":        "reboot w-1 --skip-drain",
 		"node shutdown w-1":                   "shutdown w-1",
 		"node remove w-1":                     "remove w-1",
-		"node reset w-1":                      "remove w-1 --then reboot",
 		"node restart-service w-1 cri":        "restart-service w-1 --service cri",
-		"etcd defrag -n cp-1 --allow-leader":  "etcd-defrag cp-1 --allow-leader",
-		"etcd disarm -n cp-1 --allow-corrupt": "etcd-disarm cp-1 --allow-corrupt",
-		"etcd rejoin --node cp-1":             "etcd-rejoin cp-1",
+		"etcd defrag cp-1 --allow-leader":  "etcd-defrag cp-1 --allow-leader",
+		"etcd disarm cp-1 --allow-corrupt": "etcd-disarm cp-1 --allow-corrupt",
 		"etcd rejoin cp-1":                    "etcd-rejoin cp-1",
-		"etcd forfeit-leadership --node cp-1": "etcd-forfeit-leadership cp-1",
+		"etcd forfeit-leadership cp-1": "etcd-forfeit-leadership cp-1",
 	} {
 		wantCode, want, _ := b.run(strings.Fields("run-op node " + long + " --dry-run --offline")...)
 		code, got, stderr := b.run(strings.Fields(short + " --dry-run --offline")...)
@@ -65,8 +64,19 @@ func TestSigning_UsesDefaultKeyAndAdvancesCheckout(t *testing.T) {
 	require.Contains(t, out, "git pull --rebase", stderr)
 }
 
-func TestFleetFlag_IsAnAliasOfRepo(t *testing.T) {
-	require.Equal(t, "dir", parsed(t, "node reboot w-1 --fleet dir").Flag("repo").Value.String())
+func TestFleetFlag_SelectsTheCheckoutOfAnOperation(t *testing.T) {
+	environment := map[string]string{"ICHOR_CONFIG": "none", "ICHOR_FLEET": "/ignored", "ICHOR_REPO": "/variable"}
+	for line, want := range map[string]string{
+		"node reboot w-1":                          "/variable",
+		"node reboot w-1 --fleet /typed":           "/typed",
+		"node reboot w-1 --fleet /typed -C /other": "/other",
+		"restore --live --fleet /typed":            "/typed",
+	} {
+		cmd := parsed(t, line)
+		a := &app{terminal: &terminal{err: io.Discard}, getenv: func(name string) string { return environment[name] }}
+		require.NoError(t, a.fillFlags(cmd))
+		require.Equal(t, want, cmd.Flag("repo").Value.String(), line)
+	}
 }
 
 // The config file can set these flags, but --recover-cluster rejects them on the command line.

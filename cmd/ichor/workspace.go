@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/access"
 	"ichor.maesh.dev/cmd/ichor/internal/operate/submit"
@@ -17,7 +16,9 @@ type workspaceFlags struct{ submit.WorkspaceOptions }
 
 func (f *workspaceFlags) add(cmd *cobra.Command) {
 	flags := cmd.Flags()
-	flags.StringVarP(&f.Repo, "repo", "C", ".", "checkout or URL of the fleet repository; --fleet also selects a checkout")
+	flags.StringVarP(&f.Repo, "repo", "C", ".", "checkout or URL of the fleet repository")
+	flags.String("fleet", ".", "checkout of the fleet repository, instead of --repo; not read from the environment")
+	flags.Lookup("fleet").Annotations = map[string][]string{noEnvironmentNote: {"true"}}
 	flags.StringVar(&f.Remote, "remote", "", "Git remote (default: the branch's remote, or origin)")
 	flags.StringVar(&f.Watched, "watched", "", "branch that the agent watches (default: the server's default branch)")
 	flags.BoolVar(&f.Offline, "offline", false, "read the checkout without contacting the Git server")
@@ -25,19 +26,13 @@ func (f *workspaceFlags) add(cmd *cobra.Command) {
 	addGitCredentials(flags, &f.Git)
 }
 
-// aliasFleetFlag makes --fleet select the checkout in the commands that call it -C or --repo.
-func aliasFleetFlag(cmd *cobra.Command) {
-	if flags := cmd.Flags(); flags.ShorthandLookup("C") != nil && flags.Lookup("fleet") == nil {
-		flags.SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
-			if name == "fleet" {
-				return "repo"
-			}
-			return pflag.NormalizedName(name)
-		})
+// useFleetAsRepo passes a typed --fleet on to --repo, so that every command accepts a checkout in the same way.
+func useFleetAsRepo(cmd *cobra.Command) error {
+	flags, repo := cmd.Flags(), workspaceFlag(cmd)
+	if repo == nil || repo.Changed || !flags.Changed("fleet") {
+		return nil
 	}
-	for _, child := range cmd.Commands() {
-		aliasFleetFlag(child)
-	}
+	return flags.Set(repo.Name, flags.Lookup("fleet").Value.String())
 }
 
 // openWorkspace reads the fleet and prints any warnings.

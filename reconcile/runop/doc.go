@@ -1,4 +1,4 @@
-// Package runop implements `ichor run-op` and `ichor op` apart from flags and terminal I/O. It
+// Package runop implements `ichor run-op` and `ichor operation` apart from flags and terminal I/O. It
 // resolves a request against a fleet, drafts and plans the operation, follows its progress, and
 // lists operations from Git and the state.
 //
