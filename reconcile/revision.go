@@ -196,11 +196,7 @@ func (sr *selectedRevision) desired(ctx context.Context, state *statefile.State,
 // refusal returns why the selection has left out the head.
 func (sr *selectedRevision) refusal(head *gitsource.Revision) *statefile.RefusedRevision {
 	s := sr.selection
-	refused := &statefile.RefusedRevision{Commit: head.Commit, Findings: s.Refused, Diagnosis: s.Diagnosis}
-	if origins := s.Origins(); !slices.Equal(origins, []string{head.Commit}) { // An older agent cannot read the field.
-		refused.Origins = origins
-	}
-	return refused
+	return &statefile.RefusedRevision{Commit: head.Commit, Findings: s.Refused, Origins: s.Origins(), Diagnosis: s.Diagnosis}
 }
 
 // gone records that a cluster was removed from Git, and returns that as a problem.

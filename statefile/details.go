@@ -3,7 +3,7 @@ package statefile
 import "time"
 
 // Details are facts about a cluster that are only displayed. They are published with its
-// [Progress], so that an election does not rewrite the state and older agents can still read it.
+// [Progress], so that an election does not rewrite the state.
 // They are not authenticated, and no decision may depend on them.
 type Details struct {
 	// Etcd is nil if no control plane returned a member list.

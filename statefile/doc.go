@@ -13,6 +13,6 @@
 // The stores use three internal packages: awschain finds credentials, s3http limits responses and
 // measures clock skew, and netfs detects network file systems.
 //
-// See docs/dev/formats.md for the object formats and compatibility guarantees. An object with an
+// See docs/dev/formats.md for the object formats, which every later release reads. An object with an
 // unknown, newer version is rejected and never rewritten.
 package statefile

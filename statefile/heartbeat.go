@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"strings"
 	"time"
 
 	"ichor.maesh.dev/internal/problem/diag"
@@ -87,7 +86,7 @@ type ChangedSettings struct {
 // Runner is the kind of process that holds, or last held, a lease.
 type Runner string
 
-// The runners. Earlier releases record none.
+// The runners.
 const (
 	RunnerAgent Runner = "agent"
 	RunnerOnce  Runner = "once"
@@ -106,8 +105,7 @@ type ShardProgress struct {
 	Runner    Runner
 }
 
-// progressRecord is the content of leases/<shard>.progress.json. It is a separate object because
-// older agents refuse a lease with fields that they do not know.
+// progressRecord is the content of leases/<shard>.progress.json.
 type progressRecord struct {
 	SchemaVersion int `json:"schemaVersion"`
 	// Token is that of the lease that the record belongs to.
@@ -116,16 +114,6 @@ type progressRecord struct {
 	Branch    *Branch             `json:"branch,omitempty"`
 	Announced []string            `json:"announced,omitempty"`
 	Runner    Runner              `json:"runner,omitempty"`
-}
-
-// runner takes a single run of an earlier release for 'ichor apply' if the state is a local directory.
-func (r *progressRecord) runner(store Store) Runner {
-	for _, p := range r.Clusters {
-		if r.Runner == "" && p.Once && strings.HasPrefix(store.Location(), "file://") {
-			return RunnerApply
-		}
-	}
-	return r.Runner
 }
 
 func progressKey(shard int) string { return fmt.Sprintf("%s/%d.progress.json", leasesFolder, shard) }
@@ -310,9 +298,8 @@ func ReadHeartbeats(ctx context.Context, store Store, shard int) (Heartbeats, er
 		h.Skew = server.Skew() + modified.Sub(lease.RenewedAt)
 	}
 	if progress == nil || progress.Token != lease.Token {
-		h.Current = true // an older agent publishes no progress: its lease is all there is
-		return Heartbeats{shared: h}, nil
+		return Heartbeats{shared: h}, nil // A lease alone does not show that its holder observes any cluster.
 	}
-	h.Runner = progress.runner(store)
+	h.Runner = progress.Runner
 	return Heartbeats{h, progress}, nil
 }

@@ -188,7 +188,7 @@ func (j Journal) Changes() []HistoryEntry {
 	return all
 }
 
-// historyRecord is a separate object, because older agents refuse a state with unknown fields.
+// historyRecord is the stored form of a [Journal].
 type historyRecord struct {
 	SchemaVersion int `json:"schemaVersion"`
 	Journal

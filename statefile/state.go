@@ -163,7 +163,7 @@ type RevisionState struct {
 type RefusedRevision struct {
 	Commit   string   `json:"commit"`
 	Findings []string `json:"findings"`
-	// Origins are the commits that have brought the findings, the newest first. It is empty unless an earlier commit has.
+	// Origins are the commits that have brought the findings, the newest first. It is empty if they are not known.
 	Origins []string `json:"origins,omitempty"`
 	// Diagnosis is the only finding as data, if that has remedies.
 	Diagnosis diag.Message `json:"diagnosis,omitzero"`

@@ -99,7 +99,7 @@ func specOf(target *Target, request Request, options Options) (schema.OperationS
 	created := options.Now.UTC().Truncate(time.Second)
 	spec := schema.OperationSpec{ClusterRef: schema.ClusterRef{Name: cluster.Metadata.Name, ID: cluster.Spec.ID}, Kind: request.Kind, CreatedAt: created,
 		ExpiresAt: created.Add(request.Life.Truncate(time.Second)), Reason: request.Reason}
-	spec.StateID = signedFor(request.Kind, options)
+	spec.StateID = signedFor(options)
 	t := request.Type()
 	if t.Body == "" {
 		return spec, fmt.Errorf("run-op cannot create %s operations", request.Kind)
@@ -148,20 +148,12 @@ func specOf(target *Target, request Request, options Options) (schema.OperationS
 	return spec, err
 }
 
-// signedFor returns the ID of the state that an operation names. It is empty for an ordinary
-// operation in a cluster that has never needed an adoption, so earlier releases can read the file.
-func signedFor(kind schema.OperationKind, options Options) string {
-	state := options.State
-	if state == nil { // The machines may be another state's.
+// signedFor returns the ID of the state that an operation names, or "" if it is not known.
+func signedFor(options Options) string {
+	if options.State == nil {
 		return options.StateID
 	}
-	// These kinds act on machines that carry another state's ID, or none.
-	unmarked := kind.IsAdoption() || kind == schema.OperationBootstrap || kind == schema.OperationEtcdRestore
-	elsewhere := slices.ContainsFunc(slices.Collect(maps.Values(state.Machines)), core.WasManagedElsewhere)
-	if state.StateID != "" || unmarked || elsewhere {
-		return cmp.Or(options.StateID, state.StateID)
-	}
-	return ""
+	return cmp.Or(options.StateID, options.State.StateID)
 }
 
 // fieldNamed returns a field of the struct that pointer points to, ignoring case.

@@ -35,7 +35,7 @@ func TestStore(t *testing.T) {
 	var decoded Message
 	require.NoError(t, json.Unmarshal(data, &decoded))
 	require.Equal(t, m, Load(text, decoded))
-	require.Equal(t, New(text), Load(text, None), "an older release stores only the text")
+	require.Equal(t, New(text), Load(text, None), "a record may have only the text")
 	require.Equal(t, New("it works"), Load("it works", decoded), "a program may set only the text")
 
 	_, parts = Store(New("it works"))

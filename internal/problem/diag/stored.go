@@ -7,7 +7,7 @@ import (
 	"ichor.maesh.dev/internal/problem/remedy"
 )
 
-// A released record has a field with the whole text of a message. Its parts are stored beside that.
+// A stored record has a field with the whole text of a message. Its parts are stored beside that.
 
 // Store returns both fields. parts is empty unless the message has remedies.
 func Store(m Message) (text string, parts Message) {
@@ -17,7 +17,7 @@ func Store(m Message) (text string, parts Message) {
 	return m.String(), m
 }
 
-// Load is the inverse of Store. If only the text was written, as by an older release, it is the cause.
+// Load is the inverse of Store. If only the text is stored, it is the cause.
 func Load(text string, parts Message) Message {
 	if parts != None && strings.HasPrefix(text, parts.cause+"; ") {
 		return parts

@@ -199,7 +199,6 @@ func disagreements(produced map[use]string, table func(Kind) []Info) (problems [
 
 func TestTable_MatchesSource(t *testing.T) {
 	produced := scan(t, os.DirFS("../../.."), producers...)
-	produced[use{Backup, "Paused"}] = "an earlier release" // Its states are still read.
 	require.Empty(t, disagreements(produced, Kind.All))
 }
 

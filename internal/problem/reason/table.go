@@ -205,7 +205,6 @@ var backups = []Info{
 	{"WaitingForBootstrap", Progress, 0, "etcd is not bootstrapped yet, or Kubernetes has not written to it", nil, ""},
 	{"WaitingForEtcd", Progress, 0, "No etcd member can provide a snapshot yet", nil, ""},
 	{"RestoreInProgress", Progress, 0, "A restore suspends snapshots, drills and pruning", nil, ""},
-	{"Paused", Notice, NeedsOperator, "An earlier release has stopped the backup, because the cluster is paused in Git", either{edit("remove the annotation ichor.maesh.dev/paused to continue"), do("upgrade the agent")}, ""},
 	{"Suspended", Notice, NeedsOperator, "The backup is suspended in Git", either{edit("set spec.suspend to false to continue")}, ""},
 	{"ShutDown", Notice, 0, "The cluster is shut down", nil, ""},
 	{"ManagedElsewhere", Fault, NeedsOperator, "Another Ichor instance manages a control plane", either{remedy.UseOtherState, do("stop the other instance").Then(run("ichor cluster adopt CLUSTER"))}, "import.md#adopt-a-machine"},

@@ -134,12 +134,11 @@ func TestEncrypt_StatesItsLimits(t *testing.T) {
 	}
 }
 
-func TestCompare_CopyOfEarlierRelease(t *testing.T) {
+func TestCompare_CopyThatDiffersFromTheRecord(t *testing.T) {
 	record := &Record{Applied: Version{Origin{Commit: "a"}, "recorded"}, Snapshot: "1"}
-	// After a downgrade, the copy and the snapshots are newer than the record.
-	for newest, want := range map[string]Freshness{"1": Outdated, "2": Unproved} {
+	for _, newest := range []string{"1", "2"} {
 		got, text := Evidence{record, newest}.Compare(Version{Digest: "other"})
-		require.Equal(t, want, got, text)
+		require.Equal(t, Outdated, got, text)
 	}
 }
 

@@ -8,7 +8,7 @@ import (
 // RecordKey is the name of the [Record] in a backup destination.
 const RecordKey = "cluster-files.json"
 
-// Origin is the commit that files were read from. It is zero in the copies of earlier releases.
+// Origin is the commit that files were read from. It is zero if a copy does not record it.
 type Origin struct {
 	Commit    string    `json:"commit,omitempty"`
 	Committed time.Time `json:"committed,omitzero"`
@@ -32,8 +32,7 @@ type Version struct {
 func (c *Copy) Version() Version { return Version{c.Origin, c.Digest()} }
 
 // Record states what the copies should contain. It is written before them, so a copy whose write
-// failed is known to be outdated. It is not part of the snapshot index, because earlier releases
-// would refuse that index and could not restore.
+// failed is known to be outdated.
 type Record struct {
 	Applied    Version `json:"applied"`
 	Successful Version `json:"successful,omitzero"`
@@ -65,13 +64,10 @@ func (e Evidence) Compare(v Version) (Freshness, string) {
 	if e.Record == nil {
 		return Unproved, "may be outdated: there is no authentic " + RecordKey + " to compare it with"
 	}
-	recordIsBehind := e.Record.Snapshot < e.NewestSnapshot
-	// An earlier release replaces the copy and takes snapshots without updating the record.
-	mayBeNewer := recordIsBehind && v.Commit == ""
-	if v.Digest != e.Record.Applied.Digest && !mayBeNewer {
+	if v.Digest != e.Record.Applied.Digest {
 		return Outdated, "is outdated: the cluster has moved to " + e.Record.Applied.Describe()
 	}
-	if recordIsBehind {
+	if e.Record.Snapshot < e.NewestSnapshot {
 		return Unproved, "may be outdated: it was not confirmed after snapshot " + e.NewestSnapshot
 	}
 	if e.NewestSnapshot == "" {

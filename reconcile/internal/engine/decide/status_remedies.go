@@ -22,11 +22,11 @@ import (
 // It needs the finished status, because plans are made from that.
 func settleRemedies(d *steps.Decision) {
 	check := remedyCheck{Decision: d, removable: map[string]bool{}}
-	check.settle(&d.Next.Ready, "")
-	for name, memory := range d.Next.Machines {
-		check.settle(&memory.Ready, name)
+	check.settle(&d.Next.Ready)
+	for _, memory := range d.Next.Machines {
+		check.settle(&memory.Ready)
 		for n := range memory.Conditions {
-			check.settle(&memory.Conditions[n], name)
+			check.settle(&memory.Conditions[n])
 		}
 	}
 }
@@ -37,25 +37,12 @@ type remedyCheck struct {
 	removable map[string]bool
 }
 
-func (d remedyCheck) settle(c *statefile.Condition, machine string) {
+func (d remedyCheck) settle(c *statefile.Condition) {
 	message := c.Diagnose()
 	message = message.WithCause(Stable(message.Cause())).Map(d.feasible)
 	c.SetMessage(message)
 	// The reader names the machine, so that a plan can group the machines that have the same message.
-	renderer := remedy.Renderer{Cluster: d.In.Cluster.Name()}
-	if staysWhenHealthy(*c) {
-		c.Diagnosis = diag.None // An older release can read the state of a healthy cluster.
-		renderer.Machine = machine
-	}
-	c.Message = message.Text(renderer)
-}
-
-// staysWhenHealthy reports whether a condition is neither a problem nor a reason for a commit to wait.
-func staysWhenHealthy(c statefile.Condition) bool {
-	if c.Type == "Ready" {
-		return slices.Contains([]string{"Ready", "NotApproved", "Removed"}, c.Reason)
-	}
-	return reason.Condition.Of(c.Type).Severity < reason.Warning && !slices.Contains(core.NotInEffect, c.Type)
+	c.Message = message.Text(remedy.Renderer{Cluster: d.In.Cluster.Name()})
 }
 
 // feasible returns a remedy with what its last step needs in order to run, or none if that cannot run.

@@ -450,8 +450,7 @@ func Pause(d *steps.Decision, op *statefile.OperationState, why diag.Message) {
 // finish ends an operation and drops its signed data.
 func finish(d *steps.Decision, op *statefile.OperationState, phase statefile.OperationPhase, say diag.Message) {
 	op.Phase = phase
-	// The record stays for weeks, so it keeps only the text, which older releases can read.
-	op.SetMessage(diag.New(withoutControls(say).Text(remedy.Renderer{Cluster: d.In.Cluster.Name()})))
+	op.SetMessage(named(d.Next, op, withoutControls(say)))
 	op.FinishedAt = operationTime(d)
 	op.Data = ""
 	op.Signature = ""

@@ -57,7 +57,8 @@ func (m MachineStatus) Diagnose() diag.Message {
 	return diag.Load(m.Message, m.Conditions[0].Diagnosis)
 }
 
-// PauseRemedies returns how to continue the operation, which must be paused. An older release stored none.
+// PauseRemedies returns how to continue the operation, which must be paused. A pause that
+// 'ichor state accept' has made stores no remedies.
 func (op OperationStatus) PauseRemedies() []remedy.Remedy {
 	if stored := op.Diagnose().Remedies(); len(stored) > 0 {
 		return stored
