@@ -1,2 +1,2 @@
-// Package compat checks that the working tree keeps the commands and names of the newest release. See README.md.
+// Package compat has the stored data of each release, and tests the manual's Go example. See README.md.
 package compat

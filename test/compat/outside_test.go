@@ -1,7 +1,9 @@
 package compat
 
 import (
+	"bytes"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -11,6 +13,11 @@ import (
 
 	"ichor.maesh.dev/internal/testing/fleettest"
 	"ichor.maesh.dev/internal/testing/gittest"
+)
+
+const (
+	module = "ichor.maesh.dev"
+	root   = "../.."
 )
 
 // TestExampleRunsOutsideTheModule builds the agent's example in a module that cannot import Ichor's internal packages.
@@ -50,4 +57,14 @@ func TestExampleRunsOutsideTheModule(t *testing.T) {
 	write("age.key", key.String())
 	require.NotContains(t, string(run(t, dir, filepath.Join(dir, "outside"))), "Identity")
 	require.FileExists(t, filepath.Join(dir, "state", "prod", "state.json"))
+}
+
+func run(t *testing.T, dir, program string, args ...string) []byte {
+	t.Helper()
+	var stderr bytes.Buffer
+	cmd := exec.CommandContext(t.Context(), program, args...)
+	cmd.Dir, cmd.Stderr = dir, &stderr
+	out, err := cmd.Output()
+	require.NoError(t, err, "%s: %s", cmd, &stderr)
+	return out
 }
