@@ -45,7 +45,7 @@ type Trial struct {
 type SentCommit struct {
 	Commit string `json:"commit"`
 	// Awaiting has the machines that have not been sent a part since, by its Kubernetes component or
-	// else its kind. The manifests belong to the machine "".
+	// else its kind. The manifests, which belong to no machine, have one empty name.
 	Awaiting map[string][]string `json:"awaiting,omitempty"`
 	// Settings was written by earlier releases, and is no longer used.
 	Settings string `json:"settings,omitempty"`

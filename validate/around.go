@@ -3,12 +3,14 @@ package validate
 import (
 	"io/fs"
 	"path"
+	"slices"
+	"strings"
 
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/schema"
 )
 
-// aroundFolders are the folders whose documents speak of clusters that stand elsewhere.
+// aroundFolders are the directories whose documents refer to clusters in other directories.
 var aroundFolders = []string{"policies", "operations"}
 
 // Around returns the extra directories needed to validate part of a repository: policies/ and
@@ -16,8 +18,11 @@ var aroundFolders = []string{"policies", "operations"}
 // a directory.
 func Around(tree fs.FS, part string) []string {
 	info, err := lstat(tree, part)
-	if err != nil || !info.IsDir() || len(foldersOf(tree, part)) > 0 {
-		return nil // what a lone file says of its cluster is not enough to judge an operation on it
+	if err != nil || !info.IsDir() {
+		return nil // A single file does not declare enough of its cluster to validate an operation.
+	}
+	if len(foldersOf(tree, part)) > 0 {
+		return nil
 	}
 	for part != "." {
 		part = path.Dir(part)
@@ -28,6 +33,7 @@ func Around(tree fs.FS, part string) []string {
 	return nil
 }
 
+// foldersOf returns the paths of the aroundFolders that a directory has.
 func foldersOf(tree fs.FS, folder string) []string {
 	var found []string
 	for _, name := range aroundFolders {
@@ -45,56 +51,35 @@ func TrimAround(fleet *schema.Fleet, problems []schema.Problem, around []string)
 	if len(around) == 0 {
 		return fleet, problems
 	}
-	trim := &trimming{around: around, ours: map[string]bool{}}
-	trimmed := *fleet
-	for _, p := range fleet.Policies {
-		trim.isOurs(p.Source.File)
-	}
-	for _, op := range fleet.Operations {
-		trim.isOurs(op.Source.File)
-	}
-	for _, b := range fleet.Broken {
-		trim.isOurs(b.File)
-	}
-	trimmed.Operations = xslices.Filter(fleet.Operations, func(op *schema.TalosOperation) bool {
-		return trim.folder(op.Source.File) == "" || fleet.ClusterFor(op.Source.File, op.Spec.ClusterRef.Name) != ""
-	})
-	trimmed.Broken = xslices.Filter(fleet.Broken, func(b schema.Broken) bool { return trim.concerns(b.File, b.Kind, b.Cluster) })
-	trimmed.Unread = xslices.Filter(fleet.Unread, func(p schema.Problem) bool { return trim.concerns(p.File, p.Kind, p.Cluster) })
-	left := xslices.Filter(problems, func(p schema.Problem) bool { return trim.concerns(p.File, p.Kind, p.Cluster) })
-	return &trimmed, left
-}
-
-type trimming struct {
-	around []string
-	ours   map[string]bool // the folders that hold documents of Ichor's
-}
-
-// folder gives the folder around that a file stands in; empty when it stands in the part itself.
-func (t *trimming) folder(file string) string {
-	for _, folder := range t.around {
-		if len(file) > len(folder) && file[:len(folder)] == folder && file[len(folder)] == '/' {
-			return folder
+	related := xslices.Filter(around, func(dir string) bool { return hasDocuments(fleet, dir) })
+	keep := func(file, kind, cluster string) bool {
+		if !inAny(around, file) {
+			return true // The file is among those being validated.
 		}
+		// An operation on a cluster that was not loaded has no cluster.
+		otherCluster := kind == schema.KindOperation && cluster == ""
+		return inAny(related, file) && !otherCluster
 	}
-	return ""
+	keepProblem := func(p schema.Problem) bool { return keep(p.File, p.Kind, p.Cluster) }
+
+	trimmed := *fleet
+	trimmed.Operations = xslices.Filter(fleet.Operations, func(op *schema.TalosOperation) bool {
+		return keep(op.Source.File, schema.KindOperation, fleet.ClusterFor(op.Source.File, op.Spec.ClusterRef.Name))
+	})
+	trimmed.Broken = xslices.Filter(fleet.Broken, func(b schema.Broken) bool { return keep(b.File, b.Kind, b.Cluster) })
+	trimmed.Unread = xslices.Filter(fleet.Unread, keepProblem)
+	return &trimmed, xslices.Filter(problems, keepProblem)
 }
 
-func (t *trimming) isOurs(file string) {
-	if folder := t.folder(file); folder != "" {
-		t.ours[folder] = true
-	}
+// hasDocuments reports whether a directory has a policy, an operation or an invalid Ichor document.
+func hasDocuments(fleet *schema.Fleet, dir string) bool {
+	return slices.ContainsFunc(fleet.Policies, func(p *schema.TalosPolicy) bool { return inDirectory(dir, p.Source.File) }) ||
+		slices.ContainsFunc(fleet.Operations, func(op *schema.TalosOperation) bool { return inDirectory(dir, op.Source.File) }) ||
+		slices.ContainsFunc(fleet.Broken, func(b schema.Broken) bool { return inDirectory(dir, b.File) })
 }
 
-// concerns says whether what is wrong in a file concerns the part: a policy does, what belongs to one of its clusters does, and so does
-// what can't be told.
-func (t *trimming) concerns(file, kind, cluster string) bool {
-	folder := t.folder(file)
-	switch {
-	case folder == "":
-		return true
-	case !t.ours[folder]:
-		return false
-	}
-	return kind != schema.KindOperation || cluster != ""
+func inAny(dirs []string, file string) bool {
+	return slices.ContainsFunc(dirs, func(dir string) bool { return inDirectory(dir, file) })
 }
+
+func inDirectory(dir, file string) bool { return strings.HasPrefix(file, dir+"/") }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/machineconfig/installdisk"
 	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/internal/problem/remedy"
@@ -56,6 +57,9 @@ func (c Content) Signature() string {
 	return ascii(strings.Join(strings.Fields(kind+" "+c.Label+" "+c.Format+" "+c.UUID), " "))
 }
 
+// isDataPartition reports whether the content is a partition that Talos can boot without.
+func (c Content) isDataPartition() bool { return c.Partition && !slices.Contains(bootLabels, c.Label) }
+
 // Contents returns a disk's partitions, followed by its own signature if it has one.
 func Contents(disk talos.Disk) (contents []Content) {
 	if disk.Layout == nil {
@@ -83,20 +87,34 @@ func identity(disk talos.Disk) schema.ReclaimDisk {
 // system data. The pin's Erase is empty if there is nothing.
 func Pin(mode string, disk talos.Disk, named bool) schema.ReclaimDisk {
 	pin := identity(disk)
-	// Talos refuses its own disk as a whole, so maintenance mode drops the data partitions instead.
-	pin.Whole = named && (mode != schema.ReclaimMaintenance || disk.Layout == nil || !disk.Layout.System)
+	pin.Whole = named && !keepsBootPartitions(mode, disk)
 	for _, c := range Contents(disk) {
-		reset := mode == schema.ReclaimRemoved && c.Label == constants.StatePartitionLabel
-		switch {
-		case pin.Whole, named && c.Partition && !slices.Contains(bootLabels, c.Label):
-		case mode == schema.ReclaimMaintenance && installdisk.IsSystemData(c.Label):
-		case mode == schema.ReclaimRemoved && (reset || installdisk.IsSystemData(c.Label)) && c.UsedBy != "":
-		default:
-			continue
+		erasedByName := named && c.isDataPartition()
+		if pin.Whole || erasedByName || erasedByDefault(mode, c) {
+			pin.Erase = append(pin.Erase, c.Signature())
 		}
-		pin.Erase = append(pin.Erase, c.Signature())
 	}
 	return pin
+}
+
+// keepsBootPartitions reports whether a named disk loses only its data partitions. In maintenance
+// mode, Talos refuses to wipe its own disk as a whole.
+func keepsBootPartitions(mode string, disk talos.Disk) bool {
+	isSystemDisk := disk.Layout != nil && disk.Layout.System
+	return mode == schema.ReclaimMaintenance && isSystemDisk
+}
+
+// erasedByDefault reports whether a reclaim erases a content although its disk is not named.
+func erasedByDefault(mode string, c Content) bool {
+	switch mode {
+	case schema.ReclaimMaintenance:
+		return installdisk.IsSystemData(c.Label)
+	case schema.ReclaimRemoved:
+		// A reset erases the config and the system data, but only those that the machine uses.
+		holdsConfig := c.Label == constants.StatePartitionLabel
+		return c.UsedBy != "" && (holdsConfig || installdisk.IsSystemData(c.Label))
+	}
+	return false
 }
 
 // ErasesSystemData reports whether a reclaim pins a partition with what Talos keeps in /var.
@@ -109,12 +127,16 @@ func ErasesSystemData(r schema.Reclaim) bool {
 	})
 }
 
+// identifies reports whether a disk has the identifiers and the size of a pin.
+func identifies(pin schema.ReclaimDisk, disk talos.Disk) bool {
+	id := identity(disk)
+	sameIdentifiers := id.Serial == pin.Serial && id.WWID == pin.WWID && id.BusPath == pin.BusPath
+	return sameIdentifiers && id.Size == pin.Size
+}
+
 // Find returns the one disk that a pin identifies.
 func Find(pin schema.ReclaimDisk, disks []talos.Disk) (talos.Disk, error) {
-	found := slices.DeleteFunc(slices.Clone(disks), func(disk talos.Disk) bool {
-		id := identity(disk)
-		return id.Serial != pin.Serial || id.WWID != pin.WWID || id.BusPath != pin.BusPath || id.Size != pin.Size
-	})
+	found := xslices.Filter(disks, func(disk talos.Disk) bool { return identifies(pin, disk) })
 	switch {
 	case len(found) == 0:
 		return talos.Disk{}, fmt.Errorf("the machine has no disk with %s: %w", pin, ErrChanged)
@@ -135,11 +157,7 @@ func Remaining(r schema.Reclaim, disks []talos.Disk) (left []Content, err error)
 		if err != nil {
 			return nil, err
 		}
-		for _, c := range Contents(disk) {
-			if slices.Contains(pin.Erase, c.Signature()) {
-				left = append(left, c)
-			}
-		}
+		left = append(left, pinnedContents(pin, disk)...)
 	}
 	return left, nil
 }
@@ -152,56 +170,84 @@ func Resolve(r schema.Reclaim, disks []talos.Disk) (devices []talos.DeviceWipe, 
 		if err != nil {
 			return nil, err
 		}
-		resolve := resolveDisk
 		if r.Mode == schema.ReclaimRemoved {
-			resolve = checkReset
+			if err := checkReset(pin, disk); err != nil {
+				return nil, err
+			}
+			continue
 		}
-		more, err := resolve(pin, disk)
-		if err != nil {
+		if err := checkWipe(pin, disk); err != nil {
 			return nil, err
 		}
-		devices = append(devices, more...)
+		devices = append(devices, devicesToWipe(pin, disk)...)
 	}
 	return devices, nil
 }
 
 // checkReset requires that a reset erases the partitions that the signer saw, and no others.
-func checkReset(pin schema.ReclaimDisk, disk talos.Disk) ([]talos.DeviceWipe, error) {
+func checkReset(pin schema.ReclaimDisk, disk talos.Disk) error {
 	if now := Pin(schema.ReclaimRemoved, disk, false).Erase; !slices.Equal(now, pin.Erase) {
-		return nil, fmt.Errorf("a reset would now erase %s from %s: %w", cmp.Or(strings.Join(now, ", "), "nothing"), disk.Path, ErrChanged)
+		return fmt.Errorf("a reset would now erase %s from %s: %w", cmp.Or(strings.Join(now, ", "), "nothing"), disk.Path, ErrChanged)
 	}
-	return nil, nil
+	return nil
 }
 
-func resolveDisk(pin schema.ReclaimDisk, disk talos.Disk) (devices []talos.DeviceWipe, err error) {
-	switch layout := disk.Layout; {
-	case disk.ReadOnly || disk.CDROM:
-		return nil, diag.Wrap(fmt.Errorf("%s is read-only", disk.Path),
-			remedy.Do("choose another disk"))
-	case pin.Whole && layout.System:
-		return nil, diag.Wrap(fmt.Errorf("%s is the system disk", disk.Path),
-			remedy.Do("choose a data disk, or remove the machine to wipe it"))
-	case pin.Whole && layout.Whole.UsedBy != "":
-		return nil, inUse(layout.Whole)
+// checkWipe returns why the pinned contents of a disk must not be wiped, or nil.
+func checkWipe(pin schema.ReclaimDisk, disk talos.Disk) error {
+	if disk.ReadOnly || disk.CDROM {
+		return diag.Wrap(fmt.Errorf("%s is read-only", disk.Path), remedy.Do("choose another disk"))
+	}
+	if pin.Whole {
+		return checkWholeDisk(pin, disk)
+	}
+	for _, c := range pinnedContents(pin, disk) {
+		if c.UsedBy != "" {
+			return inUse(c.BlockDevice)
+		}
+		if !c.isDataPartition() {
+			return fmt.Errorf("%s on %s is needed to boot Talos; omit it", c.Signature(), disk.Path)
+		}
+	}
+	return nil
+}
+
+// checkWholeDisk requires that nothing uses a disk, and that the signer saw all of its contents.
+func checkWholeDisk(pin schema.ReclaimDisk, disk talos.Disk) error {
+	if disk.Layout.System {
+		return diag.Wrap(fmt.Errorf("%s is the system disk", disk.Path), remedy.Do("choose a data disk, or remove the machine to wipe it"))
+	}
+	if disk.Layout.Whole.UsedBy != "" {
+		return inUse(disk.Layout.Whole)
 	}
 	for _, c := range Contents(disk) {
-		switch pinned := slices.Contains(pin.Erase, c.Signature()); {
-		case !pinned && pin.Whole:
-			return nil, fmt.Errorf("%s now holds %s: %w", disk.Path, c.Signature(), ErrChanged)
-		case !pinned:
-		case c.UsedBy != "":
-			return nil, inUse(c.BlockDevice)
-		case !pin.Whole && (!c.Partition || slices.Contains(bootLabels, c.Label)):
-			return nil, fmt.Errorf("%s on %s is needed to boot Talos; omit it", c.Signature(), disk.Path)
-		case c.Partition:
-			// Wiping only the table would leave the file system for a new partition at the same offset.
+		if !slices.Contains(pin.Erase, c.Signature()) {
+			return fmt.Errorf("%s now holds %s: %w", disk.Path, c.Signature(), ErrChanged)
+		}
+		if c.UsedBy != "" {
+			return inUse(c.BlockDevice)
+		}
+	}
+	return nil
+}
+
+// devicesToWipe returns the pinned partitions of a disk that checkWipe has passed, and then the disk if it is pinned whole.
+func devicesToWipe(pin schema.ReclaimDisk, disk talos.Disk) (devices []talos.DeviceWipe) {
+	contents := pinnedContents(pin, disk)
+	for _, c := range contents {
+		// Wiping only the table would leave the file system for a new partition at the same offset.
+		if c.Partition {
 			devices = append(devices, talos.DeviceWipe{Name: c.Name, Drop: !pin.Whole})
 		}
 	}
-	if pin.Whole && len(Contents(disk)) > 0 {
+	if pin.Whole && len(contents) > 0 {
 		devices = append(devices, talos.DeviceWipe{Name: disk.Layout.Whole.Name})
 	}
-	return devices, nil
+	return devices
+}
+
+// pinnedContents returns the contents of a disk that a pin erases.
+func pinnedContents(pin schema.ReclaimDisk, disk talos.Disk) []Content {
+	return xslices.Filter(Contents(disk), func(c Content) bool { return slices.Contains(pin.Erase, c.Signature()) })
 }
 
 func inUse(device talos.BlockDevice) error {
@@ -228,10 +274,16 @@ var osdFormats = []string{"bluestore", "lvm2-pv", "luks"}
 // Ceph, so that applies to every disk of a running machine. In maintenance mode, where the
 // Kubernetes API may be down, it applies only to formats that an OSD can have.
 func MayHoldOSD(r schema.Reclaim, disks []talos.Disk) bool {
-	left, _ := Remaining(r, disks) // Resolve reports the error.
-	return r.Mode == schema.ReclaimRunning || r.Mode == schema.ReclaimMaintenance && slices.ContainsFunc(left, func(c Content) bool {
-		return slices.Contains(osdFormats, c.Format) && !installdisk.IsSystemData(c.Label)
-	})
+	switch r.Mode {
+	case schema.ReclaimRunning:
+		return true
+	case schema.ReclaimMaintenance:
+		left, _ := Remaining(r, disks) // Resolve reports the error.
+		return slices.ContainsFunc(left, func(c Content) bool {
+			return slices.Contains(osdFormats, c.Format) && !installdisk.IsSystemData(c.Label)
+		})
+	}
+	return false
 }
 
 // OSDRefusal returns the refusal for a machine whose Node has OSDs, or diag.None if it has none.
@@ -245,8 +297,12 @@ func OSDRefusal(machine string, osds []string) diag.Message {
 
 // Named reports whether a pin erases more than Pin would without naming the disk.
 func Named(pin schema.ReclaimDisk, mode string, disk talos.Disk) bool {
+	if pin.Whole {
+		return true
+	}
+	if mode != schema.ReclaimMaintenance {
+		return false
+	}
 	unnamed := Pin(mode, disk, false).Erase
-	return pin.Whole || mode == schema.ReclaimMaintenance && slices.ContainsFunc(Contents(disk), func(c Content) bool {
-		return slices.Contains(pin.Erase, c.Signature()) && !slices.Contains(unnamed, c.Signature())
-	})
+	return slices.ContainsFunc(pinnedContents(pin, disk), func(c Content) bool { return !slices.Contains(unnamed, c.Signature()) })
 }

@@ -199,7 +199,7 @@ func KubernetesMayRepair(d *steps.Decision) bool {
 
 // repairPending reports whether Git has something that passes the hold and has yet to be sent.
 func repairPending(d *steps.Decision) bool {
-	if d.Next.Manifests.Pending() && Passes(d, "", manifestsPart) {
+	if d.Next.Manifests.Pending() && Passes(d, wholeCluster, manifestsPart) {
 		return true
 	}
 	for _, m := range d.In.Cluster.Machines {
@@ -232,6 +232,6 @@ func PreviewHold(in core.Input) func(core.Action) bool {
 		case core.ActSetImage:
 			return a.Component != talos.Talos && !Passes(d, a.Machine, statefile.Part{Kind: statefile.PartKubernetes, Component: string(a.Component)})
 		}
-		return Syncs(a) && !Passes(d, "", manifestsPart)
+		return Syncs(a) && !Passes(d, wholeCluster, manifestsPart)
 	}
 }

@@ -14,13 +14,17 @@ import (
 // A machine always gets all that Git declares for it, so a newer commit carries a held change along.
 // This file remembers which machines have yet to get what a commit declared.
 
-// The parts that have no component. The manifests belong to the machine "".
+// The parts that have no component.
 var (
 	ConfigPart    = statefile.Part{Kind: statefile.PartConfig}
 	TalosPart     = statefile.Part{Kind: statefile.PartTalos}
 	nodePart      = statefile.Part{Kind: statefile.PartNode}
 	manifestsPart = statefile.Part{Kind: statefile.PartManifests}
 )
+
+// wholeCluster takes the place of a machine's name for the manifests, which are sent once for the cluster.
+// No machine can have this name. It is stored in SentCommit.Awaiting.
+const wholeCluster = ""
 
 // kubernetesParts returns the components, in the order of an upgrade.
 func kubernetesParts() (parts []statefile.Part) {
@@ -67,33 +71,27 @@ func sentCommit(t *statefile.Trial, commit string) *statefile.SentCommit {
 	return xslices.Find(t.Sent, func(c statefile.SentCommit) bool { return c.Commit == commit })
 }
 
-// surveyCommit records what the machines lack.
+// surveyCommit lists the machines that lack each part of the applied commit.
 func surveyCommit(d *steps.Decision) statefile.SentCommit {
-	awaiting := map[string][]string{}
-	var unseen []string
-	changesManifests := d.Next.Manifests.Pending()
+	var known []*schema.TalosMachine
+	var unknown []string
 	for _, m := range d.In.Cluster.Machines {
-		name := m.Metadata.Name
-		view := d.In.Seen[name].Config
-		if view.Wanted == "" || view.Active == "" {
-			unseen = append(unseen, name)
-			continue
+		view := d.In.Seen[m.Metadata.Name].Config
+		if view.Wanted != "" && view.Active != "" {
+			known = append(known, m)
+		} else {
+			unknown = append(unknown, m.Metadata.Name)
 		}
-		for _, part := range machineParts {
-			// An operation can install a newer release that no commit has requested.
-			behind := part == TalosPart && older(d.In.Seen[name].TalosVersion, view.Installer.Version)
-			if behind || lacks(d, m, part) {
-				awaiting[nameOf(part)] = append(awaiting[nameOf(part)], name)
-			}
-			changesManifests = changesManifests || isVersion(part) && lacks(d, m, part)
+	}
+	awaiting := map[string][]string{}
+	for _, part := range machineParts {
+		// A machine whose config is unknown may lack whatever another one does.
+		if names := machinesBehind(d, known, part); len(names) > 0 {
+			awaiting[nameOf(part)] = slices.Concat(names, unknown)
 		}
-		changesManifests = changesManifests || view.Synced != ""
 	}
-	for part := range awaiting { // A machine that cannot be seen may lack whatever another one does.
-		awaiting[part] = append(awaiting[part], unseen...)
-	}
-	if changesManifests {
-		awaiting[nameOf(manifestsPart)] = []string{""}
+	if changesManifests(d, known) {
+		awaiting[nameOf(manifestsPart)] = []string{wholeCluster}
 	}
 	sent := statefile.SentCommit{Commit: d.In.Cluster.Commit}
 	if len(awaiting) > 0 {
@@ -102,21 +100,60 @@ func surveyCommit(d *steps.Decision) statefile.SentCommit {
 	return sent
 }
 
+// machinesBehind returns the names of the machines that do not run a part as Git declares it.
+func machinesBehind(d *steps.Decision, machines []*schema.TalosMachine, part statefile.Part) (names []string) {
+	for _, m := range machines {
+		seen := d.In.Seen[m.Metadata.Name]
+		// An operation can install a newer release that no commit has requested.
+		runsOlderTalos := part == TalosPart && older(seen.TalosVersion, seen.Config.Installer.Version)
+		if runsOlderTalos || lacks(d, m, part) {
+			names = append(names, m.Metadata.Name)
+		}
+	}
+	return names
+}
+
+// changesManifests reports whether a manifest sync is due, or will follow what the machines lack.
+func changesManifests(d *steps.Decision, machines []*schema.TalosMachine) bool {
+	if d.Next.Manifests.Pending() {
+		return true
+	}
+	for _, m := range machines {
+		configStartsSync := d.In.Seen[m.Metadata.Name].Config.Synced != ""
+		lacksVersion := slices.ContainsFunc(machineParts, func(p statefile.Part) bool { return isVersion(p) && lacks(d, m, p) })
+		if configStartsSync || lacksVersion {
+			return true
+		}
+	}
+	return false
+}
+
 // crossOff takes the machines off the lists that are seen to run what they were sent.
 func crossOff(d *steps.Decision, t *statefile.Trial) {
 	for _, sent := range t.Sent {
 		for _, part := range machineParts {
-			if names, listed := sent.Awaiting[nameOf(part)]; listed {
-				sent.Awaiting[nameOf(part)] = xslices.Filter(names, func(name string) bool {
-					p := sentPart(t, name, part)
-					wasSent := p != nil && (p.Commit == sent.Commit || p.Commit == t.Commit)
-					return !wasSent || !runs(d, name, *p)
-				})
+			names, listed := sent.Awaiting[nameOf(part)]
+			if !listed {
+				continue
 			}
+			sent.Awaiting[nameOf(part)] = xslices.Filter(names, func(name string) bool { return !received(d, t, sent.Commit, name, part) })
 		}
 	}
 }
 
+// received reports whether a machine was sent a part of a commit, or of the latest one, and runs it.
+func received(d *steps.Decision, t *statefile.Trial, commit, name string, part statefile.Part) bool {
+	p := sentPart(t, name, part)
+	if p == nil {
+		return false
+	}
+	if p.Commit != commit && p.Commit != t.Commit {
+		return false
+	}
+	return runs(d, name, *p)
+}
+
+// runs reports whether a machine is seen to run a part that it was sent, or what Git declares now.
 func runs(d *steps.Decision, name string, p statefile.Part) bool {
 	if !d.Eligible(name) || steps.BeingChanged(d.Next, name) {
 		return false
@@ -127,7 +164,8 @@ func runs(d *steps.Decision, name string, p statefile.Part) bool {
 // forgetCommits drops the commits that no present or future hold can name.
 func forgetCommits(t *statefile.Trial) {
 	t.Sent = xslices.Filter(t.Sent, func(sent statefile.SentCommit) bool {
-		if sent.Commit == t.Commit || t.Unread != nil && sent.Commit == t.Unread.Commit {
+		heldUnread := t.Unread != nil && sent.Commit == t.Unread.Commit
+		if sent.Commit == t.Commit || heldUnread {
 			return true
 		}
 		return slices.ContainsFunc(t.Findings, func(f statefile.Finding) bool { return f.Commit == sent.Commit })
@@ -146,7 +184,7 @@ func sentPart(t *statefile.Trial, name string, part statefile.Part) *statefile.P
 	return xslices.Find(m.Parts, func(p statefile.Part) bool { return nameOf(p) == nameOf(part) })
 }
 
-// awaits reports whether a machine has yet to get a part of a commit. Without a list, every machine has.
+// awaits reports whether a machine, or wholeCluster, has yet to get a part of a commit. Without a list, every machine has.
 func awaits(t *statefile.Trial, commit, name string, part statefile.Part) bool {
 	sent := sentCommit(t, commit)
 	if sent == nil || slices.Contains(sent.Awaiting[nameOf(part)], name) {
@@ -159,7 +197,11 @@ func awaits(t *statefile.Trial, commit, name string, part statefile.Part) bool {
 // anyAwaits reports whether a machine has yet to be sent a part of a commit. Without a list, that is assumed.
 func anyAwaits(t *statefile.Trial, commit string) bool {
 	sent := sentCommit(t, commit)
-	if sent == nil || len(sent.Awaiting[nameOf(manifestsPart)]) > 0 && t.Sync == statefile.SyncNone {
+	if sent == nil {
+		return true
+	}
+	needsSync := slices.Contains(sent.Awaiting[nameOf(manifestsPart)], wholeCluster)
+	if needsSync && t.Sync == statefile.SyncNone {
 		return true
 	}
 	for _, part := range machineParts {

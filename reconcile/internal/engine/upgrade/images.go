@@ -1,10 +1,8 @@
 package upgrade
 
 import (
-	"cmp"
 	"slices"
 
-	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/engine/steps"
 	"ichor.maesh.dev/statefile"
@@ -13,101 +11,125 @@ import (
 
 // The etcd and CoreDNS images follow Talos unless a patch sets them. Such an image changes like any
 // other config field, except that a difference that exists at first sight is held: it may predate
-// adoption or this version of Ichor.
+// the adoption, and nobody has asked for it to be rolled out.
 
-// trackImages holds those differences until the image in Git changes.
+// patchableImages are the components whose images a patch can set.
+var patchableImages = []talos.Component{talos.Etcd, talos.CoreDNS}
+
+// holdPhase says whether a machine's image follows Git.
+type holdPhase int
+
+const (
+	// imageUntracked means that no patch has been seen to set the image.
+	imageUntracked holdPhase = iota
+	// imageFollowsGit means that a new tag in Git is rolled out.
+	imageFollowsGit
+	// imageHeld means that the tag in Git differed from the running one at first sight.
+	imageHeld
+)
+
+// imageHold is an entry of [statefile.MachineState.HeldImages].
+type imageHold struct {
+	phase holdPhase
+	// tag is the tag in Git that is not rolled out. Only imageHeld has one.
+	tag string
+}
+
+// holdOf decodes the entry of a component.
+func holdOf(memory *statefile.MachineState, c talos.Component) imageHold {
+	tag, stored := memory.HeldImages[string(c)]
+	if !stored {
+		return imageHold{phase: imageUntracked}
+	}
+	if tag == "" {
+		return imageHold{phase: imageFollowsGit}
+	}
+	return imageHold{phase: imageHeld, tag: tag}
+}
+
+// encodeHolds is the inverse of holdOf. It returns nil if no image is tracked.
+func encodeHolds(holds map[talos.Component]imageHold) map[string]string {
+	entries := map[string]string{}
+	for c, hold := range holds {
+		if hold.phase != imageUntracked {
+			entries[string(c)] = hold.tag
+		}
+	}
+	if len(entries) == 0 {
+		return nil
+	}
+	return entries
+}
+
+// allows reports whether the image may move to the tag in Git, which is empty if no patch sets one.
+func (h imageHold) allows(target string) bool {
+	switch h.phase {
+	case imageFollowsGit:
+		return target != ""
+	case imageHeld:
+		return target != h.tag
+	}
+	return false
+}
+
+// next returns the hold after an observation. A tag is empty if its config does not set the image.
+func (h imageHold) next(running, target string) imageHold {
+	if running == "" && target == "" {
+		return imageHold{phase: imageUntracked}
+	}
+	setsBoth := running != "" && target != ""
+	if setsBoth && running != target && !h.allows(target) {
+		return imageHold{phase: imageHeld, tag: target}
+	}
+	return imageHold{phase: imageFollowsGit}
+}
+
+// trackImages updates the holds of a machine whose config is known. A hold lasts until the image in Git changes.
 func trackImages(memory *statefile.MachineState, seen core.Seen) {
 	if seen.Config.Active == "" || seen.Config.Wanted == "" {
 		return
 	}
-	var holds map[string]string
-	for _, c := range []talos.Component{talos.Etcd, talos.CoreDNS} {
-		running, target := talos.TagOf(seen.Config.Images.Of(c)), talos.TagOf(seen.Config.Targets.Of(c))
-		if running == "" && target == "" {
-			continue
-		}
-		if holds == nil {
-			holds = map[string]string{}
-		}
-		if holds[string(c)] = target; running == "" || running == target || released(memory, c, target) {
-			holds[string(c)] = ""
-		}
-	}
-	memory.HeldImages = holds
 	if !memory.Managed {
 		memory.HeldImages = nil
+		return
 	}
-}
-
-func released(memory *statefile.MachineState, c talos.Component, target string) bool {
-	held, known := memory.HeldImages[string(c)]
-	return known && held != target
+	holds := map[talos.Component]imageHold{}
+	for _, c := range patchableImages {
+		running := talos.TagOf(seen.Config.Images.Of(c))
+		target := talos.TagOf(seen.Config.Targets.Of(c))
+		holds[c] = holdOf(memory, c).next(running, target)
+	}
+	memory.HeldImages = encodeHolds(holds)
 }
 
 // Unpin removes the versions that may move to the desired images. A nil state holds none.
 func Unpin(running talos.Versions, desired talos.Images, s *statefile.State, name string) talos.Versions {
-	for c, version := range map[talos.Component]*string{talos.Etcd: &running.Etcd, talos.CoreDNS: &running.CoreDNS} {
-		if s == nil || s.Machines[name] != nil && released(s.Machines[name], c, talos.TagOf(desired.Of(c))) {
-			*version = ""
+	mayMove := func(c talos.Component) bool {
+		if s == nil {
+			return true
 		}
+		memory := s.Machines[name]
+		return memory != nil && holdOf(memory, c).allows(talos.TagOf(desired.Of(c)))
+	}
+	if mayMove(talos.Etcd) {
+		running.Etcd = ""
+	}
+	if mayMove(talos.CoreDNS) {
+		running.CoreDNS = ""
 	}
 	return running
 }
 
 func holdsImage(memory *statefile.MachineState) bool {
-	return memory.HeldImages[string(talos.Etcd)]+memory.HeldImages[string(talos.CoreDNS)] != ""
+	return slices.ContainsFunc(patchableImages, func(c talos.Component) bool { return holdOf(memory, c).phase == imageHeld })
 }
 
 // ReleaseImages lets a machine's held images move.
 func ReleaseImages(d *steps.Decision, name string) {
 	memory := d.Next.Machines[name]
-	memory.HeldImages = map[string]string{string(talos.Etcd): "", string(talos.CoreDNS): ""}
-	trackImages(memory, d.In.Seen[name])
-}
-
-const etcdImageOccasion = "etcd-image"
-
-// etcdChange returns the etcd releases before and after a machine's pending config change. They are
-// equal for the repair of a member that is down, which must not wait for etcd.
-func etcdChange(in *core.Input, next *statefile.State, name string) (from, to string) {
-	seen, _ := in.Observed(name)
-	if !seen.Config.EtcdChanges || seen.Config.Active == seen.Config.Wanted || core.RollingBack(next) {
-		return "", ""
-	}
-	if storageVersion(in) == "" && !core.RunsReady(seen) {
-		return "", ""
-	}
-	from = etcdOf(seen, seen.TalosVersion)
-	seen.Config.Images = seen.Config.Targets
-	return from, etcdOf(seen, seen.TalosVersion)
-}
-
-// EtcdImageObjection returns why a config change must not move a machine's etcd now, or diag.None.
-func EtcdImageObjection(in *core.Input, next *statefile.State, name string) diag.Message {
-	from, to := etcdChange(in, next, name)
-	why := cmp.Or(EtcdObjection(in, name, from, to), etcdSnapshotObjection(in, from, to).Message)
-	needsSnapshot := minor(to) > minor(from) && steps.ActiveBackup(in.Cluster) != nil
-	if why == diag.None && needsSnapshot && !hasEtcdImageSnapshot(next.Upgrade) {
-		return diag.New("a snapshot must precede the move to etcd " + to)
-	}
-	return why
-}
-
-// etcdImageRises reports whether a config change is about to move a member to a newer release.
-func etcdImageRises(d *steps.Decision) bool {
-	return slices.ContainsFunc(d.Wanted, func(name string) bool {
-		from, to := etcdChange(d.In, d.Next, name)
-		return minor(to) > minor(from) && d.Eligible(name) && EtcdObjection(d.In, name, from, to) == diag.None
+	memory.HeldImages = encodeHolds(map[talos.Component]imageHold{
+		talos.Etcd:    {phase: imageFollowsGit},
+		talos.CoreDNS: {phase: imageFollowsGit},
 	})
-}
-
-// snapshotForEtcdImage takes the snapshot that EtcdImageObjection waits for.
-func snapshotForEtcdImage(d *steps.Decision) {
-	if !etcdImageRises(d) || core.IsOperationLock(d.Next.Lock) {
-		return
-	}
-	current(d)
-	r := snapshot(d, etcdImageOccasion)
-	d.Upgrade = r.Verdict
-	d.Plan.Busy = d.Plan.Busy || r.Active
+	trackImages(memory, d.In.Seen[name])
 }
