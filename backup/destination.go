@@ -94,7 +94,7 @@ func DisplayLocation(location string) string {
 	return fmt.Sprintf("s3://%s (on %s)", strings.TrimSuffix(path, "/"), server)
 }
 
-// sealedKey is an object's key as its MAC covers it. Earlier releases require the prefix to match.
+// sealedKey is an object's key as its MAC covers it. The MACs of stored objects include the prefix.
 func (d *Destination) sealedKey(key string) string {
 	if d.prefix == "" {
 		return key

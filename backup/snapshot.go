@@ -18,7 +18,7 @@ type Snapshot struct {
 	SHA256     string `json:"sha256"`
 	SealedSize int64  `json:"sealedSize"`
 	Size       int64  `json:"size"`
-	// ETag is the object's ETag. Entries written by older releases have none.
+	// ETag is the object's ETag. A stored entry may lack it.
 	ETag string `json:"etag,omitempty"`
 	// Revision is the etcd revision.
 	Revision int64 `json:"revision"`

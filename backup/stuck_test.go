@@ -11,7 +11,7 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
-// unprobed hides a bucket's probe, so that the index is written with conditions, as release 1ff6fc3c did.
+// unprobed hides a bucket's probe, so that the index is written with conditions.
 type unprobed struct{ backup.Objects }
 
 func TestFinish_ListsSnapshotThatVersionedCephRefused(t *testing.T) {

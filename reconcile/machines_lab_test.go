@@ -189,7 +189,7 @@ func TestFirstConfig_RenewedFingerprintKeepsApproval(t *testing.T) {
 	})
 }
 
-// Earlier releases accepted this fleet, and rendered 007 as "7".
+// A running cluster may have this fleet, in which 007 renders as "7".
 func TestStricterRules_KeepNodesBackupsAndRestores(t *testing.T) {
 	withModelLab(t, 1, 0, func(t *testing.T, inner *lab) {
 		inner.replace(labCluster, "  install:", `  patches: {all: [{inline: {
@@ -223,7 +223,7 @@ func TestAgent_OversizedPatchKeepsBackups(t *testing.T) {
 	})
 }
 
-// Earlier releases applied patches that exceed today's limits.
+// A running cluster may have patches that exceed the limits.
 func TestStricterLimits_KeepBackupsAndRestores(t *testing.T) {
 	withModelLab(t, 1, 0, func(t *testing.T, inner *lab) {
 		const name = "clusters/prod/big.patch"

@@ -89,7 +89,7 @@ func (pw *promotionWatch) ownFiles() map[string]string {
 }
 
 // sharedChanges returns the last commit for which the cluster did not wait, and the shared files that have changed since.
-// A new cluster's first commit is no change. Nor is the commit that an older release has begun to roll out.
+// A new cluster's first commit is no change. Nor is an applied commit for which no wait is stored.
 func (pw *promotionWatch) sharedChanges(state *statefile.State) (base string, changes map[string]string) {
 	contents := pw.revision.contents()
 	base = state.Revision.Applied

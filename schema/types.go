@@ -89,7 +89,7 @@ type Source struct {
 	// Literals are the values whose spelling decoding changed.
 	Literals []Literal
 	// Mistakes are what decoding drops, such as the ! of an unquoted condition. The object is kept
-	// as earlier releases read it, so that no config changes, and validation reports them.
+	// without them, so that no config changes, and validation reports them.
 	Mistakes []Problem
 }
 

@@ -14,7 +14,7 @@ type Authority struct {
 }
 
 // SnapshotCAs are the fingerprints that the rotatable CAs had when a snapshot was taken. They are
-// empty for snapshots of earlier releases.
+// empty if a snapshot does not record them.
 type SnapshotCAs struct {
 	Talos      string `json:"os,omitempty"`
 	Kubernetes string `json:"kubernetes,omitempty"`

@@ -24,7 +24,7 @@ const (
 type Handover struct {
 	Machine string `json:"machine"`
 	Commit  string `json:"commit"`
-	// Phase is empty in the records of older releases.
+	// Phase may be empty in a stored record.
 	Phase HandoverPhase `json:"phase,omitempty"`
 	// Since starts the deadline. It is the beginning of the wait, or the last release.
 	Since time.Time `json:"since,omitzero"`

@@ -70,7 +70,7 @@ type HistoryEntry struct {
 	Files      string    `json:"files,omitempty"`
 	StartedAt  time.Time `json:"startedAt"`
 	FinishedAt time.Time `json:"finishedAt,omitzero"`
-	// LandedAt is when the commit's own change took effect. Earlier releases did not record it; see [HistoryEntry.Landed].
+	// LandedAt is when the commit's own change took effect. A stored entry may lack it; see [HistoryEntry.Landed].
 	LandedAt time.Time `json:"landedAt,omitzero"`
 	// Tip is the commit at which the agent applied or refused this one, if that is a later one.
 	Tip string `json:"tip,omitempty"`

@@ -41,7 +41,7 @@ type DeferredChange struct {
 	InEffect string `json:"inEffect"`
 	// While is a hash of the circumstances. The record ends when they change, as at an upgrade.
 	While string `json:"while"`
-	// Sync lets the change start a manifest sync. Records of earlier releases do not.
+	// Sync lets the change start a manifest sync.
 	Sync bool `json:"sync,omitempty"`
 }
 

@@ -60,7 +60,7 @@ type State struct {
 	Trial *Trial `json:"trial,omitempty"`
 	// FirstWorker ran the most workloads when the pending change began, and gets it before the other workers.
 	FirstWorker string `json:"firstWorker,omitempty"`
-	// Workloads and Changed are what earlier releases wrote instead. The next decision converts them.
+	// Workloads and Changed are a stored form of Trial that is only read. The next decision converts them.
 	Workloads []*WorkloadCheck `json:"workloads,omitempty"`
 	Changed   []string         `json:"changed,omitempty"`
 	// Handover is set while the last working controller manager waits for a changed one.
@@ -210,7 +210,7 @@ type MachineState struct {
 	// Removed is set by a removal: the machine is not configured again until Git drops it or
 	// approves it again.
 	Removed bool `json:"removed,omitempty"`
-	// RemovalCreated is spec.createdAt of that removal. Earlier releases did not record it.
+	// RemovalCreated is spec.createdAt of that removal. A stored removal may lack it.
 	RemovalCreated time.Time `json:"removalCreated,omitzero"`
 	// StaleMember is the ID of its member in an etcd that a restore has replaced without it, if that is known.
 	StaleMember string `json:"staleMember,omitempty"`

@@ -33,7 +33,7 @@ type Trial struct {
 	Findings []Finding `json:"findings,omitempty"`
 	// Sent has the commits that a hold is about, or may be about.
 	Sent []SentCommit `json:"sent,omitempty"`
-	// Suspects was written by earlier releases, and is no longer used.
+	// Suspects is ignored. It is declared because a stored state may have it.
 	Suspects map[string]*Suspect `json:"suspects,omitempty"`
 	// Unread is set while the workloads cannot be read.
 	Unread *Unread `json:"unread,omitempty"`
@@ -47,7 +47,7 @@ type SentCommit struct {
 	// Awaiting has the machines that have not been sent a part since, by its Kubernetes component or
 	// else its kind. The manifests, which belong to no machine, have one empty name.
 	Awaiting map[string][]string `json:"awaiting,omitempty"`
-	// Settings was written by earlier releases, and is no longer used.
+	// Settings is ignored. It is declared because a stored state may have it.
 	Settings string `json:"settings,omitempty"`
 }
 
@@ -119,7 +119,7 @@ type TrialMachine struct {
 	Probe *PodProbe `json:"probe,omitempty"`
 	// PassedHold is set while the machine takes a change that a hold has let through.
 	PassedHold bool `json:"passedHold,omitempty"`
-	// Missed was written by earlier releases, and is no longer used.
+	// Missed is ignored. It is declared because a stored state may have it.
 	Missed map[PartKind][]string `json:"missed,omitempty"`
 }
 
@@ -204,7 +204,7 @@ type Finding struct {
 	Symptom Symptom `json:"symptom"`
 	// Pods are those that failed on Machine when it was first seen and have not worked since, unless there were many.
 	Pods []string `json:"pods,omitempty"`
-	// On has the unchanged machine on which the pods fail, if any. Earlier releases listed several.
+	// On has the unchanged machine on which the pods fail, if any. A stored finding may have several.
 	On      []string     `json:"on,omitempty"`
 	Message string       `json:"message"`
 	Phase   FindingPhase `json:"phase"`
@@ -226,7 +226,7 @@ type Finding struct {
 	Refused bool `json:"refused,omitempty"`
 	// Kernel has the changed kernel settings that were seen in effect on Machine during the failure, with keyed digests of their values.
 	Kernel map[string]string `json:"kernel,omitempty"`
-	// Amended was written by earlier releases, and is no longer used.
+	// Amended is ignored. It is declared because a stored state may have it.
 	Amended bool `json:"amended,omitempty"`
 }
 
@@ -261,7 +261,7 @@ const (
 // Reported reports whether the finding has outlasted a timeout.
 func (p FindingPhase) Reported() bool { return p != FindingNoticed && p != FindingOpen }
 
-// Suspect was written by earlier releases, and is no longer used.
+// Suspect is ignored. It is declared because a stored state may have it.
 type Suspect struct {
 	// Declared identifies each kind of part that Git declared for the machine.
 	Declared map[PartKind]string `json:"declared,omitempty"`

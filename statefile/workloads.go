@@ -2,7 +2,7 @@ package statefile
 
 import "time"
 
-// WorkloadCheck is what worked on a machine before its change, as earlier releases stored it. See [Trial].
+// WorkloadCheck is what worked on a machine before its change, in a stored form that is only read. See [Trial].
 type WorkloadCheck struct {
 	Machine string     `json:"machine"`
 	Before  []Workload `json:"before"`

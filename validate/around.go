@@ -73,7 +73,7 @@ func TrimAround(fleet *schema.Fleet, problems []schema.Problem, around []string)
 
 // hasDocuments reports whether a directory has a policy, an operation or an invalid Ichor document.
 func hasDocuments(fleet *schema.Fleet, dir string) bool {
-	return slices.ContainsFunc(fleet.Policies, func(p *schema.TalosPolicy) bool { return inDirectory(dir, p.Source.File) }) ||
+	return slices.ContainsFunc(fleet.Policies, func(p *schema.Policy) bool { return inDirectory(dir, p.Source.File) }) ||
 		slices.ContainsFunc(fleet.Operations, func(op *schema.TalosOperation) bool { return inDirectory(dir, op.Source.File) }) ||
 		slices.ContainsFunc(fleet.Broken, func(b schema.Broken) bool { return inDirectory(dir, b.File) })
 }

@@ -52,7 +52,7 @@ type Finding struct {
 	doubt doubt
 	// fingerprint distinguishes secrets that have the same cause.
 	fingerprint uint64
-	// tolerated is set if earlier releases accepted the mistake.
+	// tolerated is set if a running cluster may have the mistake.
 	tolerated bool
 	// existing is set if the base has the same finding.
 	existing bool
@@ -61,7 +61,7 @@ type Finding struct {
 // Inherited reports whether the finding is a warning that the base has too, so that the change did not cause it.
 func (f Finding) Inherited() bool { return f.existing && f.Severity == Warning }
 
-// Tolerated reports whether earlier releases accepted the mistake. It is a warning if the base has
+// Tolerated reports whether a running cluster may have the mistake. It is a warning if the base has
 // it too. Without a base, it must not stop a cluster, which may have run with it.
 func (f Finding) Tolerated() bool { return f.tolerated }
 

@@ -7,7 +7,7 @@ import (
 	"ichor.maesh.dev/schema"
 )
 
-// toleratedRules are the rules of rules.yaml that a running fleet may break, because earlier releases accepted that.
+// toleratedRules are the rules of rules.yaml that a running fleet may break.
 var toleratedRules = []string{"allow-delete-of-another", "parallel-workers", "unique-cluster-id"}
 
 // tolerateInherited marks the findings of those rules, and makes warnings of the ones that old has too. Old may be nil.

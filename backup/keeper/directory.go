@@ -27,7 +27,7 @@ func sameLocation(a, b string) bool {
 func requireDirectory(root, name string) error {
 	dir := filepath.Join(root, filepath.FromSlash(name))
 	entries, err := os.ReadDir(dir)
-	// Earlier releases left their lock file in a bare mount point.
+	// A lock file alone does not count, because a bare mount point can have one.
 	present := slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() != ".write.lock" })
 	if present || err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil // Opening it reports any other error.

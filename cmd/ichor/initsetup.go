@@ -128,7 +128,7 @@ func (a *app) initDefaults(ctx context.Context, f *initFlags, dir string, keys *
 	s := &f.setup
 	local := fileurl.Native.URL(localpath.Resolved(s.tree.Dir))
 	if saved := cmp.Or(s.config.Get("agent.repo")...); fileurl.Native.Parse(saved) == localpath.Resolved(s.tree.Dir) {
-		local = saved // Earlier releases did not escape the path.
+		local = saved // A saved path may be unescaped.
 	}
 	remote := s.remote
 	if _, err := userconfig.Parse("agent.repo", []string{remote}); err != nil {

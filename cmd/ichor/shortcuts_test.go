@@ -15,14 +15,14 @@ func TestShortcuts_MatchRunOp(t *testing.T) {
 	b := newOpBench(t)
 	times := regexp.MustCompile(`\d{4}-\d\d-\d\dT[\d:]+Z|\d{8}-`)
 	for short, long := range map[string]string{
-		"node reboot w-1 --skip-drain":        "reboot w-1 --skip-drain",
-		"node shutdown w-1":                   "shutdown w-1",
-		"node remove w-1":                     "remove w-1",
-		"node restart-service w-1 cri":        "restart-service w-1 --service cri",
+		"node reboot w-1 --skip-drain":     "reboot w-1 --skip-drain",
+		"node shutdown w-1":                "shutdown w-1",
+		"node remove w-1":                  "remove w-1",
+		"node restart-service w-1 cri":     "restart-service w-1 --service cri",
 		"etcd defrag cp-1 --allow-leader":  "etcd-defrag cp-1 --allow-leader",
 		"etcd disarm cp-1 --allow-corrupt": "etcd-disarm cp-1 --allow-corrupt",
-		"etcd rejoin cp-1":                    "etcd-rejoin cp-1",
-		"etcd forfeit-leadership cp-1": "etcd-forfeit-leadership cp-1",
+		"etcd rejoin cp-1":                 "etcd-rejoin cp-1",
+		"etcd forfeit-leadership cp-1":     "etcd-forfeit-leadership cp-1",
 	} {
 		wantCode, want, _ := b.run(strings.Fields("run-op node " + long + " --dry-run --offline")...)
 		code, got, stderr := b.run(strings.Fields(short + " --dry-run --offline")...)

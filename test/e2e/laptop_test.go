@@ -131,7 +131,7 @@ func TestLaptop_GitHistory(t *testing.T) {
 	l.run(0, "git init -q --bare remote.git; cd fleet; git remote add origin ../remote.git; git push -qu origin main; git commit -q --allow-empty -m unpushed; ichor apply --yes")
 	require.Contains(t, l.run(0, "cd fleet; ichor backup now --yes --follow"), "Committed operations/")
 
-	// Earlier releases saved no branch.
+	// Saved settings may name no branch.
 	l.run(0, "cd fleet; ichor config unset agent.branch; git switch -qc experiment; git commit -q --allow-empty -m WIP")
 	agent := l.startProcess("agent", []string{"agent", "--listen", "none", "--log-format", "json"}, l.env)
 	agent.awaitSaying(0, `"held":true`)

@@ -19,7 +19,7 @@ import (
 
 // Read passes each document of a YAML file to visit, and counts it in usage.
 //
-// Both results refuse the file. A mistake leaves it readable, and earlier releases accepted it, so
+// Both results refuse the file. A mistake leaves it readable, and a running cluster may have it, so
 // a caller that must not stop a running cluster can report it and continue. After failed, the
 // documents are incomplete.
 func Read(data []byte, usage *yamllimit.Usage, visit func(document *yaml.Node)) (mistake, failed *Error) {

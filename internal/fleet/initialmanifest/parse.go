@@ -45,7 +45,7 @@ func (o Object) String() string {
 type Problem struct {
 	At      schema.Position
 	Message string
-	// Tolerated is set if earlier releases accepted the mistake, so a running cluster may have it.
+	// Tolerated is set if a running cluster may have the mistake.
 	Tolerated bool
 }
 

@@ -188,7 +188,7 @@ func TestCloses_KubeSpanDoesNotCarryAnExcludedNetwork(t *testing.T) {
 	require.Contains(t, s.refusals(t, "", s.firewall(""))[0], "(etcd)")
 }
 
-// Earlier releases recorded that no port is closed outright. The stricter rule must not turn that record into a failure.
+// A stored state may record that no port is closed outright. The stricter rule must not turn that record into a failure.
 func TestShutOut_OpenPortOnAnotherNetworkIsNotOutright(t *testing.T) {
 	s := sites["a VPN for operators"]
 	wrong := open("tcp 2380", s.decoy)

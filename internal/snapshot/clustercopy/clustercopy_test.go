@@ -142,7 +142,7 @@ func TestCompare_CopyThatDiffersFromTheRecord(t *testing.T) {
 	}
 }
 
-// The archive is the decrypted form of a copy that b8146345 wrote.
+// The archive is the decrypted form of a stored copy that records no commit.
 func TestOpen_CopyOfEarlierRelease(t *testing.T) {
 	archive, err := os.ReadFile("testdata/b8146345.tar.gz")
 	require.NoError(t, err)

@@ -328,7 +328,7 @@ func TestDrainRetry_NoCordonAfterAFreezeWhileBlocked(t *testing.T) {
 	})
 }
 
-// storeAsRelease moves the count of failed drains into the flight, where earlier releases kept it.
+// storeAsRelease moves the count of failed drains into the flight, where a stored state may have it.
 func storeAsRelease(state *statefile.State, failures int) {
 	settings := state.Machines["w-1"].FailedDrain.Settings
 	state.Machines["w-1"].FailedDrain = nil

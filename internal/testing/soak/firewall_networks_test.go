@@ -69,7 +69,7 @@ func TestFirewall_EtcdMayNotMoveToAClosedNetwork(t *testing.T) {
 	}, onTwoNetworks, unreported)
 }
 
-// misplaceEtcd opens etcd's peer port only on the other network, as earlier releases let a commit do.
+// misplaceEtcd opens etcd's peer port only on the other network. Validation would refuse that.
 func (s *scenario) misplaceEtcd() {
 	s.allowLostPath()
 	s.fleet.bad["clusters/prod/firewall.yaml"] = firewallMisplacing(fleettest.EtcdPeerPort)

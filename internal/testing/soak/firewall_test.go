@@ -85,7 +85,7 @@ func (s *scenario) allowLostPath() {
 	s.fleet.bad[file] = strings.Replace(s.fleet.files()[file], "{name: prod}", "{name: prod, annotations: {ichor.maesh.dev/allow-change: lost-path}}", 1)
 }
 
-// closeEtcd gives the control planes a firewall without etcd's peer port, as an earlier release would have.
+// closeEtcd gives the control planes a firewall without etcd's peer port. Validation would refuse that.
 func (s *scenario) closeEtcd() {
 	s.allowLostPath()
 	s.fleet.bad["clusters/prod/controlplane.yaml"] = firewallWithout(fleettest.EtcdPeerPort)

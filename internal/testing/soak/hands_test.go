@@ -20,7 +20,7 @@ func (s *scenario) handOver() {
 	s.awaitConverged()
 }
 
-// signUnnamedAdoption signs what earlier releases wrote for 'ichor cluster adopt': a file that names no state.
+// signUnnamedAdoption signs a cluster adoption that names no state.
 func (s *scenario) signUnnamedAdoption() string {
 	adoption := schema.AdoptionOf(s.w.fleetAt(s.w.git.Tip()).MachinesOf("prod"))
 	body := fmt.Sprintf("  kind: adopt-cluster\n  adoptCluster:\n    machines: %d\n    digest: %q\n", adoption.Machines, adoption.Digest)

@@ -67,7 +67,7 @@ func TestImages_EarlierDifferenceIsHeld(t *testing.T) {
 		},
 	} {
 		play(t, 1, 0, func(s *scenario) {
-			// The next agent finds what an earlier release leaves: a difference without a record.
+			// The next agent finds a difference without a record.
 			s.hosts[0].process.kill("to be replaced")
 			s.locked(func() { s.patchByHand(s.machine("cp-1"), images("v3.6.12", "v1.14.1")) })
 			s.commit(images("v3.6.13", "v1.14.3"))

@@ -74,7 +74,7 @@ func TestPaths_LastHolderKeepsARemovedVirtualIP(t *testing.T) {
 	}, unreported, asReference)
 }
 
-// inheritNodeIPMistake gives Git and every machine a wrong subnet, as an earlier release could.
+// inheritNodeIPMistake gives Git and every machine a wrong subnet, which validation would refuse.
 func (s *scenario) inheritNodeIPMistake() {
 	s.hosts[0].process.kill("for an earlier release")
 	s.cluster.spoiled = spoilsNodeIP

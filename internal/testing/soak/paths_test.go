@@ -407,7 +407,7 @@ func TestPaths_OneLostCheckIsNoProblem(t *testing.T) {
 func TestNextBoot_ExistingMistakeIsNotBooted(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 1, func(s *scenario) {
-		// An earlier release has applied the mistake, and Git still has it.
+		// The machines run the mistake, and Git still has it.
 		s.hosts[0].process.kill("for an earlier release")
 		s.cluster.spoiled = spoilsNodeIP
 		s.locked(func() {

@@ -12,7 +12,7 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
-// TestLong_BootEntry_DoubtOfAnEarlierRelease finishes an upgrade that 1ff6fc3c stopped with BootEntryUnknown.
+// TestLong_BootEntry_DoubtOfAnEarlierRelease finishes a stored upgrade that has stopped with BootEntryUnknown.
 func TestLong_BootEntry_DoubtOfAnEarlierRelease(t *testing.T) {
 	t.Parallel()
 	f, keys := readReleaseFixture(t, "testdata/releases/1ff6fc3c-boot-entry.json.zst")

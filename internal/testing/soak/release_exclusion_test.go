@@ -10,8 +10,8 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
-// TestLong_Excluded_RestoreOfAnEarlierRelease finishes a restore without cp-2 and cp-3 that
-// e367bf50 began, and which recorded nothing about them.
+// TestLong_Excluded_RestoreOfAnEarlierRelease finishes a stored restore without cp-2 and cp-3,
+// which records nothing about them.
 func TestLong_Excluded_RestoreOfAnEarlierRelease(t *testing.T) {
 	t.Parallel()
 	f, keys := readReleaseFixture(t, "testdata/releases/e367bf50-exclusion.json.zst")

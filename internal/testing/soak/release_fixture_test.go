@@ -67,7 +67,7 @@ type savedMachine struct {
 
 	Since, ServiceChanged, ServesUntil, KubeletStarted time.Time
 
-	// Fixtures before 5f54bbb lack these. Tried is a config in try mode.
+	// A fixture may lack these. Tried is a config in try mode.
 	Version, Image, Schematic string        `json:",omitempty"`
 	Off, PersistentShown      bool          `json:",omitempty"`
 	Tried                     []byte        `json:",omitempty"`

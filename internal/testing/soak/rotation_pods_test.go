@@ -178,7 +178,7 @@ func TestRotation_LongPhaseDoesNotPause(t *testing.T) {
 	})
 }
 
-// Earlier releases paused in issue, after the API server had switched.
+// A stored rotation may be paused in issue, after the API server has switched.
 func TestRotation_PausedInIssueByEarlierRelease(t *testing.T) {
 	t.Parallel()
 	for _, controlPlanes := range []int{1, 3} {

@@ -225,7 +225,7 @@ func TestSharedFile_OneApplyChangesBothClusters(t *testing.T) {
 	}, withoutAgent)
 }
 
-// An older release has applied the commit, and has recorded no wait.
+// The stored state has applied the commit, and records no wait.
 func TestSharedFile_RolloutOfAnOlderReleaseContinues(t *testing.T) {
 	t.Parallel()
 	playWithStaging(t, func(s *scenario) {

@@ -72,7 +72,7 @@ func TestTrial_ConvertedHoldProtectsAnUnreachableMachine(t *testing.T) {
 		s.requireApplied(statefile.ResultSuccess, "")
 		s.commitToWorkers(sysctl(model.SettingLosesDevice))
 		s.requireApplied(statefile.ResultFailure, "WorkloadsRegressed")
-		s.editState(func(state *statefile.State) { state.Trial.Sent = nil }) // As an earlier release stored it.
+		s.editState(func(state *statefile.State) { state.Trial.Sent = nil }) // A stored trial may lack the lists.
 		s.power(false, "w-2")
 		s.apply(nil)
 		s.power(true, "w-2")

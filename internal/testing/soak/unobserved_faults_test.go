@@ -10,13 +10,11 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
-// In these scenarios, a fault coincides with work that takes a machine out of sight. Each is the
-// minimized history of a seed of an earlier generator.
+// In these scenarios, a fault coincides with work that takes a machine out of sight.
 
 // judgingReports applies the monitor's rules for the status and for notifications.
 func judgingReports(s *scenario) { s.w.monitor.reports = newReports(s.w, s.w.monitor.violate) }
 
-// Seed 950023.
 func TestUnobserved_EtcdHangsAfterDefragmentation(t *testing.T) {
 	t.Parallel()
 	play(t, 3, 0, func(s *scenario) {
@@ -37,7 +35,6 @@ func TestUnobserved_EtcdHangsAfterDefragmentation(t *testing.T) {
 	})
 }
 
-// Seed 950050.
 func TestUnobserved_RebootWhileAnotherWorkerPowersOff(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 2, func(s *scenario) {
@@ -48,7 +45,6 @@ func TestUnobserved_RebootWhileAnotherWorkerPowersOff(t *testing.T) {
 	}, judgingReports)
 }
 
-// Seed 950074.
 func TestUnobserved_ControlPlaneStaysSilentAfterItsTry(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
@@ -66,7 +62,6 @@ func TestUnobserved_ControlPlaneStaysSilentAfterItsTry(t *testing.T) {
 	}, judgingReports)
 }
 
-// Seed 950083.
 func TestUnobserved_AlarmOfAnEtcdThatIsShutDown(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 1, func(s *scenario) {

@@ -46,7 +46,7 @@ func TestUpgrade_IrreversibleWaitsForSnapshot(t *testing.T) {
 	}
 }
 
-// An earlier release started such upgrades without any backup.
+// A stored upgrade may have started without any backup.
 func TestUpgrade_IrreversibleFinishesOnceStarted(t *testing.T) {
 	t.Parallel()
 	for component, c := range irreversibleUpgrades {

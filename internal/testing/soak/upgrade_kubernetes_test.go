@@ -64,7 +64,7 @@ func TestKubernetesUpgrade_RevertRestoresSchedulerAndCount(t *testing.T) {
 	})
 }
 
-// Earlier releases raised every API server before the first scheduler.
+// A stored upgrade may have raised every API server before the first scheduler.
 func TestKubernetesUpgrade_FinishesWithSchedulerLeftBehind(t *testing.T) {
 	t.Parallel()
 	play(t, 3, 0, func(s *scenario) {

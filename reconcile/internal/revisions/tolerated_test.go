@@ -15,7 +15,7 @@ import (
 	"ichor.maesh.dev/validate"
 )
 
-// Earlier releases accepted these mistakes. A commit that adds one is refused, but a cluster that
+// A running cluster may have these mistakes. A commit that adds one is refused, but a cluster that
 // has one keeps a revision, and with it its backups and restores, even after its state was lost.
 func TestSelect_ToleratesEarlierMistakes(t *testing.T) {
 	const manifests, patches = "  initialManifests: [{file: file.yaml}]\n", "  patches: {all: [{file: file.yaml}]}\n"

@@ -15,8 +15,8 @@ import (
 func checkManualReboots(d *steps.Decision, r Request) Verdict {
 	name := r.Machine
 	manual := d.In.Cluster.Object.Spec.Rollout.RebootPolicy() == schema.RebootsManual
-	// Older releases never rebooted a failing machine and did not record StagedDigest. Installing
-	// this one must not reboot the machines that they left waiting.
+	// A stored state may have a failing machine that waits without a StagedDigest. Upgrading
+	// Ichor must not reboot it.
 	stagedByOlderRelease := d.Next.Machines[name].StagedDigest == ""
 	if (manual || stagedByOlderRelease) && core.NeedsRepair(d.In, d.Next, name) {
 		return stopf("it is failing (%s)", core.Unhealthy(d.In, d.Next, name)).

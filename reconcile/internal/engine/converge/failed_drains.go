@@ -23,7 +23,7 @@ func TrackFailedDrains(d *steps.Decision) {
 	}
 }
 
-// failedDrainInFlight decodes the count that earlier releases kept in the flight. It returns nil if there is none.
+// failedDrainInFlight decodes a count that is stored in the flight. It returns nil if there is none.
 func failedDrainInFlight(f statefile.Flight) *statefile.FailedDrain {
 	if r := f.Rollout; core.DrainFailed(r) {
 		return &statefile.FailedDrain{Attempts: r.Failures, Settings: r.DrainSettings, Cause: r.Cause}

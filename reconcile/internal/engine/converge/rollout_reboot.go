@@ -142,7 +142,7 @@ func (f *roller) uncordon(m *schema.TalosMachine, r *statefile.RolloutState) (ac
 // watchStoppedReboot is done once Git has changed, or the machine is healthy with the config.
 func (f *roller) watchStoppedReboot(m *schema.TalosMachine, r *statefile.RolloutState) (action *core.Action, done bool) {
 	if r.DrainSettings != "" && r.DrainSettings != steps.DrainSettings(f.In) {
-		return nil, true // An earlier release has stopped at the drain, and names new settings as a remedy.
+		return nil, true // The stored stop is for a drain, and names new settings as a remedy.
 	}
 	if act := f.disrupt(m, r, steps.StageUncordon).Act; act != nil && !f.Etcd.ReadOnly() {
 		return act, false

@@ -82,7 +82,7 @@ const (
 )
 
 // callOf is the only code that derives an intent's purpose. An intent does not store its owner, so
-// these rules must keep matching the intents of earlier releases.
+// these rules must keep matching every stored intent.
 func callOf(intent statefile.Intent) call {
 	switch kind := core.ActionKind(intent.Action); {
 	case intent.Facts[upgrade.FactImage] != "": // An upgrade owns all its calls, even if it is signed.

@@ -48,7 +48,7 @@ func TestTable_MatchesActivities(t *testing.T) {
 	require.Len(t, works, len(activity.Own))
 }
 
-// The intents are spelled as they are stored, because earlier releases wrote them too.
+// The intents are spelled as they are stored, because stored ones must keep their owner.
 func TestOwner_StoredIntents(t *testing.T) {
 	image := map[string]string{"image": "installer:v1"}
 	for _, test := range []struct {

@@ -50,7 +50,7 @@ func StoredSetting(name string) string {
 	return name
 }
 
-// listsSetting also accepts the plain names that earlier releases stored.
+// listsSetting also accepts plain names, which a stored state may have.
 func listsSetting(stored []string, name string) bool {
 	return slices.Contains(stored, StoredSetting(name)) || slices.Contains(stored, name)
 }

@@ -80,7 +80,7 @@ func needs() []need {
 		// etcd needs its peers, a worker needs trustd for its Talos API, and pods need the other Nodes.
 		// A machine's own firewall is evaluated before it is sent, so this row fails if its address changes.
 		{name: pathPorts, title: "through the other machines' firewalls", prove: provePorts},
-		// The same holds for the address that it uses. That has its own name, because earlier releases recorded "ports" without checking it.
+		// The same holds for the address that it uses. That has its own name, because a stored "ports" does not prove it.
 		{name: pathSources, title: "from its selected addresses", prove: proveSources, waived: noFirewalls},
 		// The kubelet registers through the cluster endpoint.
 		{name: PathEndpoint, title: "to the cluster endpoint", prove: proveEndpoint, waived: endpointUnwatched},

@@ -12,7 +12,7 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
-// The records without a phase are those of older releases.
+// A stored record may have no phase.
 func TestTransitions(t *testing.T) {
 	old := facts{lease: lease{state: oldLeads}, othersHealthy: true}
 	changed := facts{lease: lease{state: changedLeads}}

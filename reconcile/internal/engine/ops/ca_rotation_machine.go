@@ -104,7 +104,7 @@ func (s Situation) rotateMachine(r *statefile.CARotation, name string) steps.Pro
 		}
 	}
 	if kubernetes && stage == talos.CADrop && seen.ServingCertificate == talos.No {
-		s.restartPods(r.To) // An earlier release did not restart the approver.
+		s.restartPods(r.To) // A stored rotation may have got here without restarting the approver.
 		return steps.Progress{Wait: unapproved(name)}
 	}
 	if !kubernetes || controlPlane {

@@ -106,7 +106,7 @@ func RotationVerdict(d *steps.Decision) core.Verdict {
 	switch {
 	case op != nil && op.Phase == statefile.OperationPaused:
 		why := op.Failure()
-		if switching(d) { // Earlier releases paused here, and called it safe.
+		if switching(d) { // A stored pause may call this point safe, which it is not.
 			cause, _, _ := strings.Cut(why.Cause(), safeToPause)
 			why = why.WithCause(cause)
 		}

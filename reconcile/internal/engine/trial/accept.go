@@ -36,7 +36,7 @@ func acceptsAll(in *core.Input, t *statefile.Trial, findings []statefile.Finding
 	return true
 }
 
-// turnOf returns a commit's place in the order of sending, or -1 if an earlier release has not recorded it.
+// turnOf returns a commit's place in the order of sending, or -1 if it is not recorded.
 func turnOf(t *statefile.Trial, commit string) int {
 	return slices.IndexFunc(t.Sent, func(sent statefile.SentCommit) bool { return sent.Commit == commit })
 }

@@ -13,7 +13,7 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
-// convertChecks turns the records that earlier releases kept for each machine into a Trial.
+// convertChecks turns stored records for each machine into a Trial.
 func convertChecks(d *steps.Decision) {
 	checks, changed := d.Next.Workloads, d.Next.Changed
 	d.Next.Workloads = nil
@@ -35,7 +35,7 @@ func convertChecks(d *steps.Decision) {
 	}
 }
 
-// convertPauses checks the changed machines that release 1ff6fc3c stored as accepted while they were paused.
+// convertPauses checks the changed machines that are stored as accepted only because they were paused.
 // A machine that an operator has accepted has no parts.
 func convertPauses(t *statefile.Trial) {
 	for _, m := range t.Machines {

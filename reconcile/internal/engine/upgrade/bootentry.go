@@ -30,7 +30,7 @@ func trackBootEntry(d *steps.Decision, name string, seen core.Seen) {
 			memory.DefaultEntry = &statefile.BootEntry{}
 		}
 	case n != nil:
-		if memory.DefaultEntry == nil && phaseOf(n) == fellBack { // It stopped under an earlier Ichor.
+		if memory.DefaultEntry == nil && phaseOf(n) == fellBack { // A stored fallback may lack the entry.
 			memory.DefaultEntry = entryOf(n)
 		}
 	case seen.TalosVersion == "" || seen.Installing() || !memory.Managed:

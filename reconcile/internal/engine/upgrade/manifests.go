@@ -124,7 +124,7 @@ func Unsynced(d *steps.Decision) string {
 }
 
 // manifestChanged reports whether the policy selects a field that is recorded as not in effect. That
-// covers a widened policy, a change that an earlier release applied, and unreadable manifests.
+// covers a widened policy, a change that was applied without a record, and unreadable manifests.
 func manifestChanged(d *steps.Decision, policy string) bool {
 	return slices.ContainsFunc(d.Wanted, func(name string) bool {
 		seen, _ := d.In.Observed(name)

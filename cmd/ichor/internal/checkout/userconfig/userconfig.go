@@ -217,7 +217,7 @@ var urlCredentials = regexp.MustCompile(`(?i)^https?://[^/]*@`)
 var urlInPath = regexp.MustCompile(`[a-zA-Z][a-zA-Z0-9+.-]+:[/\\]`)
 
 // HasURL reports whether the value of a *-url-file setting is a URL, which is a secret, instead of a
-// path. Earlier releases saved such a URL below the working directory.
+// path. A saved value may have the working directory in front of the URL.
 func HasURL(value string) bool {
 	if !urlInPath.MatchString(value) {
 		return false

@@ -81,8 +81,8 @@ func PinBranch(ctx context.Context, git *gitsource.Config, repoIsSaved bool, sto
 	return nil
 }
 
-// firstBranch returns the branch that the previous agent watched, or main for the settings that an
-// earlier 'ichor init' saved, or else the current one.
+// firstBranch returns the branch that the previous agent watched, or main for saved settings that
+// name no branch, or else the current one.
 func firstBranch(ctx context.Context, checkout *gitsource.Checkout, repoIsSaved bool, store statefile.Store) (string, error) {
 	var candidates []string
 	beat, err := access.ReadHeartbeat(ctx, store, "")

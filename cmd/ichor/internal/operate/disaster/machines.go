@@ -132,8 +132,8 @@ func (r *Recovery) fallbacks() (targets []talos.Target) {
 	return targets
 }
 
-// comparer renders the checkout's configs. Earlier releases applied larger patches than the agent
-// does, and such a cluster must remain recoverable.
+// comparer renders the checkout's configs. A running cluster may have patches that exceed the
+// agent's limits, and must remain recoverable.
 func (r *Recovery) comparer(cluster *schema.TalosCluster) *reconcile.Comparer {
 	comparer := reconcile.NewComparer(r.source.Fleet, cluster, r.source.Bundle, r.source.Identities, r.mark)
 	comparer.AllowLargePatches()
