@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -41,7 +42,9 @@ func TestABucketIsOpenedAsTheDocumentAndItsFilesSay(t *testing.T) {
 	require.Equal(t, statefile.S3Config{Endpoint: "https://s3.example.com", Region: "eu-1", Bucket: "backups", Prefix: "prod/etcd", Addressing: "host",
 		CA: []byte("an authority"), Credentials: &statefile.S3Credentials{AccessKeyID: "key", SecretAccessKey: "canary-of-the-secret",
 			SessionToken: "canary-of-the-token", CA: []byte("other")}}, config)
-	require.Contains(t, identities.Values(), "canary-of-the-token")
+	scrubber := scrub.New()
+	identities.HideIn(scrubber)
+	require.Equal(t, scrub.Hidden, scrubber.String("canary-of-the-token"))
 
 	_, err = backup.BucketOf(fleet, fleet.Backups[0], nil)
 	require.ErrorIs(t, err, sealed.ErrNoIdentity)

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"hash"
-	"io"
 )
 
 // pageAlign is what the length of a bbolt file is a multiple of, whatever its page size.
@@ -54,14 +53,4 @@ func (t *trailer) check() error {
 		return fmt.Errorf("%w (received %d bytes)", ErrTorn, t.size)
 	}
 	return nil
-}
-
-// CheckTrailer reads an entire snapshot, verifies its trailer and returns its size in bytes. It
-// fails with [ErrTorn] or an error from r.
-func CheckTrailer(r io.Reader) (int64, error) {
-	t := newTrailer()
-	if _, err := io.Copy(t, r); err != nil {
-		return t.size, err
-	}
-	return t.size, t.check()
 }

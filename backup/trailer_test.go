@@ -3,6 +3,7 @@ package backup
 import (
 	"bytes"
 	"crypto/sha256"
+	"io"
 	"math/rand/v2"
 	"testing"
 	"testing/iotest"
@@ -23,25 +24,25 @@ func TestOnlyAWholeSnapshotPasses(t *testing.T) {
 		body[n] = byte(random.Uint32())
 	}
 	whole := SnapshotOf(body)
-	size, err := CheckTrailer(bytes.NewReader(whole))
+	size, err := checkTrailer(bytes.NewReader(whole))
 	require.NoError(t, err)
 	require.EqualValues(t, len(whole), size)
-	_, err = CheckTrailer(iotest.OneByteReader(bytes.NewReader(whole)))
+	_, err = checkTrailer(iotest.OneByteReader(bytes.NewReader(whole)))
 	require.NoError(t, err)
-	_, err = CheckTrailer(iotest.HalfReader(bytes.NewReader(whole)))
+	_, err = checkTrailer(iotest.HalfReader(bytes.NewReader(whole)))
 	require.NoError(t, err)
 	for _, cut := range []int{0, 1, 31, 32, 33, len(body), len(whole) - 1, len(whole) - pageAlign} {
-		_, err := CheckTrailer(bytes.NewReader(whole[:cut]))
+		_, err := checkTrailer(bytes.NewReader(whole[:cut]))
 		require.ErrorIs(t, err, ErrTorn, "cut at %d", cut)
 	}
 	for _, at := range []int{0, len(body) - 1, len(body), len(whole) - 1} {
 		flipped := bytes.Clone(whole)
 		flipped[at] ^= 0x80
-		_, err := CheckTrailer(bytes.NewReader(flipped))
+		_, err := checkTrailer(bytes.NewReader(flipped))
 		require.ErrorIs(t, err, ErrTorn, "flipped at %d", at)
 	}
 	odd := SnapshotOf(body[:len(body)-7])
-	_, err = CheckTrailer(bytes.NewReader(odd))
+	_, err = checkTrailer(bytes.NewReader(odd))
 	require.ErrorIs(t, err, ErrTorn, "its length can't be that of a database")
 }
 
@@ -57,4 +58,14 @@ func TestHowAStreamIsCutIntoPiecesDoesNotMatter(t *testing.T) {
 		}
 		require.NoError(t, check.check())
 	}
+}
+
+// checkTrailer reads an entire snapshot, verifies its trailer and returns its size in bytes. It
+// fails with [ErrTorn] or an error from r.
+func checkTrailer(r io.Reader) (int64, error) {
+	t := newTrailer()
+	if _, err := io.Copy(t, r); err != nil {
+		return t.size, err
+	}
+	return t.size, t.check()
 }

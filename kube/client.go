@@ -134,34 +134,6 @@ func (c *Client) call(ctx context.Context) (context.Context, context.CancelFunc)
 	return context.WithTimeout(klog.NewContext(ctx, logr.Discard()), c.timeout)
 }
 
-// Ready checks whether an API server is ready. If the server responds but is not ready, the error
-// wraps [ErrUnavailable] and lists the failing checks.
-func (c *Client) Ready(ctx context.Context) error {
-	ctx, cancel := c.call(ctx)
-	defer cancel()
-	answer := c.api.Discovery().RESTClient().Get().AbsPath("/readyz").Do(ctx)
-	body, err := answer.Raw()
-	if err == nil {
-		return nil
-	}
-	if failing := failingChecks(string(body)); failing != "" {
-		return fmt.Errorf("checking Kubernetes API readiness: %w: not ready (%s)", ErrUnavailable, failing)
-	}
-	return failure("checking Kubernetes API readiness", err)
-}
-
-// failingChecks gives the names of the checks that fail in the text of /readyz: lines like "[-]etcd failed: reason withheld".
-func failingChecks(text string) string {
-	var names []string
-	for line := range strings.Lines(text) {
-		if check, failing := strings.CutPrefix(line, "[-]"); failing {
-			name, _, _ := strings.Cut(check, " ")
-			names = append(names, clean(strings.TrimSpace(name)))
-		}
-	}
-	return strings.Join(names, ", ")
-}
-
 // Revision returns the current etcd revision according to the API server. A restore must start
 // above it, because clients may have seen it.
 func (c *Client) Revision(ctx context.Context) (int64, error) {

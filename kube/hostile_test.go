@@ -75,7 +75,6 @@ func FuzzAnswer(f *testing.F) {
 		for _, ask := range []func() error{
 			func() error { _, err := client.Nodes(ctx); return err },
 			func() error { _, err := client.Revision(ctx); return err },
-			func() error { return client.Ready(ctx) },
 			func() error { return client.DeleteNode(ctx, "w-1", "u1") },
 		} {
 			if err := ask(); err != nil {

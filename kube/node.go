@@ -50,12 +50,6 @@ type Node struct {
 	KubeletVersion string
 }
 
-// Schedulable reports whether the node is uncordoned and has no entry in Taints that excludes pods
-// without tolerations.
-func (n Node) Schedulable() bool {
-	return !n.Unschedulable && !slices.ContainsFunc(n.Taints, repels)
-}
-
 // TakesPodsOf reports whether pods evicted from another node can be expected to run on n: n is
 // Ready, is not cordoned, and has no taint that they do not already tolerate.
 func (n Node) TakesPodsOf(from Node) bool {

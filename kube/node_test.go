@@ -74,7 +74,8 @@ func TestWhetherAnOrdinaryPodMayBePlaced(t *testing.T) {
 		{"one that throws workloads out", Node{Taints: []string{"a=b:NoExecute"}}, false},
 		{"one that would rather have none", Node{Taints: []string{"a=b:PreferNoSchedule"}}, true},
 	} {
-		t.Run(c.name, func(t *testing.T) { require.Equal(t, c.want, c.node.Schedulable()) })
+		c.node.Ready = Yes
+		t.Run(c.name, func(t *testing.T) { require.Equal(t, c.want, c.node.TakesPodsOf(Node{})) })
 	}
 }
 

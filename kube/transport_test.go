@@ -223,21 +223,6 @@ func TestWithoutACertificateNothingIsSent(t *testing.T) {
 	require.Zero(t, cluster.sent("GET", ""))
 }
 
-func TestReadySaysWhichChecksFail(t *testing.T) {
-	t.Parallel()
-	cluster := newFakeCluster(t)
-	require.NoError(t, one(t, cluster).Ready(t.Context()))
-
-	servers := serve(t, cluster, func(w http.ResponseWriter, _ *http.Request, _ http.Handler) bool {
-		w.WriteHeader(http.StatusInternalServerError)
-		_, _ = io.WriteString(w, "[+]ping ok\n[-]etcd failed: reason withheld\n[-]etcd-readiness failed: reason withheld\nreadyz check failed\n")
-		return true
-	})
-	err := servers.client(t).Ready(t.Context())
-	require.ErrorIs(t, err, ErrUnavailable)
-	require.ErrorContains(t, err, "not ready (etcd, etcd-readiness)")
-}
-
 // The library logs to standard error by itself; what the agent writes there is the agent's.
 func TestNothingIsWrittenToStandardError(t *testing.T) {
 	read, write, err := os.Pipe()

@@ -14,19 +14,12 @@ import (
 	"ichor.maesh.dev/internal/rule/contract"
 )
 
-// Apply reconciles the named clusters at commit, which must be the source's newest, until each has
-// an outcome or waits for a person or a window. It does not poll the source again. progress gets a
-// cluster's report after each pass, from one goroutine per cluster.
-//
-// If ctx ends first, Apply waits for the calls in flight, and returns the last report with an error.
-func (a *Agent) Apply(ctx context.Context, commit string, clusters []string, progress func(ClusterReport)) (Report, error) {
-	return a.ApplyRun(ctx, Run{Commit: commit, Clusters: clusters, Progress: progress})
-}
-
-// Run describes a foreground run. Commit, Clusters and Progress are as for [Agent.Apply].
+// Run describes a foreground run.
 type Run struct {
+	// Commit must be the source's newest.
 	Commit   string
 	Clusters []string
+	// Progress gets a cluster's report after each pass, from one goroutine per cluster.
 	Progress func(ClusterReport)
 	// Contracts limit the clusters, by name, to their confirmed plans. After the first call that its
 	// contract refuses, a cluster starts nothing new, and finishes what is in flight.
@@ -39,7 +32,10 @@ type Run struct {
 	OperationsFrom string
 }
 
-// ApplyRun is [Agent.Apply] with limits.
+// ApplyRun reconciles the run's clusters at its commit, until each has an outcome or waits for a
+// person or a window. It does not poll the source again.
+//
+// If ctx ends first, ApplyRun waits for the calls in flight, and returns the last report with an error.
 func (a *Agent) ApplyRun(ctx context.Context, run Run) (Report, error) {
 	a.runner = statefile.RunnerApply
 	end, err := a.beginSingle(ctx)

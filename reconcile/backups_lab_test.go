@@ -132,13 +132,13 @@ func TestASnapshotIsTakenStoredAndDrilledWithoutBeingAskedFor(t *testing.T) {
 	stored := contents.Snapshots[0]
 	require.True(t, stored.Drill.Passed)
 	require.Equal(t, "v1.13.6", stored.TalosVersion)
-	size, revision, err := d.Verify(t.Context(), stored.Name, stored.SHA256)
+	size, err := fleettest.ReadSnapshot(t.Context(), d, stored.Name, stored.SHA256)
 	require.NoError(t, err)
-	require.Equal(t, []int64{stored.Size, stored.Revision}, []int64{size, revision})
+	require.Equal(t, []int64{stored.Size, stored.Revision}, []int64{size, b.Drill.Revision})
 
 	result := status.StatusOf(report.Clusters[0].State, nil)
 	require.Len(t, result.Backups, 1)
-	require.Equal(t, []SnapshotStatus{{Name: stored.Name, Time: status.OptionalTime(stored.Time), Size: size, Revision: revision, Drill: "passed"}}, result.Backups[0].Snapshots)
+	require.Equal(t, []SnapshotStatus{{Name: stored.Name, Time: status.OptionalTime(stored.Time), Size: size, Revision: stored.Revision, Drill: "passed"}}, result.Backups[0].Snapshots)
 
 	asked := 0
 	for _, entry := range l.farm[0].Journal() {

@@ -70,7 +70,7 @@ func (k *keeping) process() *keeper.Keeper {
 	require.NoError(k.t, err)
 	// Processes that die young leave their audit events to the next ones.
 	for len(taken.Audit.Pending) > 20 {
-		require.NoError(k.t, state.AppendAudit(k.t.Context(), statefile.Event{Action: "Test"}))
+		require.NoError(k.t, state.Swap(k.t.Context(), func(*statefile.State) error { return nil }, statefile.Event{Action: "Test"}))
 		taken, _ = state.Known()
 	}
 	spool, err := backup.OpenSpool(k.vault.spool)
@@ -359,7 +359,7 @@ func (k *keeping) endedRight(ever map[string]bool) {
 		ever[s.Name] = true
 		names = append(names, s.Name)
 	}
-	_, _, err = d.Verify(t.Context(), contents.Snapshots[0].Name, contents.Snapshots[0].SHA256)
+	_, err = fleettest.ReadSnapshot(t.Context(), d, contents.Snapshots[0].Name, contents.Snapshots[0].SHA256)
 	require.NoError(t, err)
 	var remembered []string
 	for _, s := range m.Snapshots {

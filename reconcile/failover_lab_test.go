@@ -50,8 +50,8 @@ func (l *lab) startLeased(writer string, p *tap) *Agent {
 	agent, stop := start(config)
 	l.t.Cleanup(stop)
 	l.await(func() bool {
-		status, err := statefile.ReadLease(context.Background(), l.store, 0)
-		return err == nil && status.Holder != ""
+		beat, err := statefile.ReadHeartbeat(context.Background(), l.store, 0, "")
+		return err == nil && beat.Lease.Holder != ""
 	})
 	return agent
 }

@@ -390,7 +390,7 @@ func TestPromotion_DuringTheWait(t *testing.T) {
 func (l *lab) apply(config Config) Sync {
 	ctx, cancel := context.WithTimeout(context.Background(), 15*time.Minute)
 	defer cancel()
-	report, err := New(config).Apply(ctx, l.source.Push(l.fleet.files), []string{"prod"}, func(ClusterReport) {})
+	report, err := New(config).ApplyRun(ctx, Run{Commit: l.source.Push(l.fleet.files), Clusters: []string{"prod"}, Progress: func(ClusterReport) {}})
 	require.NoError(l.t, err, "%v", report.Problems())
 	return StatusOf(stateOf(report), nil).Sync
 }

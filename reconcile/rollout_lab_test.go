@@ -245,20 +245,21 @@ func TestRebootsForAChangeWaitForAWindowOrForSomebodyWhoSigns(t *testing.T) {
 
 // apiServerProbe asks each control plane's own /readyz, independently of the agent.
 type apiServerProbe struct {
-	clients []*kube.Client
+	readiness *fleettest.Readiness
+	hosts     []string
 	// outage is set once fewer than two API servers were ready.
 	outage atomic.Bool
 }
 
 // probeAPIServers waits until all API servers are ready, and then polls them until the test ends.
 func probeAPIServers(t *testing.T, l *lab) *apiServerProbe {
-	p := &apiServerProbe{}
+	readiness, err := fleettest.NewReadiness(l.fleet.bundle)
+	require.NoError(t, err)
+	t.Cleanup(readiness.Close)
+	p := &apiServerProbe{readiness: readiness}
 	for _, node := range l.farm {
-		api, err := OpenKubernetes(time.Now)(l.fleet.bundle, []string{node.Address()})
-		require.NoError(t, err)
-		client := api.(*kube.Client)
-		l.await(func() bool { return client.Ready(t.Context()) == nil })
-		p.clients = append(p.clients, client)
+		l.await(func() bool { return readiness.Check(t.Context(), node.Address()) == nil })
+		p.hosts = append(p.hosts, node.Address())
 	}
 	var polling sync.WaitGroup
 	t.Cleanup(polling.Wait)
@@ -280,9 +281,9 @@ func isServing(err error) bool {
 func (p *apiServerProbe) count(ctx context.Context, counts func(error) bool) int {
 	var count atomic.Int32
 	var asking sync.WaitGroup
-	for _, client := range p.clients {
+	for _, host := range p.hosts {
 		asking.Go(func() {
-			if counts(client.Ready(ctx)) {
+			if counts(p.readiness.Check(ctx, host)) {
 				count.Add(1)
 			}
 		})

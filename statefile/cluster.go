@@ -75,7 +75,6 @@ type Cluster struct {
 type shown struct {
 	copyState  func() (*State, error)
 	generation uint64
-	checked    bool
 }
 
 // OpenCluster returns a handle to a cluster's state without reading from the store.
@@ -153,13 +152,6 @@ func (c *Cluster) Known() (*State, uint64) {
 	return state, shown.generation
 }
 
-// Checked reports whether the MAC of the last state read was verified. It is false without a
-// Sealer.
-func (c *Cluster) Checked() bool {
-	shown := c.shown.Load()
-	return shown != nil && shown.checked
-}
-
 // IsWriter reports whether this process was the writer at the last read or write.
 func (c *Cluster) IsWriter() bool {
 	leave, _ := c.enter(context.Background())
@@ -233,7 +225,7 @@ func (c *Cluster) forget() {
 func (c *Cluster) know(record *Record, state *State, content []byte, etag string) {
 	c.etag, c.record, c.state, c.content = etag, record, state, content
 	c.everKnown = true
-	c.shown.Store(&shown{copyState: stateCopier(content), generation: record.Generation, checked: record.Checked})
+	c.shown.Store(&shown{copyState: stateCopier(content), generation: record.Generation})
 }
 
 // adopt takes a record that was read as what is known, and finds out whether this process is the writer still.

@@ -83,7 +83,6 @@ func TestWhatIsSwappedInIsLoadedByAnother(t *testing.T) {
 	require.Equal(t, statefile.SchemaVersion, state.SchemaVersion)
 	require.Equal(t, statefile.Writer{ID: "first", Epoch: 1, Since: noon}, state.Writer)
 	require.Equal(t, noon, state.Latest)
-	require.True(t, other.Checked())
 	known, generation := other.Known()
 	require.Equal(t, state, known)
 	require.Equal(t, uint64(2), generation)

@@ -121,9 +121,9 @@ func TestEmulatedWrites_AreASecondApart(t *testing.T) {
 	_, err = lease.Tick(t.Context())
 	require.NoError(t, err)
 	require.NoError(t, lease.Release(t.Context()))
-	released, err := statefile.ReadLease(t.Context(), next, 0)
+	beat, err := statefile.ReadHeartbeat(t.Context(), next, 0, "")
 	require.NoError(t, err)
-	require.False(t, released.Held)
+	require.False(t, beat.Lease.Held)
 }
 
 // cachingStore serves the first version that it read of an object for ever.

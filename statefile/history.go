@@ -196,17 +196,6 @@ type historyRecord struct {
 
 func (c *Cluster) historyKey() string { return c.opts.Name + "/history.json" }
 
-// LoadHistory returns the cluster's history, oldest first, or nil if there is none.
-func (c *Cluster) LoadHistory(ctx context.Context) ([]HistoryEntry, error) {
-	journal, err := c.LoadJournal(ctx)
-	return journal.Entries, err
-}
-
-// StoreHistory replaces the journal with one that has only these entries.
-func (c *Cluster) StoreHistory(ctx context.Context, entries []HistoryEntry) error {
-	return c.StoreJournal(ctx, Journal{Entries: entries})
-}
-
 // LoadJournal returns the cluster's journal, which is empty if none is stored.
 func (c *Cluster) LoadJournal(ctx context.Context) (Journal, error) {
 	object, err := c.store.Get(ctx, c.historyKey(), "")

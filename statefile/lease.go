@@ -332,15 +332,6 @@ func (l *Lease) Run(ctx context.Context, changed func(LeaseStatus)) error {
 	}
 }
 
-// ReadLease reads a lease for display. It returns [ErrNotFound] if the lease was never acquired.
-func ReadLease(ctx context.Context, store Store, shard int) (*LeaseStatus, error) {
-	record, _, err := readLease(ctx, store, shard)
-	if err != nil {
-		return nil, err
-	}
-	return record.status(), nil
-}
-
 // readLease returns a lease's record, and when it was written by the store's clock.
 func readLease(ctx context.Context, store Store, shard int) (*leaseRecord, time.Time, error) {
 	object, err := store.Get(ctx, leaseKey(shard), "")

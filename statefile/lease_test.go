@@ -82,9 +82,9 @@ func TestAFreeLeaseIsTakenAtOnceAndRenewed(t *testing.T) {
 		require.Zero(t, age)
 	}
 	require.Equal(t, uint64(1), lease.Status().Token, "renewing changes no token")
-	status, err := statefile.ReadLease(t.Context(), store, 0)
+	beat, err := statefile.ReadHeartbeat(t.Context(), store, 0, "")
 	require.NoError(t, err)
-	require.Equal(t, "first", status.Holder)
+	require.Equal(t, "first", beat.Lease.Holder)
 }
 
 func TestAChallengerTakesALeaseOnlyAfterTheSameRecordStoodForAWholeTTL(t *testing.T) {

@@ -272,11 +272,6 @@ func (c *Cluster) resolve(ctx context.Context, next *State, generation uint64, n
 	return errLostRace
 }
 
-// AppendAudit records events without otherwise changing the state.
-func (c *Cluster) AppendAudit(ctx context.Context, events ...Event) error {
-	return c.Swap(ctx, func(*State) error { return nil }, events...)
-}
-
 func cloneState(state *State) (*State, error) {
 	data, err := json.Marshal(state)
 	if err != nil {

@@ -87,7 +87,6 @@ func TestWithoutTheBundleTheStateIsShownAndNotWritten(t *testing.T) {
 	before := store.Snapshot()
 	blind := open(t, store, "second", func(opts *statefile.Options) { opts.Sealer = nil })
 	require.Equal(t, "1f3a9c0d2b4e6f78", load(t, blind).Cluster.ID)
-	require.False(t, blind.Checked())
 	_, err := blind.TakeOver(t.Context())
 	require.ErrorIs(t, err, statefile.ErrNoSealer)
 	require.ErrorIs(t, blind.Swap(t.Context(), observe("abc")), statefile.ErrNoSealer)

@@ -25,7 +25,7 @@ func TestReadOnly_SendsOnlyReadsAndTryDryRuns(t *testing.T) {
 	defer session.Close()
 
 	try, staged := ApplyRequest{Config: []byte("x"), Mode: ApplyTry}, ApplyRequest{Config: []byte("x"), Mode: ApplyStaged}
-	require.True(t, OnlyNeedsReboot(session.DryRun(soon(t), try)))
+	require.ErrorContains(t, session.DryRun(soon(t), try), "can't be applied in immediate mode", "the machine must get a dry run")
 	_, install := session.Install(soon(t), "ghcr.io/siderolabs/installer:v1.13.7")
 	for name, err := range map[string]error{
 		"staged dry run": session.DryRun(soon(t), staged),
@@ -35,6 +35,5 @@ func TestReadOnly_SendsOnlyReadsAndTryDryRuns(t *testing.T) {
 	} {
 		require.ErrorIs(t, err, ErrNotSent, name)
 		require.ErrorContains(t, err, "read-only", name)
-		require.False(t, OnlyNeedsReboot(err), name)
 	}
 }

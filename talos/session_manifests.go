@@ -7,8 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/cosi-project/runtime/pkg/state"
-	"github.com/cosi-project/runtime/pkg/state/protobuf/client"
 	"github.com/siderolabs/talos/pkg/machinery/resources/k8s"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 )
@@ -43,9 +41,6 @@ func (s *Session) Manifests(ctx context.Context) ([]Manifest, error) {
 	slices.SortFunc(manifests, func(a, b Manifest) int { return strings.Compare(a.ID, b.ID) })
 	return manifests, nil
 }
-
-// State returns the machine's resources, for libraries that read them. Its errors are not redacted.
-func (s *Session) State() state.State { return state.WrapCore(client.NewAdapter(s.state)) }
 
 // proxyImage reads the image in the kube-proxy manifest.
 func (s *Session) proxyImage(ctx context.Context) (string, error) {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	machineapi "github.com/siderolabs/talos/pkg/machinery/api/machine"
@@ -101,13 +100,6 @@ func (s *Session) DryRun(ctx context.Context, request ApplyRequest) error {
 		return s.failed(doing, err)
 	}
 	return s.sendConfig(ctx, doing, message)
-}
-
-// OnlyNeedsReboot reports whether a machine refused a config only because it needs a reboot. Talos
-// checks that last, so it would stage the config.
-func OnlyNeedsReboot(err error) bool {
-	refusal, ok := errors.AsType[*CallError](err)
-	return ok && strings.HasPrefix(refusal.Message, "this config change can't be applied in immediate mode")
 }
 
 // Bootstrap starts a new etcd cluster on the machine. The caller must ensure that the cluster is

@@ -14,8 +14,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/cosi-project/runtime/pkg/safe"
-	"github.com/siderolabs/talos/pkg/machinery/resources/k8s"
 	"github.com/stretchr/testify/require"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
@@ -291,8 +289,6 @@ func TestUpgrade_KubernetesComponents(t *testing.T) {
 	_, err = daemonSets.Patch(t.Context(), "kube-proxy", types.ApplyPatchType, body, metav1.PatchOptions{FieldManager: "talos"})
 	require.NoError(t, err)
 	require.Equal(t, "v1.35.0", deployedProxy())
-	_, err = safe.StateGetByID[*k8s.KubeletSpec](r.soon(), r.session(n).State(), k8s.KubeletID)
-	require.NoError(t, err)
 
 	r.cluster.Spec.KubernetesVersion = "v1.35.0"
 	reserved := r.render(n, map[string]any{"apiVersion": "v1alpha1", "kind": "KubeAPIServerConfig", "extraArgs": map[string]any{"etcd-servers": "none"}})

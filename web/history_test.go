@@ -30,7 +30,7 @@ func TestStoredHistory(t *testing.T) {
 	}
 	require.Empty(t, read())
 	written := []statefile.HistoryEntry{{Commit: statefile.Commit{Hash: "ab", Subject: "More workers"}}}
-	require.NoError(t, writer.StoreHistory(t.Context(), written))
+	require.NoError(t, writer.StoreJournal(t.Context(), statefile.Journal{Entries: written}))
 	require.Empty(t, read(), "the store is read at most once in storedAge")
 	clock.Step(storedAge)
 	require.Equal(t, written, read())

@@ -81,7 +81,7 @@ func TestARevisionIsNeverWoundBack(t *testing.T) {
 	_, err := revision.Rewrite(bounded(t), from, to, 2001)
 	require.ErrorContains(t, err, "it is already at revision 2001 and cannot be lowered to 2001")
 	require.NoFileExists(t, to)
-	for _, target := range []int64{0, -1, 1<<62 + 1} {
+	for _, target := range []int64{-1, 1<<62 + 1} {
 		_, err = revision.Rewrite(bounded(t), from, to, target)
 		require.ErrorContains(t, err, "it is out of range")
 	}

@@ -51,21 +51,10 @@ func LookUpTo(ctx context.Context, path string, upTo int64) (Contents, error) {
 // to target and marked compacted, no alarms, and a new trailer. It returns the contents of the copy,
 // whose keys are the same, and does not modify the source. It fails with a [*BadError], a local
 // error or a context error, and then leaves no new file.
+// A target of zero keeps the revision.
 func Rewrite(ctx context.Context, from, to string, target int64) (Contents, error) {
-	if target == 0 {
-		return Contents{}, outOfRange(target)
-	}
-	return rewrite(ctx, from, to, target)
-}
-
-func outOfRange(target int64) error {
-	return fmt.Errorf("cannot raise a snapshot to revision %d: it is out of range", target)
-}
-
-// rewrite is [Rewrite], and keeps the revision if target is zero.
-func rewrite(ctx context.Context, from, to string, target int64) (Contents, error) {
 	if target < 0 || target > ceiling {
-		return Contents{}, outOfRange(target)
+		return Contents{}, fmt.Errorf("cannot raise a snapshot to revision %d: it is out of range", target)
 	}
 	if _, err := os.Lstat(to); err == nil {
 		return Contents{}, fmt.Errorf("cannot write the snapshot to %s: the file already exists", to)
@@ -140,7 +129,7 @@ func Prepare(ctx context.Context, plain io.Reader, size int64, spool *backup.Spo
 		return &Prepared{Path: plainPath, Before: before, After: before, folder: folder}, nil
 	}
 	rewritten := filepath.Join(folder.Dir, "rewritten.db")
-	after, err := rewrite(ctx, plainPath, rewritten, target)
+	after, err := Rewrite(ctx, plainPath, rewritten, target)
 	if err != nil {
 		return nil, err
 	}

@@ -18,11 +18,11 @@ func TestHistory(t *testing.T) {
 	agent := b.agent()
 	require.NoError(t, agent.Create(t.Context(), &statefile.State{Cluster: statefile.ClusterIdentity{Name: "prod"}, Operations: []*statefile.OperationState{{Name: "reboot-w-1", Kind: "node", Action: "reboot",
 		Target: "w-1", Phase: statefile.OperationCompleted, Signer: "ops (SHA256:x)", StartedAt: at.Add(time.Hour), FinishedAt: at.Add(62 * time.Minute)}}}))
-	require.NoError(t, agent.StoreHistory(t.Context(), []statefile.HistoryEntry{
+	require.NoError(t, agent.StoreJournal(t.Context(), statefile.Journal{Entries: []statefile.HistoryEntry{
 		{Commit: commit, CommitOutcome: statefile.CommitOutcome{Result: statefile.ResultFailure, Reason: "RolledBack"}, StartedAt: at, FinishedAt: at.Add(90 * time.Second),
 			Changes: &statefile.Changes{Machines: "w-1"}},
 		{Commit: commit, CommitOutcome: statefile.CommitOutcome{Result: statefile.ResultPending}, Upgrade: "Talos v1.14.1", StartedAt: at},
-	}))
+	}}))
 	code, out, errText := b.run("history", "--state", "file://"+b.state)
 	require.Equal(t, exitOK, code, errText)
 	require.Equal(t, "STARTED CLUSTER TYPE NAME OUTCOME DURATION LANDED AUTHOR SUMMARY "+

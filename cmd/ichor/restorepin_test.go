@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/internal/testing/fleettest"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -53,7 +54,7 @@ func (b *restoreBench) withState(owner backup.Owner, work func(*statefile.Cluste
 // requireCopy says whether a copy is in the bucket, whole.
 func requireCopy(t *testing.T, d *backup.Opened, there bool, pinned, digest string) {
 	t.Helper()
-	_, _, err := d.Verify(t.Context(), pinned, digest)
+	_, err := fleettest.ReadSnapshot(t.Context(), d.Destination, pinned, digest)
 	if there {
 		require.NoError(t, err)
 	} else {

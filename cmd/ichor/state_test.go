@@ -107,7 +107,7 @@ func (b *stateBench) rolledBack() *statefile.Cluster {
 	file := filepath.Join(b.state, "prod", "state.json")
 	early, err := os.ReadFile(file)
 	require.NoError(b.t, err)
-	require.NoError(b.t, agent.AppendAudit(b.t.Context(), statefile.Event{Action: "Test", Machine: "cp-1", Message: "\x1b[31mred"}))
+	require.NoError(b.t, agent.Swap(b.t.Context(), func(*statefile.State) error { return nil }, statefile.Event{Action: "Test", Machine: "cp-1", Message: "\x1b[31mred"}))
 	require.NoError(b.t, os.WriteFile(file, early, 0o600))
 	_, err = agent.Load(b.t.Context())
 	var rolledBack *statefile.StateRolledBackError
@@ -178,7 +178,7 @@ func TestAuditVerifySaysWhatIsMissing(t *testing.T) {
 	agent := b.agent()
 	require.NoError(t, agent.Create(t.Context(), &statefile.State{}))
 	for range 3 {
-		require.NoError(t, agent.AppendAudit(t.Context(), statefile.Event{Action: "Test"}))
+		require.NoError(t, agent.Swap(t.Context(), func(*statefile.State) error { return nil }, statefile.Event{Action: "Test"}))
 	}
 	require.NoError(t, os.Remove(filepath.Join(b.state, "prod", "audit", "0000000002.json")))
 

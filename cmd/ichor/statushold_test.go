@@ -66,10 +66,10 @@ func TestHistory_KeepsHoldsAndNotes(t *testing.T) {
 	agent := b.agent()
 	require.NoError(t, agent.Create(t.Context(), &statefile.State{Cluster: statefile.ClusterIdentity{Name: "prod"}}))
 	hold := &statefile.Hold{Cause: "shop/db is failing", StartedAt: at, EndedAt: at.Add(5 * time.Minute), Accepted: true}
-	require.NoError(t, agent.StoreHistory(t.Context(), []statefile.HistoryEntry{
+	require.NoError(t, agent.StoreJournal(t.Context(), statefile.Journal{Entries: []statefile.HistoryEntry{
 		{Commit: holdfixture.Good, CommitOutcome: statefile.CommitOutcome{Result: statefile.ResultSuccess, Message: "on w-1, no image was pulled"}, StartedAt: at},
 		{Commit: holdfixture.Held, CommitOutcome: statefile.CommitOutcome{Result: statefile.ResultSuperseded}, StartedAt: at, Hold: hold},
-	}))
+	}}))
 	_, out, _ := b.run("history", "--state", "file://"+b.state)
 	require.Contains(t, out, "superseded (held)")
 	require.Contains(t, out, "\n\n711570397f71: held for 5m0s, until the loss was accepted: shop/db is failing\n56e409806156: on w-1, no image was pulled\n")

@@ -37,9 +37,9 @@ func (w *world) stopsSoon(a *agent, s syscall.Signal, before time.Duration) time
 // holder is who holds the lease; empty when it was given back.
 func (w *world) holder() string {
 	w.t.Helper()
-	status, err := statefile.ReadLease(context.Background(), w.store(), 0)
+	beat, err := statefile.ReadHeartbeat(context.Background(), w.store(), 0, "")
 	require.NoError(w.t, err)
-	return status.Holder
+	return beat.Lease.Holder
 }
 
 func TestLong_ASignalStopsTheAgentSoonAndTheNextOneActsAtOnce(t *testing.T) {

@@ -112,7 +112,7 @@ func TestChartAgentsShareShardsAndFailOver(t *testing.T) {
 
 	// An agent is ready while another shard has no holder, and leaves that shard alone.
 	w.startPod("other", w.renderContainer(1-shard, "shards=2", fmt.Sprint("port=", freePort(t))))
-	_, err := statefile.ReadLease(t.Context(), w.store(), shard)
+	_, err := statefile.ReadHeartbeat(t.Context(), w.store(), shard, "")
 	require.ErrorIs(t, err, statefile.ErrNotFound)
 
 	var pings atomic.Int64

@@ -58,7 +58,6 @@ func TestKubernetes(t *testing.T) {
 
 func credentials(t *testing.T, w *world) {
 	client := w.client(t)
-	require.NoError(t, client.Ready(within(t)))
 	_, err := client.Nodes(within(t))
 	require.NoError(t, err)
 

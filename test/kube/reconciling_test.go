@@ -233,7 +233,7 @@ func loseQuorum(t *testing.T, farm *talossim.Farm, client *kube.Client, lost []s
 		farm.Node(name).PowerOn()
 	}
 	harness.Eventually(t, "the API is away", func() error {
-		if err := client.Ready(within(t)); !errors.Is(err, kube.ErrUnavailable) {
+		if _, err := client.Revision(within(t)); !errors.Is(err, kube.ErrUnavailable) {
 			return fmt.Errorf("it answers: %w", err)
 		}
 		return nil

@@ -21,7 +21,8 @@ func TestLong_AnotherAPIServerServesWhenOneIsGone(t *testing.T) {
 
 	// Frozen: connections are taken, and nothing answers on them.
 	w.server.Freeze()
-	require.NoError(t, client.Ready(within(t)))
+	_, err := client.Revision(within(t))
+	require.NoError(t, err)
 	require.NoError(t, client.Cordon(within(t), node, "op-1"))
 	w.server.Thaw()
 	require.True(t, w.node(t, node.Name).Unschedulable)

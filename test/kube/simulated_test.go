@@ -5,10 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/testing/fleettest"
 	"ichor.maesh.dev/internal/testing/talossim"
 	"ichor.maesh.dev/internal/testing/tier"
 	"ichor.maesh.dev/kube"
@@ -51,7 +53,7 @@ func (w *world) startFarm(t *testing.T, first, endpoint string, controlPlanes, w
 	w.api, w.kubelets = simulated.API, simulated.Kubelets
 	harness.Eventually(t, "every control plane has joined etcd", func() error { return joined(t, client, target, controlPlanes) })
 	for _, server := range w.servers {
-		harness.Eventually(t, server+" is ready", func() error { return w.client(t, server).Ready(within(t)) })
+		harness.Eventually(t, server+" is ready", func() error { return w.ready(t, server) })
 	}
 	return farm
 }
@@ -133,7 +135,7 @@ func TestLong_KubernetesOnSimulatedMachines(t *testing.T) {
 		require.Equal(t, machine.BootID(), node.BootID)
 		require.Equal(t, machine.UUID(), node.SystemUUID)
 		require.Equal(t, machine.Role() == talossim.ControlPlane, node.ControlPlane)
-		require.Equal(t, machine.Role() == talossim.Worker, node.Schedulable())
+		require.Equal(t, machine.Role() == talossim.Worker, node.TakesPodsOf(kube.Node{}))
 	}
 
 	// A machine that is off, and one whose cable is out: the API goes on over the others.
@@ -141,7 +143,7 @@ func TestLong_KubernetesOnSimulatedMachines(t *testing.T) {
 	require.NoError(t, client.Cordon(within(t), nodes["w-1"], "op-1"))
 	farm.Node("cp-1").PowerOn()
 	harness.Eventually(t, "cp-1 serves again", func() error {
-		return w.client(t, farm.Node("cp-1").Address()).Ready(within(t))
+		return w.ready(t, farm.Node("cp-1").Address())
 	})
 	farm.Node("cp-2").Partition()
 	lifted, err := w.client(t, farm.Node("cp-2").Address(), farm.Node("cp-1").Address()).Uncordon(within(t), nodes["w-1"], "op-1")
@@ -154,7 +156,7 @@ func TestLong_KubernetesOnSimulatedMachines(t *testing.T) {
 		require.NoError(t, farm.Node(name).PowerOff())
 	}
 	harness.Eventually(t, "the API is away", func() error {
-		if err := client.Ready(within(t)); !errors.Is(err, kube.ErrUnavailable) {
+		if _, err := client.Revision(within(t)); !errors.Is(err, kube.ErrUnavailable) {
 			return fmt.Errorf("it answers: %w", err)
 		}
 		return nil
@@ -212,4 +214,13 @@ func TestARebootIsDrainedFor(t *testing.T) {
 	lifted, err := client.Uncordon(within(t), node, "op-1")
 	require.NoError(t, err)
 	require.True(t, lifted)
+}
+
+// ready returns nil if an entry of w.servers, which is a host or the endpoint's URL, is ready.
+func (w *world) ready(t *testing.T, server string) error {
+	host := strings.TrimSuffix(strings.TrimPrefix(server, "https://"), ":6443")
+	readiness, err := fleettest.NewReadiness(w.bundle)
+	require.NoError(t, err)
+	defer readiness.Close()
+	return readiness.Check(within(t), host)
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/internal/testing/fleettest"
 	"ichor.maesh.dev/schema"
 )
@@ -84,7 +85,10 @@ func TestLoad(t *testing.T) {
 	require.NoError(t, set.Err())
 	require.Equal(t, "[Namespace net ConfigMap a Secret kube-system/login]", fmt.Sprint(set.Objects))
 	require.True(t, set.Objects[2].Encrypted)
-	require.Equal(t, []string{"aHVudGVyMi1odW50ZXIy", "hunter2-hunter2"}, key.Identities.Values(), "names must stay readable in logs")
+	scrubber := scrub.New()
+	key.Identities.HideIn(scrubber)
+	require.Equal(t, "(hidden) (hidden)", scrubber.String("aHVudGVyMi1odW50ZXIy hunter2-hunter2"))
+	require.Equal(t, "Secret kube-system/login", scrubber.String("Secret kube-system/login"), "names must stay readable in logs")
 
 	require.ErrorContains(t, load(fleettest.NewKey(), encrypted).Err(), "cannot decrypt 0.yaml")
 	require.ErrorContains(t, load(key, configMap+"---\n"+secret).Err(), "0.yaml:5: Secret kube-system/login is in plaintext")

@@ -5,7 +5,6 @@ import (
 	"regexp"
 	"slices"
 
-	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/secret/scrub"
 )
 
@@ -41,13 +40,6 @@ func (i *Identities) Remember(plain []byte) {
 			i.values = append(i.values, value)
 		}
 	}
-}
-
-// Values returns the [Scalars] of every encrypted file that was opened so far, sorted. They must not be shown.
-func (i *Identities) Values() []string {
-	values := xslices.Map(i.valuesAfter(0), func(value openedValue) string { return value.text })
-	slices.Sort(values)
-	return slices.Compact(values)
 }
 
 // HideIn makes a scrubber hide the values of every encrypted file that was opened so far.

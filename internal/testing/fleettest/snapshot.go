@@ -29,6 +29,16 @@ func StoreSnapshot(ctx context.Context, d *backup.Destination, owner backup.Owne
 	return entry.Name, d.Store(ctx, entry, taken)
 }
 
+// ReadSnapshot reads a whole snapshot, which verifies its digest and trailer, and returns its plaintext size.
+func ReadSnapshot(ctx context.Context, d *backup.Destination, name, digest string) (int64, error) {
+	plain, err := d.Open(ctx, name, digest)
+	if err != nil {
+		return 0, err
+	}
+	defer func() { _ = plain.Close() }()
+	return io.Copy(io.Discard, plain)
+}
+
 // fixedMember is a healthy etcd member that always gives the same snapshot.
 type fixedMember []byte
 

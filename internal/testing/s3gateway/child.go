@@ -130,9 +130,6 @@ func (c *Child) Stop() {
 	<-c.done
 }
 
-// Pid is the child's process ID.
-func (c *Child) Pid() int { return c.cmd.Process.Pid }
-
 func (c *Child) waitReady(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()

@@ -216,7 +216,7 @@ func TestApply_ObservesAClusterThatHasFinished(t *testing.T) {
 	var edge *wantedCluster
 	play(t, 3, 2, func(s *scenario) {
 		s.w.foreground = func(ctx context.Context, p *process) {
-			_, _ = p.agent.Apply(ctx, s.w.git.Tip(), []string{"prod", "edge"}, func(reconcile.ClusterReport) {})
+			_, _ = p.agent.ApplyRun(ctx, reconcile.Run{Commit: s.w.git.Tip(), Clusters: []string{"prod", "edge"}, Progress: func(reconcile.ClusterReport) {}})
 		}
 		<-s.hosts[0].start().done
 		s.commit(fileWith("good"))
