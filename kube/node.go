@@ -10,6 +10,8 @@ import (
 	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"ichor.maesh.dev/internal/rule/fact"
 )
 
 // cordonAnnotation stands on a node that Ichor cordoned, with the owner of the cordon as its value.
@@ -24,7 +26,7 @@ type Node struct {
 	// with the same name.
 	Name, UID, ResourceVersion string
 	// Ready is the Ready condition. It may be stale if Heartbeat is old.
-	Ready Fact
+	Ready fact.Fact
 	// ReadyReason is the condition's reason and message.
 	ReadyReason string
 	// Heartbeat is when the kubelet last renewed its Lease in kube-node-lease, or, without one, the
@@ -53,7 +55,7 @@ type Node struct {
 // TakesPodsOf reports whether pods evicted from another node can be expected to run on n: n is
 // Ready, is not cordoned, and has no taint that they do not already tolerate.
 func (n Node) TakesPodsOf(from Node) bool {
-	if n.Ready != Yes || n.Unschedulable {
+	if n.Ready != fact.Yes || n.Unschedulable {
 		return false
 	}
 	return !slices.ContainsFunc(n.Taints, func(taint string) bool {
@@ -163,9 +165,9 @@ func nodeOf(object *corev1.Node, renewed time.Time) Node {
 		}
 		switch condition.Status {
 		case corev1.ConditionTrue:
-			node.Ready = Yes
+			node.Ready = fact.Yes
 		case corev1.ConditionFalse:
-			node.Ready = No
+			node.Ready = fact.No
 		}
 		node.ReadyReason = clean(strings.TrimSuffix(strings.Join([]string{condition.Reason, condition.Message}, ": "), ": "))
 		if node.Heartbeat.IsZero() {

@@ -9,6 +9,8 @@ import (
 	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"ichor.maesh.dev/internal/rule/fact"
 )
 
 func TestWhatANodeSays(t *testing.T) {
@@ -51,9 +53,9 @@ func TestWhatANodeSays(t *testing.T) {
 		Metadata: []string{"node-role.kubernetes.io/control-plane:NoSchedule", "node-role.kubernetes.io/control-plane=", "node.kubernetes.io/unschedulable:NoSchedule"},
 	}, nodes[0])
 	for i, want := range []struct {
-		ready     Fact
+		ready     fact.Fact
 		heartbeat time.Time
-	}{{Yes, renewed}, {No, heartbeat}, {Unknown, heartbeat}} {
+	}{{fact.Yes, renewed}, {fact.No, heartbeat}, {fact.Unknown, heartbeat}} {
 		got := nodes[i+1]
 		require.Equal(t, want.ready, got.Ready, got.Name)
 		require.True(t, want.heartbeat.Equal(got.Heartbeat), "%s: %s", got.Name, got.Heartbeat)
@@ -74,7 +76,7 @@ func TestWhetherAnOrdinaryPodMayBePlaced(t *testing.T) {
 		{"one that throws workloads out", Node{Taints: []string{"a=b:NoExecute"}}, false},
 		{"one that would rather have none", Node{Taints: []string{"a=b:PreferNoSchedule"}}, true},
 	} {
-		c.node.Ready = Yes
+		c.node.Ready = fact.Yes
 		t.Run(c.name, func(t *testing.T) { require.Equal(t, c.want, c.node.TakesPodsOf(Node{})) })
 	}
 }

@@ -14,6 +14,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/types"
+
+	"ichor.maesh.dev/internal/rule/fact"
 )
 
 // The system workloads are those that the cluster needs to work after a change of its CA:
@@ -112,12 +114,12 @@ func (c *Client) replaceOutdatedPod(ctx context.Context, reference *unstructured
 		return err
 	}
 	down := func(name string) bool {
-		return slices.ContainsFunc(nodes, func(n Node) bool { return n.Name == name && n.Ready == Unknown })
+		return slices.ContainsFunc(nodes, func(n Node) bool { return n.Name == name && n.Ready == fact.Unknown })
 	}
 	call, cancel := c.call(ctx)
 	defer cancel()
 	set, err := c.api.AppsV1().DaemonSets(reference.GetNamespace()).Get(call, reference.GetName(), metav1.GetOptions{})
-	if err != nil || set.Status.ObservedGeneration != set.Generation || !slices.ContainsFunc(nodes, func(n Node) bool { return n.Ready == Unknown }) {
+	if err != nil || set.Status.ObservedGeneration != set.Generation || !slices.ContainsFunc(nodes, func(n Node) bool { return n.Ready == fact.Unknown }) {
 		return err
 	}
 	api := c.api.CoreV1().Pods(set.Namespace)

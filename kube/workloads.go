@@ -9,6 +9,8 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"ichor.maesh.dev/internal/rule/fact"
 )
 
 const workloadPoll = 500 * time.Millisecond
@@ -52,7 +54,7 @@ func coversRunningNodes(daemonSet *unstructured.Unstructured, nodes []Node) bool
 	}
 	needed := count("desiredNumberScheduled")
 	for _, node := range nodes {
-		if node.Ready == Unknown {
+		if node.Ready == fact.Unknown {
 			needed--
 		}
 	}

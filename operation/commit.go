@@ -6,6 +6,7 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
+	"ichor.maesh.dev/internal/git/signedcommit"
 	"ichor.maesh.dev/internal/text/printable"
 )
 
@@ -48,4 +49,25 @@ func during(from, until time.Time) string {
 		text += " until " + until.Format(time.RFC3339)
 	}
 	return text
+}
+
+// CommitSigners holds the keys that may sign the commits that the agent applies.
+type CommitSigners struct {
+	// SSH holds the allowed signers and PGP the OpenPGP keys. Either may be nil.
+	SSH *AllowedSigners
+	PGP *signedcommit.Keyring
+}
+
+// Names describes the signers for display.
+func (s CommitSigners) Names() []string {
+	var list []string
+	if s.SSH != nil {
+		list = append(list, s.SSH.CommitSigners()...)
+	}
+	if s.PGP != nil {
+		for _, key := range s.PGP.Keys() {
+			list = append(list, key.String()+" (OpenPGP)")
+		}
+	}
+	return list
 }

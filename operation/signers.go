@@ -12,6 +12,7 @@ import (
 
 	"ichor.maesh.dev/internal/file/userfile"
 	"ichor.maesh.dev/internal/text/printable"
+	"ichor.maesh.dev/internal/yaml/yamllimit"
 )
 
 // maxSignersSize bounds the files of allowed and of revoked signers.
@@ -88,7 +89,7 @@ func eachLine(name string, data []byte, visit func(number int, text string) erro
 		return fmt.Errorf("%s has %d bytes, and the limit is %d", name, len(data), maxSignersSize)
 	}
 	lines, err := userfile.Lines(data)
-	if mistake, ok := errors.AsType[*userfile.Error](err); ok {
+	if mistake, ok := errors.AsType[*yamllimit.Error](err); ok {
 		return fmt.Errorf("%s:%d: %s", name, mistake.Line, mistake.Message)
 	}
 	for _, line := range lines {

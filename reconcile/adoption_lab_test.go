@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/reconcile/internal/engine/decidetest"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -153,7 +154,7 @@ func TestASignedBootstrapGoesOnBesideASnapshotOnce(t *testing.T) {
 		waiting := func(r Report) bool {
 			for _, node := range l.farm {
 				seen := l.observe(node.Name())
-				if seen.Mode != talos.ModeConfigured || seen.Etcd.Data != talos.No || seen.Discovery == nil {
+				if seen.Mode != talos.ModeConfigured || seen.Etcd.Data != fact.No || seen.Discovery == nil {
 					return false
 				}
 			}

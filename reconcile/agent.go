@@ -60,7 +60,7 @@ type Config struct {
 	Signers func() (*operation.AllowedSigners, error)
 	// CommitSigners returns the allowed signers of commits and is called on every use. If it is
 	// nil, commits need no signature.
-	CommitSigners func() (CommitSigners, error)
+	CommitSigners func() (operation.CommitSigners, error)
 	// Inbox, if set, reads the operations submitted outside Git.
 	Inbox func(ctx context.Context, cluster string) (files []statefile.InboxFile, more bool, err error)
 	// Bell returns a counter that changes when any inbox receives a submission. If it is nil, every

@@ -15,6 +15,7 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/internal/testing/cputime"
@@ -181,9 +182,9 @@ func (w *settledWorld) settle(tb testing.TB, fleet *schema.Fleet, cluster *schem
 		require.NoError(tb, err)
 		o := talos.Observation{Mode: talos.ModeConfigured, UUID: m.Spec.UUID, BootID: "boot-" + m.Metadata.Name, Stage: "running", Ready: true,
 			Hostname: m.Spec.Hostname, Addresses: []string{m.Spec.Endpoint}, TalosVersion: "v1.13.6", MachineType: string(m.Spec.Role),
-			Active: rendered.Config, Persistent: rendered.Config, NodeReady: talos.Yes, Unschedulable: talos.No}
+			Active: rendered.Config, Persistent: rendered.Config, NodeReady: fact.Yes, Unschedulable: fact.No}
 		if core.IsControlPlane(m) {
-			o.Etcd = talos.EtcdObservation{Data: talos.Yes, Service: "Running", ServiceHealthy: talos.Yes, Leader: 1, Members: members, RaftIndex: 100, RaftApplied: 100}
+			o.Etcd = talos.EtcdObservation{Data: fact.Yes, Service: "Running", ServiceHealthy: fact.Yes, Leader: 1, Members: members, RaftIndex: 100, RaftApplied: 100}
 			for _, member := range members {
 				if member.Name == m.Spec.Hostname {
 					o.Etcd.MemberID = member.ID

@@ -11,10 +11,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/internal/testing/talossim"
 	simworld "ichor.maesh.dev/internal/testing/talossim/world"
-	"ichor.maesh.dev/talos"
 )
 
 // spoilImage gives the images with a suffix a fault, in the terms of the model or the simulator.
@@ -110,7 +110,7 @@ func interruptAndRepairInstall(t *testing.T, l *lab) {
 	node.Inject(talossim.Fault{Method: talossim.AfterPartitioning, Kind: talossim.Hang, Times: 1, Reached: partitioned})
 	l.run(l.config("installs"), func(Report) bool { return len(partitioned) > 0 })
 	require.NoError(t, node.PowerCycle())
-	l.await(func() bool { return l.observe("cp-1").Preinstalled == talos.Yes }, "maintenance mode on the partitioned disk")
+	l.await(func() bool { return l.observe("cp-1").Preinstalled == fact.Yes }, "maintenance mode on the partitioned disk")
 
 	for _, approves := range []bool{false, true} {
 		if approves {

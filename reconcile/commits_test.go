@@ -175,10 +175,10 @@ func TestASignerThatIsAddedLaterMakesACommitGoodWithoutAnother(t *testing.T) {
 	t.Cleanup(func() { source.Close() })
 	b.run(func(config *Config) {
 		config.Source = source
-		config.CommitSigners = func() (CommitSigners, error) {
+		config.CommitSigners = func() (operation.CommitSigners, error) {
 			b.mu.Lock()
 			defer b.mu.Unlock()
-			return CommitSigners{SSH: allowed}, nil
+			return operation.CommitSigners{SSH: allowed}, nil
 		}
 	})
 	b.until("prod", applied(first))

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/gate"
@@ -72,7 +73,7 @@ func (pp *pathProbes) observeOutside(ctx context.Context, desired Cluster, in *c
 	// Servers that are known to be down or blocked are not asked, so that they delay no correction.
 	direct, blocked := false, false
 	for _, seen := range in.Seen {
-		direct, blocked = direct || seen.APIServer.Ready == talos.Yes, blocked || seen.APIServer.Blocked
+		direct, blocked = direct || seen.APIServer.Ready == fact.Yes, blocked || seen.APIServer.Blocked
 	}
 	nodes := &KubernetesView{Problem: "no API server is ready"}
 	if !direct && !blocked {
@@ -97,16 +98,16 @@ func (pp *pathProbes) observeOutside(ctx context.Context, desired Cluster, in *c
 	outside := &core.Outside{
 		Nodes: nodes, Renewed: pp.leases.Update(nodes, began, now), EndpointProblem: e.problem, EndpointAnswered: e.answered || e.answeredEarlier,
 		EndpointDown: e.isDown(now, pp.agent.timing.Quiet),
-		Endpoints:    map[string]talos.Fact{},
+		Endpoints:    map[string]fact.Fact{},
 	}
 	for url, endpoint := range pp.endpoints {
 		switch {
 		case endpoint.problem == "":
-			outside.Endpoints[url] = talos.Yes
+			outside.Endpoints[url] = fact.Yes
 		case direct && nodes.Problem != "":
-			outside.Endpoints[url] = talos.Unknown // Kubernetes fails by every route, so this says nothing about one of them.
+			outside.Endpoints[url] = fact.Unknown // Kubernetes fails by every route, so this says nothing about one of them.
 		default:
-			outside.Endpoints[url] = talos.No
+			outside.Endpoints[url] = fact.No
 		}
 	}
 	if nodes.Problem == "" {

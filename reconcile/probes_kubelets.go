@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"ichor.maesh.dev/internal/helper/xslices"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/internal/rule/health"
-	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/gate"
 	"ichor.maesh.dev/schema"
@@ -43,7 +43,7 @@ type kubeletCheck struct {
 }
 
 func (c kubeletCheck) interval() time.Duration {
-	if c.path.Works == talos.No {
+	if c.path.Works == fact.No {
 		return kubeletRetry
 	}
 	return kubeletInterval
@@ -61,7 +61,7 @@ func kubeletInstance(in *core.Input, outside *core.Outside, name string) string 
 	seen, _ := in.Observed(name)
 	kubelet, _ := talos.ServiceNamed(seen.Services, health.Kubelet)
 	_, registered := outside.Nodes.Nodes[name]
-	if !registered || kubelet.State != "Running" || kubelet.Healthy != talos.Yes {
+	if !registered || kubelet.State != "Running" || kubelet.Healthy != fact.Yes {
 		return ""
 	}
 	return fmt.Sprint(seen.BootID, seen.ActiveDigest, kubelet.Started.UnixNano(), seen.ServingCertificate)
@@ -106,7 +106,7 @@ func (pp *pathProbes) checkKubelets(ctx context.Context, in *core.Input, outside
 		group.Go(func() {
 			node := outside.Nodes.Nodes[name].Name
 			paths[n] = pp.reachKubelet(ctx, asked, node)
-			if paths[n].Works == talos.No && pp.kubelets[name].path.Works == talos.Unknown {
+			if paths[n].Works == fact.No && pp.kubelets[name].path.Works == fact.Unknown {
 				paths[n] = pp.reachKubelet(ctx, asked, node) // A run without an agent may have no later check.
 			}
 		})
@@ -118,7 +118,7 @@ func (pp *pathProbes) checkKubelets(ctx context.Context, in *core.Input, outside
 	for n, name := range names {
 		last := pp.kubelets[name]
 		check := kubeletCheck{path: paths[n], at: pp.agent.clocks.Now(), since: began, of: kubeletInstance(in, outside, name)}
-		if check.path.Works == talos.Unknown && last.path.Works != talos.Unknown && !core.MustKeep(in, name, core.PathKubelet) {
+		if check.path.Works == fact.Unknown && last.path.Works != fact.Unknown && !core.MustKeep(in, name, core.PathKubelet) {
 			check.path = last.path // Otherwise one lost reply would leave the next change unchecked.
 		}
 		if check.path.Works == last.path.Works {
@@ -156,7 +156,7 @@ func (pp *pathProbes) readyAPIServers(ctx context.Context, in *core.Input) (serv
 
 func (pp *pathProbes) apiServerOf(ctx context.Context, in *core.Input, m *schema.TalosMachine) (server apiServer, ready bool) {
 	seen, _ := in.Observed(m.Metadata.Name)
-	if seen.APIServer.Ready != talos.Yes || seen.Active == nil {
+	if seen.APIServer.Ready != fact.Yes || seen.Active == nil {
 		return server, false
 	}
 	address := net.JoinHostPort(m.Spec.Host(), strconv.Itoa(seen.Active.K8sAPIServerConfig().APIPort()))
@@ -179,14 +179,14 @@ func (pp *pathProbes) reachOtherKubelet(ctx context.Context, in *core.Input, out
 		return path
 	}
 	others := xslices.Filter(slices.Sorted(maps.Keys(outside.Nodes.Nodes)), func(other string) bool {
-		return other != name && kubeletInstance(in, outside, other) != "" && outside.Nodes.Nodes[other].Ready == kube.Yes
+		return other != name && kubeletInstance(in, outside, other) != "" && outside.Nodes.Nodes[other].Ready == fact.Yes
 	})
 	if len(others) == 0 && core.MustKeep(in, name, core.PathOtherKubelets) {
-		return core.Path{Works: talos.Yes} // The others have gone down, which must not hold this change.
+		return core.Path{Works: fact.Yes} // The others have gone down, which must not hold this change.
 	}
 	for _, other := range others[:min(len(others), otherKubelets)] {
 		path = pp.reachKubelet(ctx, []apiServer{server}, outside.Nodes.Nodes[other].Name)
-		if path.Works == talos.Yes {
+		if path.Works == fact.Yes {
 			break
 		}
 	}
@@ -205,10 +205,10 @@ func (pp *pathProbes) reachKubelet(ctx context.Context, servers []apiServer, nod
 	}
 	group.Wait()
 	if problem := cmp.Or(problems...); problem != "" {
-		return core.Path{Works: talos.No, Problem: pp.agent.scrubber.Text(problem)}
+		return core.Path{Works: fact.No, Problem: pp.agent.scrubber.Text(problem)}
 	}
 	if !slices.Contains(errs, nil) {
 		return core.Path{Doubt: core.ProbeFailed}
 	}
-	return core.Path{Works: talos.Yes}
+	return core.Path{Works: fact.Yes}
 }

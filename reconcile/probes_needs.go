@@ -11,6 +11,7 @@ import (
 	grpcstatus "google.golang.org/grpc/status"
 
 	"ichor.maesh.dev/internal/helper/xslices"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -39,7 +40,7 @@ type proof struct {
 // due reports whether to probe. One answer settles a need. Each probe waits for half the quiet period:
 // the first until a tried config is in effect, and later ones so that no server limits their rate.
 func (p proof) due(now statefile.Instant, quiet time.Duration, trying bool) bool {
-	if p.path.Works == talos.Yes {
+	if p.path.Works == fact.Yes {
 		return false
 	}
 	return !p.asked && !trying || now.Passed(p.at) >= quiet/2
@@ -124,7 +125,7 @@ func (pp *pathProbes) renewBaselines(ctx context.Context, in *core.Input, outsid
 	}
 	maps.Copy(fresh, pp.probe(ctx, in, outside, due))
 	// Nothing resends a lost time query, and its failure would leave the whole change unchecked.
-	again := xslices.Filter(due, func(p core.Probe) bool { return p.Need == core.PathTime && fresh[p].path.Works != talos.Yes })
+	again := xslices.Filter(due, func(p core.Probe) bool { return p.Need == core.PathTime && fresh[p].path.Works != fact.Yes })
 	maps.Copy(fresh, pp.probe(ctx, in, outside, again))
 	pp.baselines = fresh
 }
@@ -161,7 +162,7 @@ func (pp *pathProbes) reachTimeServer(ctx context.Context, in *core.Input, _ *co
 		return core.Path{}
 	}
 	if c := seen.Active.NetworkTimeSyncConfig(); c != nil && (c.Disabled() || c.BootTimeout() > 0) {
-		return core.Path{Works: talos.Yes} // A boot does not depend on the time.
+		return core.Path{Works: fact.Yes} // A boot does not depend on the time.
 	}
 	problem, err := pp.secrets.nodes().CheckTimeServers(ctx, talos.Target{Name: name, Endpoint: in.CurrentEndpoint(name)})
 	return pp.pathOf(core.Probe{Machine: name, Need: core.PathTime}, problem, err)
@@ -183,13 +184,13 @@ func (pp *pathProbes) pathOf(probe core.Probe, problem string, err error) core.P
 	}
 	switch {
 	case errors.Is(err, talos.ErrNoConnection): // The observation uses an older connection, which a firewall passes.
-		return core.Path{Works: talos.No, Problem: core.NoNewConnection, Doubt: "Ichor could not open a new connection to its Talos API"}
+		return core.Path{Works: fact.No, Problem: core.NoNewConnection, Doubt: "Ichor could not open a new connection to its Talos API"}
 	case grpcstatus.Code(err) == codes.PermissionDenied:
 		return core.Path{Doubt: "Talos refused the probe"}
 	case err != nil:
 		return core.Path{Doubt: core.ProbeFailed}
 	case problem != "":
-		return core.Path{Works: talos.No, Problem: problem}
+		return core.Path{Works: fact.No, Problem: problem}
 	}
-	return core.Path{Works: talos.Yes}
+	return core.Path{Works: fact.Yes}
 }

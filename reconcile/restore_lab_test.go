@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/internal/testing/fleettest"
 	"ichor.maesh.dev/internal/testing/s3quirks"
 	"ichor.maesh.dev/internal/testing/talossim"
@@ -232,7 +233,7 @@ func (l *restoreLab) requirePlanned(state *statefile.State) func() {
 		l.await(func() bool {
 			o := l.observe(name)
 			observed[name] = o
-			return o.Problem == "" && o.Etcd.Members != nil && o.Etcd.ServiceHealthy == talos.Yes
+			return o.Problem == "" && o.Etcd.Members != nil && o.Etcd.ServiceHealthy == fact.Yes
 		})
 	}
 	since := l.tally(mutations()...)

@@ -29,9 +29,6 @@ type Validator interface {
 	Check(old, proposed *schema.Fleet, opts ...validate.Option) []validate.Finding
 }
 
-// CommitSigners holds the keys that may sign the commits that the agent applies.
-type CommitSigners = revisions.CommitSigners
-
 // RunningVersions returns the versions that a cluster's nodes last reported.
 func RunningVersions(s *statefile.State) validate.Running { return revisions.RunningVersions(s) }
 

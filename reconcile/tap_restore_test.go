@@ -11,6 +11,7 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/backup/keeper"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -73,7 +74,7 @@ func (s tappedRestore) BootID(ctx context.Context) (id string, err error) {
 	return id, err
 }
 
-func (s tappedRestore) EtcdData(ctx context.Context) (data talos.Fact, err error) {
+func (s tappedRestore) EtcdData(ctx context.Context) (data fact.Fact, err error) {
 	err = s.around("EtcdData", func() error { data, err = s.Session.EtcdData(ctx); return err })
 	return data, err
 }

@@ -9,6 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/internal/testing/crashmatrix"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile/internal/gate"
@@ -140,7 +141,7 @@ func (s tappedSession) BootID(ctx context.Context) (id string, err error) {
 	return id, err
 }
 
-func (s tappedSession) EtcdData(ctx context.Context) (data talos.Fact, err error) {
+func (s tappedSession) EtcdData(ctx context.Context) (data fact.Fact, err error) {
 	err = s.tap.Around("EtcdData "+s.name, func() error { data, err = s.Session.EtcdData(ctx); return err })
 	return data, err
 }

@@ -19,6 +19,7 @@ import (
 	"ichor.maesh.dev/internal/machineconfig/transition"
 	"ichor.maesh.dev/internal/network/nodeproxy"
 	"ichor.maesh.dev/internal/problem/diag"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
@@ -358,7 +359,7 @@ func (c *Comparer) compare(v *ConfigView, m *schema.TalosMachine, o talos.Observ
 	}
 	v.NeedsReboot, v.Why = len(change.Reboot) > 0, strings.Join(change.Reboot, ", ")
 	v.Deferred = strings.Join(slices.DeleteFunc(change.Deferred, func(field string) bool {
-		return field == effect.InstallImage && wanted.Installer.SameSchematic(o.Installation) == talos.Yes ||
+		return field == effect.InstallImage && wanted.Installer.SameSchematic(o.Installation) == fact.Yes ||
 			field == effect.Proxy && c.cluster.Spec.Network.DisablesKubeProxy()
 	}), " ")
 	v.Synced = strings.Join(slices.DeleteFunc(strings.Fields(v.Deferred), func(field string) bool {
@@ -409,7 +410,7 @@ func outsideInstall(c meaning.Change) bool {
 // pendingUpgrade lists the versions and the schematic that the machine should run but does not.
 func pendingUpgrade(wanted *talos.Rendered, on talos.Installation) string {
 	pending := slices.Clip(wanted.Pending)
-	if wanted.Installer.SameSchematic(on) == talos.No {
+	if wanted.Installer.SameSchematic(on) == fact.No {
 		pending = append(pending, fmt.Sprintf("schematic %.12s, desired %.12s", cmp.Or(on.Schematic, "none"), wanted.Installer.Schematic))
 	}
 	return strings.Join(pending, "; ")

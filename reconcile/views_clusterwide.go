@@ -10,6 +10,7 @@ import (
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/machineconfig/meaning"
 	"ichor.maesh.dev/internal/machineconfig/transition"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/engine/effect"
 	"ichor.maesh.dev/reconcile/internal/engine/trial"
@@ -116,7 +117,7 @@ func configuredControlPlanes(in *core.Input) []*schema.TalosMachine {
 func peersOf(in *core.Input, name string) (peers []meaning.Settings) {
 	for other, seen := range in.Seen {
 		stale := in.State != nil && core.HasStaleData(in.Record(other))
-		if other != name && seen.Config.Active != "" && seen.Etcd.Data == talos.Yes && !stale {
+		if other != name && seen.Config.Active != "" && seen.Etcd.Data == fact.Yes && !stale {
 			peers = append(peers, meaning.Of(seen.Active))
 		}
 	}

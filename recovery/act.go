@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/internal/rule/intent"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/statefile"
@@ -23,7 +24,7 @@ type Connection interface {
 	Fingerprint() string
 	UUID(ctx context.Context) (string, error)
 	BootID(ctx context.Context) (string, error)
-	EtcdData(ctx context.Context) (talos.Fact, error)
+	EtcdData(ctx context.Context) (fact.Fact, error)
 	Services(ctx context.Context) ([]talos.Service, error)
 	Members(ctx context.Context) ([]talos.EtcdMember, error)
 
@@ -42,7 +43,7 @@ type Session interface {
 	Connection
 	EtcdSnapshot(ctx context.Context) (io.ReadCloser, error)
 	// APIServer reports whether kube-apiserver is running.
-	APIServer(ctx context.Context) (talos.Fact, error)
+	APIServer(ctx context.Context) (fact.Fact, error)
 
 	// Mutating calls.
 	UploadSnapshot(ctx context.Context, snapshot io.Reader) error

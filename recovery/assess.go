@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/internal/rule/restorecheck"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/talos"
@@ -132,7 +133,7 @@ func (p *Plan) beside(known string, seen Seen) {
 		p.Warnings = append(p.Warnings, known+", but it is unreachable; keep it off until it is wiped, or it may run "+
 			"the old etcd alongside the recovered one")
 	case seen.Mode != talos.ModeConfigured || seen.MachineType == "worker":
-	case seen.Etcd.Data == talos.No:
+	case seen.Etcd.Data == fact.No:
 		p.Warnings = append(p.Warnings, known+", and it is reachable with no etcd data; it will join the recovered "+
 			"etcd unless you power it off")
 	default:
@@ -179,9 +180,9 @@ func (p *Plan) assess(m *Machine, a Assessment) {
 		block("%s is managed by an Ichor with a different state; specify that state with --state", where)
 	case seen.Stage != "booting" && seen.Stage != "running":
 		later("%s is %s", where, cmp.Or(seen.Stage, "in an unknown stage"))
-	case seen.Etcd.Data == talos.No:
+	case seen.Etcd.Data == fact.No:
 		p.Lines = append(p.Lines, where+" is configured and has no etcd data")
-	case seen.Etcd.Data == talos.Unknown:
+	case seen.Etcd.Data == fact.Unknown:
 		later("cannot tell whether %s has etcd data: %s", where, cmp.Or(seen.Problem, "it is booting"))
 	case slices.Contains(a.Wipe, m.Name):
 		erased := "its EPHEMERAL partition is erased, including etcd data and pods' local data"

@@ -5,11 +5,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/internal/rule/fact"
 )
 
 func TestAssess_AdoptedMachineMayCarryTheOtherMark(t *testing.T) {
-	seen := configured(talos.No)
+	seen := configured(fact.No)
 	seen.Owner = "theirs"
 	a := Assessment{Machines: []Machine{{Name: "cp-1", Endpoint: "10.0.0.11"}}, Seen: map[string]Seen{"cp-1": seen}, Mark: "ours"}
 	a.TakenFrom = map[string]string{"cp-1": "a third"}

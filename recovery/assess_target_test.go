@@ -5,13 +5,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/internal/rule/fact"
 )
 
 func TestAssess_RequestedTarget(t *testing.T) {
 	a := Assessment{Seen: map[string]Seen{}, LastTarget: "cp-3"}
 	for name, etcd := range map[string]string{"cp-1": "v3.6", "cp-2": "v3.6", "cp-3": "v3.6", "cp-4": "v3.7"} {
-		seen := configured(talos.No)
+		seen := configured(fact.No)
 		seen.UUID, seen.Releases.Etcd = name, etcd
 		a.Machines, a.Seen[name] = append(a.Machines, Machine{Name: name}), seen
 	}

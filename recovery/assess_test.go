@@ -9,13 +9,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/internal/rule/restorecheck"
 	"ichor.maesh.dev/talos"
 )
 
 const someUUID = "00000000-0000-4000-8000-000000000001"
 
-func configured(data talos.Fact) Seen {
+func configured(data fact.Fact) Seen {
 	return Seen{Observation: talos.Observation{Mode: talos.ModeConfigured, UUID: someUUID, Stage: "running", MachineType: "controlplane",
 		Etcd: talos.EtcdObservation{Data: data}}}
 }
@@ -32,18 +33,18 @@ func TestWhatIsKnownBeforeAnythingIsBegun(t *testing.T) {
 	}{
 		"fresh":                      {seen: fresh, line: "cp-1 (10.0.0.11) is in maintenance mode and will receive its config"},
 		"fresh and nobody vouched":   {seen: with(fresh, func(s *Seen) { s.ConfigProblem = "nobody vouched" }), blocker: "nobody vouched"},
-		"empty":                      {seen: configured(talos.No), line: "is configured and has no etcd data"},
-		"empty, and may be wiped":    {seen: configured(talos.No), wipe: []string{"cp-1"}, line: "is configured and has no etcd data"},
-		"with data":                  {seen: configured(talos.Yes), blocker: "--wipe cp-1"},
-		"with data that may be lost": {seen: configured(talos.Yes), wipe: []string{"cp-1"}, line: "will be WIPED"},
-		"nobody knows":               {seen: configured(talos.Unknown), wipe: []string{"cp-1"}, waiting: "cannot tell whether"},
+		"empty":                      {seen: configured(fact.No), line: "is configured and has no etcd data"},
+		"empty, and may be wiped":    {seen: configured(fact.No), wipe: []string{"cp-1"}, line: "is configured and has no etcd data"},
+		"with data":                  {seen: configured(fact.Yes), blocker: "--wipe cp-1"},
+		"with data that may be lost": {seen: configured(fact.Yes), wipe: []string{"cp-1"}, line: "will be WIPED"},
+		"nobody knows":               {seen: configured(fact.Unknown), wipe: []string{"cp-1"}, waiting: "cannot tell whether"},
 		"silent":                     {seen: Seen{Observation: talos.Observation{Problem: "connection refused"}}, waiting: "connection refused"},
-		"booting without a UUID":     {seen: with(configured(talos.No), func(s *Seen) { s.UUID = "" }), waiting: "has not reported its UUID"},
-		"another machine":            {seen: configured(talos.No), declared: "4c4c4544-0039-3010-8048-b7c04f384432", blocker: "has UUID " + someUUID},
-		"a worker":                   {seen: with(configured(talos.Unknown), func(s *Seen) { s.MachineType = "worker" }), blocker: "is a worker"},
-		"another Ichor's":            {seen: with(configured(talos.No), func(s *Seen) { s.Owner = "theirs" }), mark: "ours", blocker: "managed by an Ichor with a different state"},
-		"ours":                       {seen: with(configured(talos.No), func(s *Seen) { s.Owner = "ours" }), mark: "ours", line: "is configured and has no etcd data"},
-		"rebooting":                  {seen: with(configured(talos.No), func(s *Seen) { s.Stage = "rebooting" }), waiting: "is rebooting"},
+		"booting without a UUID":     {seen: with(configured(fact.No), func(s *Seen) { s.UUID = "" }), waiting: "has not reported its UUID"},
+		"another machine":            {seen: configured(fact.No), declared: "4c4c4544-0039-3010-8048-b7c04f384432", blocker: "has UUID " + someUUID},
+		"a worker":                   {seen: with(configured(fact.Unknown), func(s *Seen) { s.MachineType = "worker" }), blocker: "is a worker"},
+		"another Ichor's":            {seen: with(configured(fact.No), func(s *Seen) { s.Owner = "theirs" }), mark: "ours", blocker: "managed by an Ichor with a different state"},
+		"ours":                       {seen: with(configured(fact.No), func(s *Seen) { s.Owner = "ours" }), mark: "ours", line: "is configured and has no etcd data"},
+		"rebooting":                  {seen: with(configured(fact.No), func(s *Seen) { s.Stage = "rebooting" }), waiting: "is rebooting"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			p := Assess(Assessment{Machines: []Machine{{Name: "cp-1", Endpoint: "10.0.0.11", UUID: test.declared}}, Seen: map[string]Seen{"cp-1": test.seen},
@@ -68,7 +69,7 @@ func TestWhatIsKnownBeforeAnythingIsBegun(t *testing.T) {
 }
 
 func TestAnEtcdThatAnswersIsSaidNotToBeLost(t *testing.T) {
-	seen := configured(talos.Yes)
+	seen := configured(fact.Yes)
 	seen.Etcd.Members = []talos.EtcdMember{{ID: 1}, {ID: 2}, {ID: 3}}
 	p := Assess(Assessment{Machines: []Machine{{Name: "cp-1", Endpoint: "a"}}, Seen: map[string]Seen{"cp-1": seen}, Wipe: []string{"cp-1"}})
 	require.Empty(t, p.Blockers)
@@ -77,7 +78,7 @@ func TestAnEtcdThatAnswersIsSaidNotToBeLost(t *testing.T) {
 }
 
 func TestAnotherMachineThanTheLastOneRecoversWhereThereIsOne(t *testing.T) {
-	seen := map[string]Seen{"cp-1": configured(talos.No), "cp-2": configured(talos.No)}
+	seen := map[string]Seen{"cp-1": configured(fact.No), "cp-2": configured(fact.No)}
 	two := []Machine{{Name: "cp-2", Endpoint: "b"}, {Name: "cp-1", Endpoint: "a"}}
 	require.Equal(t, "cp-1", Assess(Assessment{Machines: two, Seen: seen}).Target)
 	require.Equal(t, "cp-2", Assess(Assessment{Machines: two, Seen: seen, LastTarget: "cp-1"}).Target)
@@ -87,9 +88,9 @@ func TestAnotherMachineThanTheLastOneRecoversWhereThereIsOne(t *testing.T) {
 }
 
 func TestAControlPlaneThatNobodyNamedMayRunTheOldEtcd(t *testing.T) {
-	answers, silent, worker := configured(talos.Yes), Seen{}, configured(talos.Unknown)
+	answers, silent, worker := configured(fact.Yes), Seen{}, configured(fact.Unknown)
 	worker.MachineType = "worker"
-	p := Assess(Assessment{Machines: []Machine{{Name: "cp-1", Endpoint: "a"}}, Seen: map[string]Seen{"cp-1": configured(talos.No)},
+	p := Assess(Assessment{Machines: []Machine{{Name: "cp-1", Endpoint: "a"}}, Seen: map[string]Seen{"cp-1": configured(fact.No)},
 		Strangers: map[string]Seen{"cp-7 (10.0.0.17)": answers, "cp-8 (10.0.0.18)": silent, "w-1 (10.0.0.21)": worker}})
 	require.Len(t, p.Blockers, 1)
 	require.Contains(t, p.Blockers[0], "cp-7 (10.0.0.17)")
@@ -98,21 +99,21 @@ func TestAControlPlaneThatNobodyNamedMayRunTheOldEtcd(t *testing.T) {
 }
 
 func TestAControlPlaneThatGitDeclaresAndThatIsNotRecoveredOnMayRunTheOldEtcd(t *testing.T) {
-	worker, waiting := configured(talos.Yes), Seen{}
+	worker, waiting := configured(fact.Yes), Seen{}
 	worker.MachineType, waiting.Mode = "worker", talos.ModeMaintenance
 	for name, test := range map[string]struct {
 		seen              Seen
 		blocks, warnsThat string
 	}{
-		"it answers and holds data":                    {configured(talos.Yes), "Git declares cp-9 (10.0.0.19) as a control plane", ""},
-		"it answers, and whether it does is not known": {configured(talos.Unknown), "power it off", ""},
-		"it answers and holds none":                    {configured(talos.No), "", "it will join the recovered etcd"},
+		"it answers and holds data":                    {configured(fact.Yes), "Git declares cp-9 (10.0.0.19) as a control plane", ""},
+		"it answers, and whether it does is not known": {configured(fact.Unknown), "power it off", ""},
+		"it answers and holds none":                    {configured(fact.No), "", "it will join the recovered etcd"},
 		"it doesn't answer":                            {Seen{}, "", "keep it off until it is wiped"},
 		"it waits for a config":                        {waiting, "", ""},
 		"it is a worker by now":                        {worker, "", ""},
 	} {
 		t.Run(name, func(t *testing.T) {
-			p := Assess(Assessment{Machines: []Machine{{Name: "cp-1", Endpoint: "a"}}, Seen: map[string]Seen{"cp-1": configured(talos.No)},
+			p := Assess(Assessment{Machines: []Machine{{Name: "cp-1", Endpoint: "a"}}, Seen: map[string]Seen{"cp-1": configured(fact.No)},
 				Others: map[string]Seen{"cp-9 (10.0.0.19)": test.seen}})
 			for _, one := range []struct {
 				want string
@@ -151,7 +152,7 @@ func (a *addressed) Observe(_ context.Context, target talos.Target) talos.Observ
 
 func TestControlPlanesThatAreNotRecoveredOnAreAskedAtTheirAddresses(t *testing.T) {
 	holds := func(uuid string, addresses ...string) talos.Observation {
-		seen := configured(talos.Yes).Observation
+		seen := configured(fact.Yes).Observation
 		seen.UUID, seen.Addresses = uuid, addresses
 		return seen
 	}
@@ -187,8 +188,8 @@ func TestOnlyTheTargetOfARecoveryThatWasBegunCanNotBeLeftOut(t *testing.T) {
 func TestOneMachineUnderTwoNamesIsRefusedBeforeAnythingIsBegun(t *testing.T) {
 	for name, seen := range map[string]Seen{
 		"in maintenance mode":                {Observation: talos.Observation{Mode: talos.ModeMaintenance, UUID: someUUID, Stage: "maintenance"}},
-		"configured and empty":               configured(talos.No),
-		"with data that may be lost on both": configured(talos.Yes),
+		"configured and empty":               configured(fact.No),
+		"with data that may be lost on both": configured(fact.Yes),
 	} {
 		t.Run(name, func(t *testing.T) {
 			p := Assess(Assessment{Machines: []Machine{{Name: "cp-1", Endpoint: "10.0.0.11"}, {Name: "cp-2", Endpoint: "10.0.1.11"}},

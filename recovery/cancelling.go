@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
@@ -82,7 +83,7 @@ func (d *decision) cancelling() nextStep {
 			return step
 		}
 	}
-	if holder.Etcd.ServiceHealthy != talos.Yes {
+	if holder.Etcd.ServiceHealthy != fact.Yes {
 		return wait("etcd on %s is not healthy yet", d.m.Holder)
 	}
 	return nextStep{Phase: PhaseDone, Note: strings.Join(d.cordonRemarks(), "; ")}
@@ -95,7 +96,7 @@ func (d *decision) rejoin(name string, members []talos.EtcdMember) nextStep {
 	}
 	seen, last := d.Seen[name], d.m.last(ActLeave, name)
 	undecided := last != nil && last.BootID == seen.BootID && last.Outcome != statefile.OutcomeOK && !neverSent(last)
-	if undecided && seen.Etcd.Data != talos.No && d.certainly(last) < d.Timing.Again {
+	if undecided && seen.Etcd.Data != fact.No && d.certainly(last) < d.Timing.Again {
 		return wait("%s was asked to leave etcd and may still do so; waiting up to %s", name, d.Timing.Again)
 	}
 	return d.join(name, hexID(d.Seen[d.m.Holder].Etcd.MemberID), members)

@@ -11,6 +11,7 @@ import (
 
 	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/internal/problem/remedy"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/internal/rule/restorecheck"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/kube"
@@ -61,7 +62,7 @@ type Seen struct {
 	Owner string
 	// APIServer reports whether kube-apiserver is running. It is read only from machines that left
 	// etcd.
-	APIServer talos.Fact
+	APIServer fact.Fact
 	// Releases are what it runs after the recovery.
 	Releases restorecheck.Node
 }
@@ -359,9 +360,9 @@ func (d *decision) empty(name string) nextStep {
 		return step
 	}
 	switch seen.Etcd.Data {
-	case talos.No:
+	case fact.No:
 		return nextStep{}
-	case talos.Yes:
+	case fact.Yes:
 		if !slices.Contains(d.m.Wipe, name) {
 			return stop("%s", holds(name, seen)).With(remedy.Do("%s", mayWipe(name)))
 		}

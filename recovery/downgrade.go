@@ -12,6 +12,7 @@ import (
 
 	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/internal/problem/remedy"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
@@ -67,7 +68,7 @@ func (d *decision) downgradeKubelet(m Machine) nextStep {
 		return step
 	}
 	kubelet := kubeletOf(seen.Services)
-	if last != nil && (started(kubelet) == last.Facts[factKubelet] || kubelet.Healthy != talos.Yes) {
+	if last != nil && (started(kubelet) == last.Facts[factKubelet] || kubelet.Healthy != fact.Yes) {
 		return wait("waiting for the kubelet on %s to start with %s", m.Name, d.m.Downgrade)
 	}
 	return nextStep{}

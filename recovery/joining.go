@@ -8,6 +8,7 @@ import (
 
 	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/internal/problem/remedy"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
@@ -81,12 +82,12 @@ func (d *decision) join(name, reference string, members []talos.EtcdMember) next
 	}
 	etcd := d.Seen[name].Etcd
 	switch etcd.Data {
-	case talos.No:
+	case fact.No:
 		if etcd.Service == "Failed" || etcd.Service == "Finished" {
 			return d.reboot(name)
 		}
 		return wait("%s is joining etcd (%s: %s)", name, cmp.Or(etcd.Service, "no service yet"), etcd.ServiceMessage)
-	case talos.Unknown:
+	case fact.Unknown:
 		return wait("cannot tell yet whether %s has etcd data: %s", name, cmp.Or(d.Seen[name].Problem, "it is booting"))
 	}
 	at := slices.IndexFunc(members, func(m talos.EtcdMember) bool { return m.ID == etcd.MemberID })
@@ -99,7 +100,7 @@ func (d *decision) join(name, reference string, members []talos.EtcdMember) next
 		return wait("%s is member %s, which is not in the member list yet", name, hexID(etcd.MemberID))
 	case members[at].Learner || etcd.Learner:
 		return wait("%s is catching up as a learner; members join one at a time", name)
-	case etcd.ServiceHealthy != talos.Yes:
+	case etcd.ServiceHealthy != fact.Yes:
 		return wait("%s has joined etcd but is not healthy yet", name)
 	}
 	return d.uncordonStep(name)

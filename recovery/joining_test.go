@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/talos"
 )
@@ -132,31 +133,31 @@ func TestTheAgentsOwnMachineIsWipedLast(t *testing.T) {
 	s.requireWhole(m)
 	require.Equal(t, []string{"reset cp-2", "reset cp-3", "upload cp-2", "recover cp-2", "reset cp-1"}, s.accepted)
 	require.True(t, runs(w.machines["cp-1"], w.recovered()))
-	require.Equal(t, talos.Yes, s.machines["cp-3"].Observe().Etcd.ServiceHealthy)
+	require.Equal(t, fact.Yes, s.machines["cp-3"].Observe().Etcd.ServiceHealthy)
 }
 
 // TestNothingRecoversBesideAnOldEtcdOfWhichNothingIsKnown: only a service that is seen to be unwell, or to have ended, is quiet.
 func TestNothingRecoversBesideAnOldEtcdOfWhichNothingIsKnown(t *testing.T) {
 	for name, test := range map[string]struct {
 		service string
-		health  talos.Fact
+		health  fact.Fact
 		waits   string
 	}{
-		"it is unwell":                     {"Running", talos.No, ""},
-		"it answers":                       {"Running", talos.Yes, "still responds;"},
-		"it runs and says nothing yet":     {"Running", talos.Unknown, "cannot tell whether the old etcd on cp-2 still responds (its service is Running)"},
-		"it waits to be started":           {"Waiting", talos.Unknown, "cannot tell whether the old etcd on cp-2 still responds (its service is Waiting)"},
-		"its services could not be read":   {"", talos.Unknown, "cannot tell whether the old etcd on cp-2 still responds (its service is missing)"},
-		"it failed before it came to run":  {"Failed", talos.Unknown, ""},
-		"it was ended and says no health":  {"Finished", talos.Unknown, ""},
-		"it failed, and was seen unwell":   {"Failed", talos.No, ""},
-		"it is about to start, and unwell": {"Preparing", talos.No, ""},
+		"it is unwell":                     {"Running", fact.No, ""},
+		"it answers":                       {"Running", fact.Yes, "still responds;"},
+		"it runs and says nothing yet":     {"Running", fact.Unknown, "cannot tell whether the old etcd on cp-2 still responds (its service is Running)"},
+		"it waits to be started":           {"Waiting", fact.Unknown, "cannot tell whether the old etcd on cp-2 still responds (its service is Waiting)"},
+		"its services could not be read":   {"", fact.Unknown, "cannot tell whether the old etcd on cp-2 still responds (its service is missing)"},
+		"it failed before it came to run":  {"Failed", fact.Unknown, ""},
+		"it was ended and says no health":  {"Finished", fact.Unknown, ""},
+		"it failed, and was seen unwell":   {"Failed", fact.No, ""},
+		"it is about to start, and unwell": {"Preparing", fact.No, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			in := stopping(PhaseRecovering)
 			in.Marker.Own = "cp-2"
 			in.see("cp-2", func(o *talos.Observation) {
-				o.Etcd.Data, o.Etcd.Service, o.Etcd.ServiceHealthy = talos.Yes, test.service, test.health
+				o.Etcd.Data, o.Etcd.Service, o.Etcd.ServiceHealthy = fact.Yes, test.service, test.health
 			})
 			step := decide(*in)
 			if test.waits != "" {

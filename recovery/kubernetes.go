@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/talos"
 )
@@ -64,7 +65,7 @@ func (r *Run) managerDown(ctx context.Context) (bool, error) {
 // restore, Nodes report the snapshot's conditions or are about to become Ready.
 func (k *kubernetesSeen) podsCanMove(from kube.Node) bool {
 	for _, node := range k.Nodes {
-		if node.Ready = kube.Yes; node.Name != from.Name && node.TakesPodsOf(from) {
+		if node.Ready = fact.Yes; node.Name != from.Name && node.TakesPodsOf(from) {
 			return true
 		}
 	}

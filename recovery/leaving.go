@@ -9,6 +9,7 @@ import (
 
 	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/internal/problem/remedy"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -46,7 +47,7 @@ const factLast = "last"
 // the holder learns of it, which goes on counting it then and has no quorum of two. All others are seen without data, minutes after they left, so
 // that the old etcd lives nowhere; the holder is wiped next in any case. That it has no other member was seen before the last one was told to leave.
 func (d *decision) deserted() bool {
-	if holder := d.Seen[d.m.Holder]; holder.Mode != talos.ModeConfigured || holder.Etcd.Data != talos.Yes {
+	if holder := d.Seen[d.m.Holder]; holder.Mode != talos.ModeConfigured || holder.Etcd.Data != fact.Yes {
 		return false
 	}
 	if !slices.ContainsFunc(d.m.Intents, func(i Intent) bool { return i.Action == ActLeave && i.Facts[factLast] == "yes" }) {
@@ -54,7 +55,7 @@ func (d *decision) deserted() bool {
 	}
 	for _, m := range d.m.Machines {
 		seen, last := d.Seen[m.Name], d.m.last(ActLeave, m.Name)
-		if m.Name != d.m.Holder && (last == nil || seen.Mode != talos.ModeConfigured || seen.Etcd.Data != talos.No || d.sinceEnd(last) <= d.Timing.Broken) {
+		if m.Name != d.m.Holder && (last == nil || seen.Mode != talos.ModeConfigured || seen.Etcd.Data != fact.No || d.sinceEnd(last) <= d.Timing.Broken) {
 			return false
 		}
 	}
@@ -68,10 +69,10 @@ func (d *decision) served(note string) nextStep {
 	for _, m := range d.m.Machines {
 		last := d.m.last(ActLeave, m.Name)
 		switch server := d.Seen[m.Name].APIServer; {
-		case m.Name == d.m.Holder || last == nil || server == talos.No:
+		case m.Name == d.m.Holder || last == nil || server == fact.No:
 		case d.sinceEnd(last) < d.Timing.Servers:
 			says := "is still running"
-			if server == talos.Unknown {
+			if server == fact.Unknown {
 				says = "may still be running"
 			}
 			return wait("%s left etcd, but its API server %s; waiting up to %s for it to stop, so that it cannot "+
@@ -101,9 +102,9 @@ func (d *decision) leave(name string, members []talos.EtcdMember) nextStep {
 	})
 	last := d.m.last(ActLeave, name)
 	switch {
-	case seen.Etcd.Data == talos.No && !member:
+	case seen.Etcd.Data == fact.No && !member:
 		return nextStep{}
-	case seen.Etcd.Data != talos.Yes:
+	case seen.Etcd.Data != fact.Yes:
 		return wait("%s is leaving etcd; cannot tell yet whether its data is deleted: %s", name, cmp.Or(seen.Problem, seen.Etcd.ServiceMessage, "it is stopping"))
 	case last == nil:
 	case last.Outcome == statefile.OutcomeOK && d.since(last) < d.Timing.Again, d.since(last) < d.growing(last.Attempt), last.Outcome == "" && d.since(last) < d.Timing.Again:

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/internal/testing/crashmatrix"
 	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/statefile"
@@ -67,8 +68,8 @@ func (doors) Dial(context.Context, talos.Target) (Session, error) { return answe
 
 type answering struct{ Session }
 
-func (answering) APIServer(context.Context) (talos.Fact, error) { return talos.No, nil }
-func (answering) Close() error                                  { return nil }
+func (answering) APIServer(context.Context) (fact.Fact, error) { return fact.No, nil }
+func (answering) Close() error                                 { return nil }
 
 func TestThoseThatLeftAreAskedSideBySideForTheirAPIServers(t *testing.T) {
 	const machines = 20000 // so many that some have answered before the last is asked
@@ -76,11 +77,11 @@ func TestThoseThatLeftAreAskedSideBySideForTheirAPIServers(t *testing.T) {
 	for n := range machines {
 		m := Machine{Name: fmt.Sprint("cp-", n)}
 		r.marker.Machines = append(r.marker.Machines, m)
-		r.seen[m.Name] = Seen{Observation: talos.Observation{Mode: talos.ModeConfigured, Etcd: talos.EtcdObservation{Data: talos.No}}}
+		r.seen[m.Name] = Seen{Observation: talos.Observation{Mode: talos.ModeConfigured, Etcd: talos.EtcdObservation{Data: fact.No}}}
 	}
 	r.askServers(t.Context())
 	for name, seen := range r.seen {
-		require.Equal(t, talos.No, seen.APIServer, name)
+		require.Equal(t, fact.No, seen.APIServer, name)
 	}
 }
 
@@ -213,19 +214,19 @@ func TestAHolderThatIsLeftAloneWithoutAQuorumIsWipedAllTheSame(t *testing.T) {
 		"the last one left a moment ago":            {func(m *Marker, _ map[string]Seen) { m.Intents[1].OutcomeAt = now.Add(-timing.Broken) }, false},
 		"there may be a member that nobody knows":   {func(m *Marker, _ map[string]Seen) { m.Intents[1].Facts = nil }, false},
 		"one was never told to leave":               {func(m *Marker, _ map[string]Seen) { m.Intents = m.Intents[1:] }, false},
-		"one holds data":                            {func(_ *Marker, seen map[string]Seen) { with(seen, "cp-3", talos.ModeConfigured, talos.Yes) }, false},
-		"nobody knows whether one holds data":       {func(_ *Marker, seen map[string]Seen) { with(seen, "cp-3", talos.ModeConfigured, talos.Unknown) }, false},
-		"one doesn't answer":                        {func(_ *Marker, seen map[string]Seen) { with(seen, "cp-3", talos.ModeUnknown, talos.No) }, false},
-		"the holder doesn't answer":                 {func(_ *Marker, seen map[string]Seen) { with(seen, "cp-2", talos.ModeUnknown, talos.Yes) }, false},
+		"one holds data":                            {func(_ *Marker, seen map[string]Seen) { with(seen, "cp-3", talos.ModeConfigured, fact.Yes) }, false},
+		"nobody knows whether one holds data":       {func(_ *Marker, seen map[string]Seen) { with(seen, "cp-3", talos.ModeConfigured, fact.Unknown) }, false},
+		"one doesn't answer":                        {func(_ *Marker, seen map[string]Seen) { with(seen, "cp-3", talos.ModeUnknown, fact.No) }, false},
+		"the holder doesn't answer":                 {func(_ *Marker, seen map[string]Seen) { with(seen, "cp-2", talos.ModeUnknown, fact.Yes) }, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := &Marker{Phase: PhaseLeaving, Began: now.Add(-10 * time.Minute), Holder: "cp-2", Target: "cp-1",
 				Machines: []Machine{{Name: "cp-1"}, {Name: "cp-2"}, {Name: "cp-3"}}}
 			seen := map[string]Seen{}
-			with(seen, "cp-2", talos.ModeConfigured, talos.Yes)
+			with(seen, "cp-2", talos.ModeConfigured, fact.Yes)
 			for _, left := range []string{"cp-1", "cp-3"} {
 				m.Intents = append(m.Intents, Intent{Action: ActLeave, Machine: left, Outcome: statefile.OutcomeOK, At: long, OutcomeAt: long})
-				with(seen, left, talos.ModeConfigured, talos.No)
+				with(seen, left, talos.ModeConfigured, fact.No)
 			}
 			m.Intents[1].Facts = map[string]string{factLast: "yes"}
 			test.change(m, seen)
@@ -251,7 +252,7 @@ func TestALeaveSaysWhetherItIsTheLastOne(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			seen := map[string]Seen{}
 			for n, on := range []string{"cp-1", "cp-2"} {
-				with(seen, on, talos.ModeConfigured, talos.Yes)
+				with(seen, on, talos.ModeConfigured, fact.Yes)
 				s := seen[on]
 				s.Etcd.MemberID = uint64(n + 1)
 				s.Etcd.Members = append([]talos.EtcdMember{{ID: 1}, {ID: 2}}, test.more...)
@@ -268,9 +269,9 @@ func TestALeaveSaysWhetherItIsTheLastOne(t *testing.T) {
 }
 
 // with has a machine be seen so; its etcd, where it has one, gives no list of members.
-func with(seen map[string]Seen, name string, mode talos.Mode, data talos.Fact) {
+func with(seen map[string]Seen, name string, mode talos.Mode, data fact.Fact) {
 	var s Seen
-	s.Mode, s.Stage, s.Etcd.Data, s.APIServer = mode, "running", data, talos.No
+	s.Mode, s.Stage, s.Etcd.Data, s.APIServer = mode, "running", data, fact.No
 	seen[name] = s
 }
 
@@ -278,8 +279,8 @@ func TestLeave_RemovedMemberNamesItsWipe(t *testing.T) {
 	m := &Marker{Phase: PhaseLeaving, Began: time.Now(), Holder: "cp-1", Machines: []Machine{{Name: "cp-1"}, {Name: "cp-2", Endpoint: "10.0.0.2:50000"}},
 		Intents: []Intent{{Action: ActLeave, Machine: "cp-2", Outcome: statefile.OutcomeUnknown, Attempt: maxLeaves, At: time.Now()}}}
 	seen := map[string]Seen{}
-	with(seen, "cp-1", talos.ModeConfigured, talos.Yes)
-	with(seen, "cp-2", talos.ModeConfigured, talos.Yes)
+	with(seen, "cp-1", talos.ModeConfigured, fact.Yes)
+	with(seen, "cp-2", talos.ModeConfigured, fact.Yes)
 	holder := seen["cp-1"]
 	holder.Etcd.Members = []talos.EtcdMember{{ID: 1, Name: "cp-1"}}
 	seen["cp-1"] = holder

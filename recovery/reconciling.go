@@ -9,6 +9,7 @@ import (
 
 	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/internal/problem/remedy"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/statefile"
@@ -250,7 +251,7 @@ func (d *decision) unready(m Machine) string {
 		return m.Name + " has no Node"
 	case node.BootID != "" && seen.BootID != "" && node.BootID != seen.BootID:
 		return fmt.Sprintf("%s has not registered its Node since it booted (its kubelet is %s)", m.Name, cmp.Or(service.State, "missing"))
-	case node.Ready != kube.Yes:
+	case node.Ready != fact.Yes:
 		return fmt.Sprintf("%s is not Ready: %s", m.Name, cmp.Or(node.ReadyReason, "no reason given"))
 	case !service.Started.IsZero() && !node.Heartbeat.After(service.Started):
 		return m.Name + " has sent no heartbeat since its kubelet started"

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/internal/problem/remedy"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -51,11 +52,11 @@ func (d *decision) recovering() nextStep {
 	switch {
 	case seen.Stage != "booting" && seen.Stage != "running":
 		return wait("%s is %s", name, cmp.Or(seen.Stage, "in an unknown stage"))
-	case begun != nil && seen.Etcd.Data == talos.Yes: // in this boot or, where it rebooted since, in the one before
+	case begun != nil && seen.Etcd.Data == fact.Yes: // in this boot or, where it rebooted since, in the one before
 		return d.restored(begun)
-	case begun != nil && begun.BootID == seen.BootID && seen.Etcd.Data == talos.No:
+	case begun != nil && begun.BootID == seen.BootID && seen.Etcd.Data == fact.No:
 		return d.restoring(begun)
-	case begun != nil && (seen.Etcd.Data == talos.Unknown || seen.BootID == ""):
+	case begun != nil && (seen.Etcd.Data == fact.Unknown || seen.BootID == ""):
 		return wait("cannot tell yet whether %s has etcd data: %s", name, cmp.Or(seen.Problem, "it is booting"))
 	}
 	// Nothing is under way in this boot.
@@ -71,13 +72,13 @@ func (d *decision) quiet() nextStep {
 	name := d.m.Own
 	seen := d.Seen[name]
 	switch {
-	case !d.spared(name) || d.m.machine(name) == nil || seen.Etcd.Data == talos.No:
+	case !d.spared(name) || d.m.machine(name) == nil || seen.Etcd.Data == fact.No:
 		return nextStep{}
 	case seen.Mode != talos.ModeConfigured:
 		return wait("%s, which keeps the old etcd data until the end, is unreachable: %s", name, cmp.Or(seen.Problem, "no response"))
-	case seen.Etcd.Members != nil || seen.Etcd.ServiceHealthy == talos.Yes:
+	case seen.Etcd.Members != nil || seen.Etcd.ServiceHealthy == fact.Yes:
 		return wait("the old etcd on %s still responds; recovery waits until it stops", name)
-	case seen.Etcd.ServiceHealthy == talos.Unknown && !slices.Contains([]string{"Failed", "Finished"}, seen.Etcd.Service):
+	case seen.Etcd.ServiceHealthy == fact.Unknown && !slices.Contains([]string{"Failed", "Finished"}, seen.Etcd.Service):
 		return wait("cannot tell whether the old etcd on %s still responds (%s); recovery waits until it stops", name,
 			cmp.Or(seen.Problem, "its service is "+cmp.Or(seen.Etcd.Service, "missing")))
 	}
@@ -162,7 +163,7 @@ func (d *decision) restored(begun *Intent) nextStep {
 				name, hexID(member.ID), plural.Of(len(etcd.Members), "member", "members")).
 				With(remedy.Do("find it, and power it off or wipe it"))
 		}
-		if etcd.ServiceHealthy == talos.Yes {
+		if etcd.ServiceHealthy == fact.Yes {
 			return nextStep{Phase: PhaseJoining, Member: member.ID}
 		}
 	}

@@ -17,6 +17,7 @@ import (
 	"ichor.maesh.dev/backup/revision"
 	"ichor.maesh.dev/internal/helper/sleep"
 	"ichor.maesh.dev/internal/problem/diag"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/internal/rule/restorecheck"
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/kube"
@@ -393,7 +394,7 @@ func (r *Run) look(ctx context.Context) {
 	r.watchHealth()
 	on := seen[r.marker.Target]
 	// While the service prepares, Talos is pulling the image or restoring the snapshot.
-	if on.Etcd.Data != talos.Yes || on.Etcd.Members != nil || on.Etcd.Service == "Preparing" {
+	if on.Etcd.Data != fact.Yes || on.Etcd.Members != nil || on.Etcd.Service == "Preparing" {
 		r.silent = notSeen
 	} else if r.silent == notSeen {
 		r.silent = r.passed()
@@ -411,7 +412,7 @@ func (r *Run) look(ctx context.Context) {
 	outside, unjoined := map[string]bool{}, map[string]bool{}
 	for _, m := range r.marker.Machines {
 		one := seen[m.Name]
-		outside[m.Name] = one.Etcd.Data == talos.Yes && !slices.ContainsFunc(lists, func(member talos.EtcdMember) bool { return isMember(m, one, member) })
+		outside[m.Name] = one.Etcd.Data == fact.Yes && !slices.ContainsFunc(lists, func(member talos.EtcdMember) bool { return isMember(m, one, member) })
 	}
 	for _, member := range lists {
 		unjoined[hexID(member.ID)] = member.Learner || member.Name == ""
@@ -441,10 +442,10 @@ func (r *Run) askServers(ctx context.Context) {
 	}
 	var mu sync.Mutex
 	var group sync.WaitGroup
-	asked := map[string]talos.Fact{}
+	asked := map[string]fact.Fact{}
 	for _, m := range r.marker.Machines {
 		seen := r.seen[m.Name]
-		if m.Name == r.marker.Holder || seen.Mode != talos.ModeConfigured || seen.Etcd.Data != talos.No {
+		if m.Name == r.marker.Holder || seen.Mode != talos.ModeConfigured || seen.Etcd.Data != fact.No {
 			continue
 		}
 		group.Go(func() {

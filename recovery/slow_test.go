@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/talos"
 )
@@ -14,7 +15,7 @@ import (
 func (w *world) showUntil(machine string, length time.Duration, edit func(*talos.EtcdObservation)) {
 	var since time.Time
 	w.edit = func(o *talos.Observation) {
-		if o.Hostname != machine || o.Etcd.Data != talos.Yes {
+		if o.Hostname != machine || o.Etcd.Data != fact.Yes {
 			return
 		}
 		if since.IsZero() {
@@ -29,7 +30,7 @@ func (w *world) showUntil(machine string, length time.Duration, edit func(*talos
 func TestRestore_WaitsForSlowMachines(t *testing.T) {
 	silentWhile := func(service string) func(*world) {
 		return func(w *world) {
-			w.showUntil("cp-1", 20*time.Minute, func(e *talos.EtcdObservation) { *e = talos.EtcdObservation{Data: talos.Yes, Service: service} })
+			w.showUntil("cp-1", 20*time.Minute, func(e *talos.EtcdObservation) { *e = talos.EtcdObservation{Data: fact.Yes, Service: service} })
 		}
 	}
 	for name, slow := range map[string]func(*world){
@@ -58,7 +59,7 @@ func TestRestore_WaitsForSlowMachines(t *testing.T) {
 func TestRestore_WipesRecoveredEtcdThatKeepsExiting(t *testing.T) {
 	w := lost()
 	w.showUntil("cp-1", 6*time.Minute, func(e *talos.EtcdObservation) {
-		*e = talos.EtcdObservation{Data: talos.Yes, Service: "Waiting", ServiceMessage: "going to restart forever"}
+		*e = talos.EtcdObservation{Data: fact.Yes, Service: "Waiting", ServiceMessage: "going to restart forever"}
 	})
 	w.machines["cp-2"].Inject(neverJoin)
 	w.machines["cp-3"].Inject(neverJoin)

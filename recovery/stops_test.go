@@ -15,6 +15,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
@@ -27,7 +28,7 @@ func stopping(phase Phase) *input {
 	for _, name := range []string{"cp-1", "cp-2", "cp-3"} {
 		in.Marker.Machines = append(in.Marker.Machines, Machine{Name: name, Endpoint: "host-of-" + name, UUID: "uuid-of-" + name})
 		in.Seen[name] = Seen{Observation: talos.Observation{Mode: talos.ModeConfigured, UUID: "uuid-of-" + name, Stage: "running", BootID: "boot-2", Hostname: name}}
-		in.see(name, func(o *talos.Observation) { o.Etcd.Data = talos.No })
+		in.see(name, func(o *talos.Observation) { o.Etcd.Data = fact.No })
 	}
 	return in
 }
@@ -49,7 +50,7 @@ func (in *input) begun(kind ActionKind, machine string, attempt int, outcome sta
 // holds gives a machine data, of a member of an etcd with these members.
 func (in *input) holds(name string, id uint64, members ...talos.EtcdMember) {
 	in.see(name, func(o *talos.Observation) {
-		o.Etcd.Data, o.Etcd.MemberID, o.Etcd.Members, o.Etcd.ServiceHealthy, o.Etcd.Service = talos.Yes, id, members, talos.Yes, "Running"
+		o.Etcd.Data, o.Etcd.MemberID, o.Etcd.Members, o.Etcd.ServiceHealthy, o.Etcd.Service = fact.Yes, id, members, fact.Yes, "Running"
 	})
 }
 
@@ -135,7 +136,7 @@ var stops = []struct {
 		}
 		in.begun(ActRecover, "cp-1", 3, statefile.OutcomeOK, "")
 		in.see("cp-1", func(o *talos.Observation) {
-			o.Etcd.Data, o.Etcd.Service, o.Etcd.ServiceMessage = talos.Yes, "Failed", "expected sha256 [1], got [2]\n"
+			o.Etcd.Data, o.Etcd.Service, o.Etcd.ServiceMessage = fact.Yes, "Failed", "expected sha256 [1], got [2]\n"
 		})
 	}, "the recovery on cp-1 failed 3 times: expected sha256 [1], got [2]"},
 	{"a recovered etcd that is gone", PhaseJoining, func(in *input) {

@@ -9,6 +9,7 @@ import (
 
 	"ichor.maesh.dev/internal/file/userfile"
 	"ichor.maesh.dev/internal/machineconfig/schematic"
+	"ichor.maesh.dev/internal/yaml/yamllimit"
 )
 
 // document is one YAML document of a file, before it is known what it is.
@@ -39,7 +40,7 @@ func parse(file string, data []byte) ([]document, *located) {
 	return documents, nil
 }
 
-func locate(file string, err *userfile.Error) *located {
+func locate(file string, err *yamllimit.Error) *located {
 	return &located{Position{File: file, Line: err.Line, Column: err.Column}, err.Message}
 }
 

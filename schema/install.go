@@ -19,9 +19,6 @@ const (
 	EmptySchematic = "376567988ad370138ad8b2698212367b8edcb69b5fd68c80be1f2ec7d603b4ba"
 )
 
-// SchematicBoot is the board overlay and the kernel arguments of a schematic.
-type SchematicBoot = schematic.Boot
-
 // InstallTarget is the Talos installation that Git declares for a machine.
 type InstallTarget struct {
 	Version string

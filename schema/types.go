@@ -1,6 +1,10 @@
 package schema
 
-import "time"
+import (
+	"time"
+
+	"ichor.maesh.dev/internal/machineconfig/schematic"
+)
 
 // APIVersion is the only version of the kinds that this program reads.
 const APIVersion = "ichor.maesh.dev/v1alpha1"
@@ -188,7 +192,7 @@ type SchematicRef struct {
 	// ID is the schematic's ID. Load sets it; Decode reads no other files and leaves it empty.
 	ID string `json:"-"`
 	// Boot is set together with ID.
-	Boot SchematicBoot `json:"-"`
+	Boot schematic.Boot `json:"-"`
 }
 
 // NetworkSpec configures the pod and service networks.

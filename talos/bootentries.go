@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"ichor.maesh.dev/internal/rule/fact"
 )
 
 // entryName matches the ID of an entry, such as talos-v1.14.1~1.efi. The number tells two installs of
@@ -20,7 +22,7 @@ type BootEntries struct {
 	// DefaultFromMenu is set if no installer has written Default.
 	DefaultFromMenu bool
 	// DefaultRewritten is whether Default was set during this boot. It is read only if Listed lacks that entry.
-	DefaultRewritten Fact
+	DefaultRewritten fact.Fact
 	// Preferred is what the key d sets since systemd-boot 260. It outranks Default, and Talos never clears it.
 	Preferred string
 	// Selected is the entry that systemd-boot last started.
@@ -34,12 +36,12 @@ type BootEntries struct {
 }
 
 // SystemdBoot corrects Talos's flag bootedWithUKI, which is false once the boot menu has set the default entry.
-func (e BootEntries) SystemdBoot(flag Fact) Fact {
-	if flag == Yes || e.Selected != "" {
-		return Yes
+func (e BootEntries) SystemdBoot(flag fact.Fact) fact.Fact {
+	if flag == fact.Yes || e.Selected != "" {
+		return fact.Yes
 	}
 	if e.Unread {
-		return Unknown
+		return fact.Unknown
 	}
 	return flag
 }
@@ -77,7 +79,7 @@ func (o Observation) RunningEntry() string {
 // DefaultEntryMissing reports whether the default entry names no file, as after a disk was overwritten with another image.
 func (o Observation) DefaultEntryMissing() bool {
 	e, running := o.BootEntries, o.RunningEntry()
-	listIsCurrent := e.lists(running) && e.DefaultRewritten == No
+	listIsCurrent := e.lists(running) && e.DefaultRewritten == fact.No
 	return e.Default != "" && listIsCurrent && !e.lists(e.Default)
 }
 
@@ -104,10 +106,10 @@ func (o Observation) NextEntry() string {
 }
 
 // RunsDefaultEntry reports whether the next boot starts the system that runs now.
-func (o Observation) RunsDefaultEntry() Fact {
+func (o Observation) RunsDefaultEntry() fact.Fact {
 	next := o.NextEntry()
 	if next == "" {
-		return Unknown
+		return fact.Unknown
 	}
 	return factOf(next == o.RunningEntry(), nil)
 }
@@ -115,7 +117,7 @@ func (o Observation) RunsDefaultEntry() Fact {
 // RunningEntryTitle returns the title of the running system in the boot menu, beside a system of
 // another or the same version. GRUB puts "A - " or "B - " before it.
 func (o Observation) RunningEntryTitle(otherVersion string) string {
-	if o.Installation.SDBoot == No {
+	if o.Installation.SDBoot == fact.No {
 		return "Talos " + o.TalosVersion
 	}
 	title := "Talos (" + o.TalosVersion + ")"

@@ -6,6 +6,8 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/api/common"
 	machineapi "github.com/siderolabs/talos/pkg/machinery/api/machine"
 	"github.com/siderolabs/talos/pkg/machinery/constants"
+
+	"ichor.maesh.dev/internal/rule/fact"
 )
 
 // apiServerContainer is the name of the container in which Talos's static pod runs the Kubernetes API server, criRunning the state of one that runs.
@@ -17,14 +19,14 @@ const (
 
 // APIServer reports whether the container runtime is running a Kubernetes API server. It requires
 // [RoleReader].
-func (s *Session) APIServer(ctx context.Context) (Fact, error) {
+func (s *Session) APIServer(ctx context.Context) (fact.Fact, error) {
 	const doing = "listing its containers"
 	if err := s.configuredOnly(); err != nil {
-		return Unknown, s.failed(doing, err)
+		return fact.Unknown, s.failed(doing, err)
 	}
 	containers, err := s.containers(ctx)
 	if err != nil {
-		return Unknown, s.failed(doing, err)
+		return fact.Unknown, s.failed(doing, err)
 	}
 	return apiServerAmong(containers), nil
 }
@@ -37,11 +39,11 @@ func (s *Session) containers(ctx context.Context) ([]*machineapi.ContainerInfo, 
 }
 
 // apiServerAmong looks for a running API server. A pod's sandbox is listed beside its containers, under the pod's name.
-func apiServerAmong(containers []*machineapi.ContainerInfo) Fact {
+func apiServerAmong(containers []*machineapi.ContainerInfo) fact.Fact {
 	for _, c := range containers {
 		if c.GetName() == apiServerContainer && c.GetStatus() == criRunning {
-			return Yes
+			return fact.Yes
 		}
 	}
-	return No
+	return fact.No
 }

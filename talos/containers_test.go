@@ -6,6 +6,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	machineapi "github.com/siderolabs/talos/pkg/machinery/api/machine"
+
+	"ichor.maesh.dev/internal/rule/fact"
 )
 
 func TestAnAPIServerRunsWhereItsContainerDoes(t *testing.T) {
@@ -15,14 +17,14 @@ func TestAnAPIServerRunsWhereItsContainerDoes(t *testing.T) {
 	}
 	for name, test := range map[string]struct {
 		containers []*machineapi.ContainerInfo
-		want       Fact
+		want       fact.Fact
 	}{
-		"none runs":                 {nil, No},
-		"it runs":                   {[]*machineapi.ContainerInfo{sandbox, container("kube-apiserver", "CONTAINER_RUNNING")}, Yes},
-		"it has ended":              {[]*machineapi.ContainerInfo{sandbox, container("kube-apiserver", "CONTAINER_EXITED")}, No},
-		"one ended and one runs":    {[]*machineapi.ContainerInfo{container("kube-apiserver", "CONTAINER_EXITED"), container("kube-apiserver", "CONTAINER_RUNNING")}, Yes},
-		"only its sandbox is there": {[]*machineapi.ContainerInfo{sandbox}, No},
-		"others run":                {[]*machineapi.ContainerInfo{container("kube-scheduler", "CONTAINER_RUNNING")}, No},
+		"none runs":                 {nil, fact.No},
+		"it runs":                   {[]*machineapi.ContainerInfo{sandbox, container("kube-apiserver", "CONTAINER_RUNNING")}, fact.Yes},
+		"it has ended":              {[]*machineapi.ContainerInfo{sandbox, container("kube-apiserver", "CONTAINER_EXITED")}, fact.No},
+		"one ended and one runs":    {[]*machineapi.ContainerInfo{container("kube-apiserver", "CONTAINER_EXITED"), container("kube-apiserver", "CONTAINER_RUNNING")}, fact.Yes},
+		"only its sandbox is there": {[]*machineapi.ContainerInfo{sandbox}, fact.No},
+		"others run":                {[]*machineapi.ContainerInfo{container("kube-scheduler", "CONTAINER_RUNNING")}, fact.No},
 	} {
 		require.Equal(t, test.want, apiServerAmong(test.containers), name)
 	}

@@ -9,6 +9,8 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config"
 
 	"ichor.maesh.dev/internal/machineconfig/installation/imagename"
+	"ichor.maesh.dev/internal/machineconfig/schematic"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/schema"
 )
 
@@ -26,7 +28,7 @@ type Installer struct {
 	Image    string
 	Declared bool
 	// Boot is known if the schematic is empty or has a file in Git.
-	Boot schema.SchematicBoot
+	Boot schematic.Boot
 	// Options are those of the declared config.
 	Options InstallOptions
 }
@@ -65,9 +67,9 @@ func installerOf(image string, target schema.InstallTarget) Installer {
 }
 
 // SameSchematic reports whether a machine has the extensions that the installer installs.
-func (i Installer) SameSchematic(on Installation) Fact {
+func (i Installer) SameSchematic(on Installation) fact.Fact {
 	if !on.Known || i.Schematic == "" {
-		return Unknown
+		return fact.Unknown
 	}
 	return factOf(on.Schematic == i.Schematic || on.Schematic == "" && i.Schematic == schema.EmptySchematic, nil)
 }
@@ -76,24 +78,24 @@ func (i Installer) SameSchematic(on Installation) Fact {
 // a schematic is a choice; naming the stock installer, as generated configs do, is not.
 func (i Installer) LosesExtensions(on Installation) bool {
 	plain := !i.Declared || strings.HasPrefix(i.Image, schema.LegacyInstaller+":")
-	return plain && (on.Extensions != "" || i.SameSchematic(on) == No)
+	return plain && (on.Extensions != "" || i.SameSchematic(on) == fact.No)
 }
 
 // LosesSecureBoot reports whether the installer is known to be unsigned and the machine enforces
 // Secure Boot.
 func (i Installer) LosesSecureBoot(on Installation) bool {
-	return on.SecureBoot == Yes && i.Schematic != "" && !strings.Contains(i.Image, "installer-secureboot/")
+	return on.SecureBoot == fact.Yes && i.Schematic != "" && !strings.Contains(i.Image, "installer-secureboot/")
 }
 
 // FactoryImage returns the untagged Image Factory installer that reproduces the installation. It
 // returns "" if the default installer does, or if the image was built elsewhere.
 func (on Installation) FactoryImage() string {
-	if on.Schematic == "" && (on.Extensions != "" || on.SecureBoot == Yes) {
+	if on.Schematic == "" && (on.Extensions != "" || on.SecureBoot == fact.Yes) {
 		return ""
 	}
 	name := imagename.Default()
 	name.Schematic = cmp.Or(on.Schematic, schema.EmptySchematic)
-	name.SecureBoot = on.SecureBoot == Yes
+	name.SecureBoot = on.SecureBoot == fact.Yes
 	// Nothing authenticates the machine, so its answer must not choose the registry.
 	if imagename.HasInstaller(on.Platform) {
 		name.Platform = on.Platform

@@ -3,22 +3,24 @@ package talos
 import (
 	"slices"
 	"strings"
+
+	"ichor.maesh.dev/internal/rule/fact"
 )
 
 // HasKernelArgs reports whether the running kernel has the extraKernelArgs of the active config. It
 // is Unknown if there are none, or if the command line was not read.
-func (o Observation) HasKernelArgs() Fact {
+func (o Observation) HasKernelArgs() fact.Fact {
 	wanted := o.ExtraKernelArgs()
 	if len(wanted) == 0 || o.Installation.Cmdline == "" {
-		return Unknown
+		return fact.Unknown
 	}
 	return factOf(hasKernelArgs(o.Installation.Cmdline, wanted), nil)
 }
 
 // HasSchematicArgs is like [Observation.HasKernelArgs], for the arguments of the installed schematic.
-func (on Installation) HasSchematicArgs() Fact {
+func (on Installation) HasSchematicArgs() fact.Fact {
 	if on.Boot.KernelArgs == "" || on.Cmdline == "" {
-		return Unknown
+		return fact.Unknown
 	}
 	return factOf(hasKernelArgs(on.Cmdline, on.Boot.Args()), nil)
 }

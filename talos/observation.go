@@ -6,18 +6,8 @@ import (
 
 	"github.com/siderolabs/talos/pkg/machinery/config"
 
+	"ichor.maesh.dev/internal/machineconfig/links"
 	"ichor.maesh.dev/internal/rule/fact"
-)
-
-// Fact is yes, no or unknown. The zero value is unknown, and unknown never permits a destructive
-// step.
-type Fact = fact.Fact
-
-// The three values of a Fact.
-const (
-	Unknown = fact.Unknown
-	No      = fact.No
-	Yes     = fact.Yes
 )
 
 // Mode is the mode in which a machine's API runs.
@@ -84,7 +74,7 @@ type Observation struct {
 	// Services are the registered Talos services.
 	Services []Service
 	// EphemeralMounted reports whether the EPHEMERAL volume is mounted at /var.
-	EphemeralMounted Fact
+	EphemeralMounted fact.Fact
 	Etcd             EtcdObservation
 	Disks            []Disk
 	// Discovery is what cluster discovery lists: it lags up to 30 minutes. Nil when not read.
@@ -93,9 +83,9 @@ type Observation struct {
 	Volumes []Volume
 	// NodeReady is the readiness of the machine's Kubernetes Node, as the machine reports it. A
 	// machine that has lost the API keeps its last value.
-	NodeReady Fact
+	NodeReady fact.Fact
 	// Unschedulable is whether that Node is cordoned.
-	Unschedulable Fact
+	Unschedulable fact.Fact
 	// CordonedBy is the owner in that Node's annotation ichor.maesh.dev/cordoned-by, or "".
 	CordonedBy string
 	// StaticPods and APIServer describe the Kubernetes components of a configured control plane.
@@ -105,7 +95,7 @@ type Observation struct {
 	KubeletOutdated bool
 	// ServingCertificate reports whether a kubelet that requests its serving certificate from the
 	// cluster's CA has one. It is unknown for a kubelet that signs its own.
-	ServingCertificate Fact
+	ServingCertificate fact.Fact
 	// Installation describes the boot image while the machine is in maintenance mode.
 	Installation Installation
 	// SystemDisk holds Talos. It is nil if there is none, or if it was not read.
@@ -117,16 +107,16 @@ type Observation struct {
 	Manifests ManifestDigests
 	// Preinstalled is read in maintenance mode. It is Yes if Talos is on a disk already, as with a
 	// disk image, so that a first config runs no installer; and No for an ISO or network boot.
-	Preinstalled Fact
+	Preinstalled fact.Fact
 	// Unattended is the state of a first install on Talos 1.14 and later.
 	Unattended UnattendedInstall
 	// Keys has the encrypted volumes that are open, by ID. It is nil if there are none or the read failed.
 	Keys map[string]OpenedVolume
 	// Kernel says whether each declared sysctl, sysfs value and module is in effect. It is nil if that
 	// was not read. Before Talos 1.14, a module that is not listed may be built in, and is Unknown.
-	Kernel map[string]Fact
+	Kernel map[string]fact.Fact
 	// Links is read in maintenance mode, and if Target.Links is set.
-	Links *LinkInventory
+	Links *links.Inventory
 	// LinksUnread is set if reading them failed. Problem has the cause.
 	LinksUnread bool
 }
@@ -137,7 +127,7 @@ type Service struct {
 	// State is as Talos names it: Waiting, Preparing, Running, Finished, Failed, ...
 	State   string
 	Message string
-	Healthy Fact
+	Healthy fact.Fact
 	// Changed is when it came into this state, by the machine's clock.
 	Changed time.Time
 	// Started is when the service last started, by the machine's clock. It is zero if the service
@@ -163,12 +153,12 @@ type EtcdObservation struct {
 	// Data reports whether /var/lib/etcd holds member data. It is No only if the machine is
 	// configured, is booting or running, and has EPHEMERAL and ETCD mounted. Otherwise a missing
 	// directory yields Unknown.
-	Data Fact
+	Data fact.Fact
 	// Service is the service's state as Talos names it (Waiting, Preparing, Running, Finished,
 	// Failed, ...), empty when unknown.
 	Service        string
 	ServiceMessage string
-	ServiceHealthy Fact
+	ServiceHealthy fact.Fact
 	// MemberID is the ID of the local member, or zero if unknown.
 	MemberID uint64
 	Leader   uint64

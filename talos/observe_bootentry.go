@@ -13,6 +13,8 @@ import (
 	"golang.org/x/text/encoding/unicode"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"ichor.maesh.dev/internal/rule/fact"
 )
 
 const (
@@ -39,7 +41,7 @@ func (s *Session) readBootEntries(ctx context.Context, kept *link) BootEntries {
 	}
 	found := *kept.bootMenu.Load()
 	known := kept.installation.Load()
-	if found.Selected == "" && known != nil && known.SDBoot == No {
+	if found.Selected == "" && known != nil && known.SDBoot == fact.No {
 		return BootEntries{}
 	}
 	if found.Booted == "" { // Talos publishes it during the boot, or never.
@@ -96,12 +98,12 @@ func (s *Session) readLoaderVariable(ctx context.Context, name string) (string, 
 
 // defaultRewritten reports whether the default entry was set during this boot. efivarfs dates each
 // variable to the mount, until it is written. Talos never writes LoaderEntries.
-func (s *Session) defaultRewritten(ctx context.Context) Fact {
+func (s *Session) defaultRewritten(ctx context.Context) fact.Fact {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	stream, err := s.machine.List(ctx, &machineapi.ListRequest{Root: efiDirectory})
 	if err != nil {
-		return Unknown
+		return fact.Unknown
 	}
 	modified := map[string]time.Time{}
 	for range maxVariables {
@@ -110,7 +112,7 @@ func (s *Session) defaultRewritten(ctx context.Context) Fact {
 			break
 		}
 		if err != nil {
-			return Unknown
+			return fact.Unknown
 		}
 		name := strings.TrimSuffix(file.GetRelativeName(), loaderVendor)
 		if file.GetError() == "" && (name == "LoaderEntryDefault" || name == "LoaderEntries") {
@@ -118,7 +120,7 @@ func (s *Session) defaultRewritten(ctx context.Context) Fact {
 		}
 	}
 	if len(modified) < 2 {
-		return Unknown
+		return fact.Unknown
 	}
 	return factOf(modified["LoaderEntryDefault"].Sub(modified["LoaderEntries"]).Abs() > mountSpread, nil)
 }

@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/internal/rule/fact"
 )
 
 // efiVariable returns what efivarfs shows for a variable with an ASCII value.
@@ -25,29 +27,29 @@ func TestRunsDefaultEntry(t *testing.T) {
 	for name, c := range map[string]struct {
 		variable string
 		entries  BootEntries
-		want     Fact
+		want     fact.Fact
 	}{
-		"the installer's capitals":      {"Talos-v1.14.1.efi", BootEntries{Booted: running}, Yes},
-		"another version":               {"Talos-v1.14.2.efi", BootEntries{Booted: running}, No},
-		"another install of a version":  {"Talos-v1.14.1~1.efi", BootEntries{Booted: running}, No},
-		"left over from before a kexec": {"Talos-v1.14.1.efi", BootEntries{Booted: older}, Unknown},
-		"a pattern":                     {"Talos-*", BootEntries{Booted: running, Listed: running}, Unknown},
-		"GRUB":                          {"", BootEntries{}, Unknown},
-		"set in the menu":               {running, BootEntries{Selected: running}, Yes},
-		"set in the menu, then kexec":   {running, BootEntries{Selected: twin, Kexec: true}, Yes},
-		"set in the menu, not started":  {running, BootEntries{Selected: twin}, No},
-		"a reset entry":                 {running + "@reset-maintenance", BootEntries{Selected: running}, No},
-		"no variable and no list":       {"", BootEntries{Booted: running}, Unknown},
-		"no variable, first entry":      {"", BootEntries{Booted: running, Listed: running + " " + older}, Yes},
-		"no variable, second entry":     {"", BootEntries{Booted: running, Listed: newer + " " + running}, No},
-		"no file":                       {"Talos-v1.14.2.efi", BootEntries{Booted: running, Listed: running, DefaultRewritten: No}, Yes},
-		"no file, after a kexec":        {"Talos-v1.14.2.efi", BootEntries{Booted: newer, Selected: running, Listed: running, DefaultRewritten: No, Kexec: true}, Yes},
-		"no file, second entry":         {"Talos-v1.12.0.efi", BootEntries{Booted: running, Listed: newer + " " + running, DefaultRewritten: No}, No},
-		"installed during this boot":    {"Talos-v1.14.2.efi", BootEntries{Booted: running, Listed: running, DefaultRewritten: Yes}, No},
-		"perhaps installed":             {"Talos-v1.14.2.efi", BootEntries{Booted: running, Listed: running}, No},
-		"preferred":                     {"", BootEntries{Booted: running, Preferred: running, Listed: newer + " " + running}, Yes},
-		"another is preferred":          {"Talos-v1.14.1.efi", BootEntries{Booted: running, Preferred: older, Listed: running + " " + older}, No},
-		"a deleted one is preferred":    {"Talos-v1.14.1.efi", BootEntries{Booted: running, Preferred: older, Listed: running}, Yes},
+		"the installer's capitals":      {"Talos-v1.14.1.efi", BootEntries{Booted: running}, fact.Yes},
+		"another version":               {"Talos-v1.14.2.efi", BootEntries{Booted: running}, fact.No},
+		"another install of a version":  {"Talos-v1.14.1~1.efi", BootEntries{Booted: running}, fact.No},
+		"left over from before a kexec": {"Talos-v1.14.1.efi", BootEntries{Booted: older}, fact.Unknown},
+		"a pattern":                     {"Talos-*", BootEntries{Booted: running, Listed: running}, fact.Unknown},
+		"GRUB":                          {"", BootEntries{}, fact.Unknown},
+		"set in the menu":               {running, BootEntries{Selected: running}, fact.Yes},
+		"set in the menu, then kexec":   {running, BootEntries{Selected: twin, Kexec: true}, fact.Yes},
+		"set in the menu, not started":  {running, BootEntries{Selected: twin}, fact.No},
+		"a reset entry":                 {running + "@reset-maintenance", BootEntries{Selected: running}, fact.No},
+		"no variable and no list":       {"", BootEntries{Booted: running}, fact.Unknown},
+		"no variable, first entry":      {"", BootEntries{Booted: running, Listed: running + " " + older}, fact.Yes},
+		"no variable, second entry":     {"", BootEntries{Booted: running, Listed: newer + " " + running}, fact.No},
+		"no file":                       {"Talos-v1.14.2.efi", BootEntries{Booted: running, Listed: running, DefaultRewritten: fact.No}, fact.Yes},
+		"no file, after a kexec":        {"Talos-v1.14.2.efi", BootEntries{Booted: newer, Selected: running, Listed: running, DefaultRewritten: fact.No, Kexec: true}, fact.Yes},
+		"no file, second entry":         {"Talos-v1.12.0.efi", BootEntries{Booted: running, Listed: newer + " " + running, DefaultRewritten: fact.No}, fact.No},
+		"installed during this boot":    {"Talos-v1.14.2.efi", BootEntries{Booted: running, Listed: running, DefaultRewritten: fact.Yes}, fact.No},
+		"perhaps installed":             {"Talos-v1.14.2.efi", BootEntries{Booted: running, Listed: running}, fact.No},
+		"preferred":                     {"", BootEntries{Booted: running, Preferred: running, Listed: newer + " " + running}, fact.Yes},
+		"another is preferred":          {"Talos-v1.14.1.efi", BootEntries{Booted: running, Preferred: older, Listed: running + " " + older}, fact.No},
+		"a deleted one is preferred":    {"Talos-v1.14.1.efi", BootEntries{Booted: running, Preferred: older, Listed: running}, fact.Yes},
 	} {
 		text, err := decodeVariable(efiVariable(c.variable))
 		require.NoError(t, err)
@@ -64,8 +66,8 @@ func TestRunningEntryTitle(t *testing.T) {
 }
 
 func TestSystemdBoot_FailedReadIsNotGRUB(t *testing.T) {
-	require.Equal(t, Unknown, BootEntries{Unread: true}.SystemdBoot(No))
-	require.Equal(t, No, BootEntries{}.SystemdBoot(No))
+	require.Equal(t, fact.Unknown, BootEntries{Unread: true}.SystemdBoot(fact.No))
+	require.Equal(t, fact.No, BootEntries{}.SystemdBoot(fact.No))
 }
 
 func FuzzParseEntryVariable(f *testing.F) {

@@ -14,7 +14,7 @@ import (
 
 	"ichor.maesh.dev/internal/machineconfig/schematic"
 	"ichor.maesh.dev/internal/machineconfig/talosrelease"
-	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/internal/rule/fact"
 )
 
 // Installation describes what is installed on a machine. No config change alters it.
@@ -24,11 +24,11 @@ type Installation struct {
 	// Schematic is the Image Factory schematic ID; empty for an image built elsewhere.
 	Schematic string
 	// StateEncrypted and EphemeralEncrypted describe the system volumes.
-	StateEncrypted, EphemeralEncrypted Fact
+	StateEncrypted, EphemeralEncrypted fact.Fact
 	// Extensions names the system extensions, separated by commas.
 	Extensions string
 	// SDBoot is No for GRUB. In maintenance mode it is Talos's flag, which BootEntries.SystemdBoot cannot correct.
-	SecureBoot, SDBoot Fact
+	SecureBoot, SDBoot fact.Fact
 	// Dedicated names those of ETCD, CRI, KUBELET and LOG that are partitions, separated by commas.
 	Dedicated string
 	// VolumeDisks names the disks besides the system disk that hold system volumes, separated by commas.
@@ -36,7 +36,7 @@ type Installation struct {
 	// Platform is a name such as metal or nocloud. It is empty if the machine did not report it.
 	Platform string
 	// Boot is known if the image contains its schematic, as those of the Image Factory do.
-	Boot schema.SchematicBoot
+	Boot schematic.Boot
 	// Cmdline is the kernel command line of a configured machine. It can contain tokens, so it must
 	// not be printed.
 	Cmdline string
@@ -61,7 +61,7 @@ func (l *look) installation(ctx context.Context) {
 		l.observation.SystemDisk = kept.systemDisk.Load()
 		return
 	}
-	if l.observation.EphemeralMounted != Yes {
+	if l.observation.EphemeralMounted != fact.Yes {
 		return // Early in a boot, the resources are incomplete.
 	}
 	l.read(ctx, "reading its installation", l.client.limits.read, func(ctx context.Context) (func(*Observation), error) {
@@ -201,7 +201,7 @@ func (s *Session) readInstallation(ctx context.Context) (Installation, error) {
 // NeedsLegacyUpgrade reports whether the machine must use LegacyUpgrade: it predates Install, or
 // boots with GRUB and extraKernelArgs, which Install drops.
 func (o Observation) NeedsLegacyUpgrade() bool {
-	return !talosrelease.AtLeast(o.TalosVersion, "v1.13") || o.Installation.SDBoot != Yes && ReliesOnKernelArgs(o.Active)
+	return !talosrelease.AtLeast(o.TalosVersion, "v1.13") || o.Installation.SDBoot != fact.Yes && ReliesOnKernelArgs(o.Active)
 }
 
 // ReliesOnKernelArgs reports whether a config, which may be nil, adds to GRUB's kernel command

@@ -11,6 +11,7 @@ import (
 
 	"ichor.maesh.dev/internal/machineconfig/kernelsettings"
 	"ichor.maesh.dev/internal/machineconfig/talosrelease"
+	"ichor.maesh.dev/internal/rule/fact"
 )
 
 // A setting that has failed is read in every observation for kernelRetry, as Talos retries it, and
@@ -20,7 +21,7 @@ const kernelRetry = 10 * time.Minute
 // knownKernel is the last read of the settings that one config declares.
 type knownKernel struct {
 	declared    map[string]string
-	found       map[string]Fact
+	found       map[string]fact.Fact
 	since, read time.Time
 }
 
@@ -35,11 +36,11 @@ func (l *look) kernel(ctx context.Context) {
 	if known == nil || !maps.Equal(known.declared, declared) {
 		known = &knownKernel{declared: declared, since: now}
 	}
-	open := slices.ContainsFunc(slices.Collect(maps.Values(known.found)), func(f Fact) bool { return f != Yes })
+	open := slices.ContainsFunc(slices.Collect(maps.Values(known.found)), func(f fact.Fact) bool { return f != fact.Yes })
 	settled := !open || known.read.Sub(known.since) >= kernelRetry && now.Sub(known.read) < kernelRetry
 	switch {
 	case len(declared) == 0:
-		o.Kernel = map[string]Fact{}
+		o.Kernel = map[string]fact.Fact{}
 	case known.found != nil && settled:
 		o.Kernel = known.found
 	default:
@@ -55,10 +56,10 @@ func (l *look) kernel(ctx context.Context) {
 	}
 }
 
-func (s *Session) readKernel(ctx context.Context, declared map[string]string, listsBuiltIn bool) (map[string]Fact, error) {
+func (s *Session) readKernel(ctx context.Context, declared map[string]string, listsBuiltIn bool) (map[string]fact.Fact, error) {
 	platform, err := get[*runtimeres.PlatformMetadata](ctx, s.state, runtimeres.NamespaceName, runtimeres.PlatformMetadataType, runtimeres.PlatformMetadataID)
 	if err == nil && platform.TypedSpec().Platform == "container" {
-		return map[string]Fact{}, nil // The kernel is the host's.
+		return map[string]fact.Fact{}, nil // The kernel is the host's.
 	}
 	params, err := list[*runtimeres.KernelParamStatus](ctx, s.state, runtimeres.NamespaceName, runtimeres.KernelParamStatusType)
 	if err != nil {
@@ -81,15 +82,15 @@ func (s *Session) readKernel(ctx context.Context, declared map[string]string, li
 			current[kernelsettings.OfModule(module.Metadata().ID())] = ""
 		}
 	}
-	found := map[string]Fact{}
+	found := map[string]fact.Fact{}
 	for id, want := range declared {
 		switch value, listed := current[id]; {
 		case listed && value == want:
-			found[id] = Yes
+			found[id] = fact.Yes
 		case kernelsettings.IsModule(id) && !listsBuiltIn:
-			found[id] = Unknown
+			found[id] = fact.Unknown
 		default:
-			found[id] = No
+			found[id] = fact.No
 		}
 	}
 	return found, nil

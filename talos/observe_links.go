@@ -13,12 +13,10 @@ import (
 	"golang.org/x/mod/semver"
 
 	"ichor.maesh.dev/internal/machineconfig/installation/imagename"
+	"ichor.maesh.dev/internal/machineconfig/links"
 	"ichor.maesh.dev/internal/machineconfig/talosrelease"
-	"ichor.maesh.dev/talos/internal/links"
+	"ichor.maesh.dev/internal/rule/fact"
 )
-
-// LinkInventory is the network links of a machine.
-type LinkInventory = links.Inventory
 
 // readLinks reads the network that a config has to fit.
 func (s *Session) readLinks(ctx context.Context) (func(*Observation), error) {
@@ -104,7 +102,7 @@ func (o Observation) resolveLinks(rendered *Rendered) (_ links.Result, _ *links.
 	}
 	inventory.External = inventory.External || configuresNetwork(args)
 	renames := slices.ContainsFunc(args, func(arg string) bool { return strings.HasPrefix(arg, "net.ifnames") })
-	otherKernel = o.Preinstalled != Yes && (renames || semver.MajorMinor(installer.Version) != semver.MajorMinor(o.TalosVersion) || installer.SameSchematic(o.Installation) == No)
+	otherKernel = o.Preinstalled != fact.Yes && (renames || semver.MajorMinor(installer.Version) != semver.MajorMinor(o.TalosVersion) || installer.SameSchematic(o.Installation) == fact.No)
 	return links.Check(rendered.Config, &inventory), &inventory, otherKernel
 }
 

@@ -13,6 +13,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"ichor.maesh.dev/internal/rule/fact"
 )
 
 // lossyState loses the replies for one type of resource.
@@ -47,7 +49,7 @@ func TestObserve_HungEtcdKeepsTheUUID(t *testing.T) {
 		return status.Error(codes.DeadlineExceeded, "the disk hangs")
 	}
 	o := testClient(t).Observe(soon(t), n.target)
-	require.Equal(t, Unknown, o.Etcd.Data)
+	require.Equal(t, fact.Unknown, o.Etcd.Data)
 	require.Equal(t, testUUID, o.UUID)
 }
 

@@ -10,6 +10,8 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config"
 	"github.com/siderolabs/talos/pkg/machinery/resources/k8s"
 	corev1 "k8s.io/api/core/v1"
+
+	"ichor.maesh.dev/internal/rule/fact"
 )
 
 // StaticPod is a control plane component that the machine's active config asks for.
@@ -58,8 +60,8 @@ func (l *look) controlPlane(ctx context.Context) {
 		}
 		return func(o *Observation) { o.StaticPods = pods }, err
 	})
-	l.observation.APIServer = Readyz{Ready: No, Detail: "not checked, because etcd is not healthy"}
-	if l.observation.Etcd.ServiceHealthy != Yes {
+	l.observation.APIServer = Readyz{Ready: fact.No, Detail: "not checked, because etcd is not healthy"}
+	if l.observation.Etcd.ServiceHealthy != fact.Yes {
 		return
 	}
 	l.probe(ctx, "checking its API server", l.client.limits.read, func(ctx context.Context) (func(*Observation), error) {

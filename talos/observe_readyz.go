@@ -20,12 +20,13 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 
 	"ichor.maesh.dev/internal/network/nodeproxy"
+	"ichor.maesh.dev/internal/rule/fact"
 )
 
 // Readyz is the result of asking one control plane's API server for /readyz.
 type Readyz struct {
 	// Ready is Unknown if the server was not asked, or if Blocked is set.
-	Ready Fact
+	Ready fact.Fact
 	// Blocked reports that the network, not the server, prevented the request.
 	Blocked bool
 	// Detail says why Ready is not Yes.
@@ -43,7 +44,7 @@ type readyzProbe struct {
 	tls     *tls.Config
 	dial    func(ctx context.Context, network, address string) (net.Conn, error)
 	// listening asks the node whether the port is open.
-	listening func(context.Context) Fact
+	listening func(context.Context) fact.Fact
 }
 
 func (l *look) readyz(ctx context.Context, active config.Provider) Readyz {
@@ -58,7 +59,7 @@ func (l *look) readyz(ctx context.Context, active config.Provider) Readyz {
 		address:   net.JoinHostPort(l.target.Host(), strconv.Itoa(port)),
 		tls:       l.client.kubernetesTLS(sameIssuer),
 		dial:      nodeproxy.Dialer(readyzDial),
-		listening: func(ctx context.Context) Fact { return l.session.listening(ctx, port) },
+		listening: func(ctx context.Context) fact.Fact { return l.session.listening(ctx, port) },
 	}.check(ctx)
 }
 
@@ -67,8 +68,8 @@ func (p readyzProbe) check(ctx context.Context) Readyz {
 	if err != nil {
 		// A stopped server and a rejecting firewall look the same from outside.
 		listening, refused := p.listening(ctx), errors.Is(err, syscall.ECONNREFUSED)
-		if listening == No || listening == Unknown && refused {
-			return Readyz{Ready: No, Detail: "nothing listens on " + p.address}
+		if listening == fact.No || listening == fact.Unknown && refused {
+			return Readyz{Ready: fact.No, Detail: "nothing listens on " + p.address}
 		}
 		if refused { // The port may have opened since the first attempt.
 			connection, err = p.dial(ctx, "tcp", p.address)
@@ -84,7 +85,7 @@ func (p readyzProbe) check(ctx context.Context) Readyz {
 func (p readyzProbe) get(ctx context.Context, connection net.Conn) Readyz {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+p.address+"/readyz", nil)
 	if err != nil {
-		return Readyz{Ready: No, Detail: err.Error()}
+		return Readyz{Ready: fact.No, Detail: err.Error()}
 	}
 	transport := &http.Transport{
 		DialContext:     func(context.Context, string, string) (net.Conn, error) { return connection, nil },
@@ -96,20 +97,20 @@ func (p readyzProbe) get(ctx context.Context, connection net.Conn) Readyz {
 	var untrusted *tls.CertificateVerificationError
 	switch {
 	case errors.As(err, &untrusted):
-		return Readyz{Ready: No, Detail: "the certificate at " + p.address + " is not valid for this cluster"}
+		return Readyz{Ready: fact.No, Detail: "the certificate at " + p.address + " is not valid for this cluster"}
 	case err != nil:
-		return Readyz{Ready: No, Detail: "no response from " + p.address}
+		return Readyz{Ready: fact.No, Detail: "no response from " + p.address}
 	}
 	defer response.Body.Close()
 	if response.StatusCode != http.StatusOK {
-		return Readyz{Ready: No, Detail: fmt.Sprintf("HTTP %d from %s", response.StatusCode, p.address)}
+		return Readyz{Ready: fact.No, Detail: fmt.Sprintf("HTTP %d from %s", response.StatusCode, p.address)}
 	}
 	// Reading the body frees the connection for the next request.
 	_, _ = io.Copy(io.Discard, io.LimitReader(response.Body, maxProbeBody))
 	response.Body.Close()
 	request = request.Clone(ctx)
 	request.URL.Path = "/version"
-	return Readyz{Ready: Yes, Version: serverVersion(transport, request)}
+	return Readyz{Ready: fact.Yes, Version: serverVersion(transport, request)}
 }
 
 const maxProbeBody = 4 << 10
@@ -128,7 +129,7 @@ func serverVersion(transport http.RoundTripper, request *http.Request) string {
 }
 
 // listening reports whether the node listens on a TCP port at an address other than loopback.
-func (s *Session) listening(ctx context.Context, port int) Fact {
+func (s *Session) listening(ctx context.Context, port int) fact.Fact {
 	reply, err := s.machine.Netstat(ctx, &machineapi.NetstatRequest{
 		Filter:  machineapi.NetstatRequest_LISTENING,
 		Feature: &machineapi.NetstatRequest_Feature{},

@@ -10,10 +10,12 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/internal/rule/fact"
 )
 
 func TestReadyzProbe_Response(t *testing.T) {
-	for code, want := range map[int]Fact{http.StatusOK: Yes, http.StatusInternalServerError: No, http.StatusUnauthorized: No} {
+	for code, want := range map[int]fact.Fact{http.StatusOK: fact.Yes, http.StatusInternalServerError: fact.No, http.StatusUnauthorized: fact.No} {
 		server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(code) }))
 		probe := readyzProbe{address: server.Listener.Addr().String(), dial: (&net.Dialer{}).DialContext}
 		require.Contains(t, probe.check(t.Context()).Detail, "not valid for this cluster")
@@ -27,21 +29,21 @@ func TestReadyzProbe_Response(t *testing.T) {
 func TestReadyzProbe_TellsFirewallFromStoppedServer(t *testing.T) {
 	for _, c := range []struct {
 		dial      error
-		listening Fact
+		listening fact.Fact
 		blocked   bool
 	}{
-		{syscall.ECONNREFUSED, No, false},
-		{syscall.ECONNREFUSED, Unknown, false},
-		{syscall.ECONNREFUSED, Yes, true},
-		{os.ErrDeadlineExceeded, No, false},
-		{os.ErrDeadlineExceeded, Unknown, true},
-		{os.ErrDeadlineExceeded, Yes, true},
+		{syscall.ECONNREFUSED, fact.No, false},
+		{syscall.ECONNREFUSED, fact.Unknown, false},
+		{syscall.ECONNREFUSED, fact.Yes, true},
+		{os.ErrDeadlineExceeded, fact.No, false},
+		{os.ErrDeadlineExceeded, fact.Unknown, true},
+		{os.ErrDeadlineExceeded, fact.Yes, true},
 	} {
 		got := readyzProbe{
 			dial:      func(context.Context, string, string) (net.Conn, error) { return nil, c.dial },
-			listening: func(context.Context) Fact { return c.listening },
+			listening: func(context.Context) fact.Fact { return c.listening },
 		}.check(t.Context())
 		require.Equal(t, c.blocked, got.Blocked, "%+v", c)
-		require.Equal(t, !c.blocked, got.Ready == No, "%+v", c)
+		require.Equal(t, !c.blocked, got.Ready == fact.No, "%+v", c)
 	}
 }

@@ -20,6 +20,8 @@ import (
 	configres "github.com/siderolabs/talos/pkg/machinery/resources/config"
 	"github.com/siderolabs/talos/pkg/machinery/resources/k8s"
 	"github.com/siderolabs/talos/pkg/machinery/resources/network"
+
+	"ichor.maesh.dev/internal/rule/fact"
 )
 
 func fixedClock(now time.Time) *clocktesting.FakePassiveClock {
@@ -67,17 +69,17 @@ func TestAConfiguredMachineIsSeenWhole(t *testing.T) {
 	require.Equal(t, "controlplane", o.MachineType)
 	require.Equal(t, rendered.Digest, o.ActiveDigest)
 	require.Equal(t, staged.Digest, o.PersistentDigest)
-	require.Equal(t, Yes, o.EphemeralMounted)
-	require.Equal(t, Yes, o.NodeReady)
-	require.Equal(t, No, o.Unschedulable)
+	require.Equal(t, fact.Yes, o.EphemeralMounted)
+	require.Equal(t, fact.Yes, o.NodeReady)
+	require.Equal(t, fact.No, o.Unschedulable)
 	require.Equal(t, []DiscoveredMember{{Name: "cp-2", Addresses: []string{"10.0.0.12"}, MachineType: "controlplane"}}, o.Discovery)
-	require.Equal(t, Yes, o.Etcd.Data)
+	require.Equal(t, fact.Yes, o.Etcd.Data)
 	require.Equal(t, "Running", o.Etcd.Service)
-	require.Equal(t, Yes, o.Etcd.ServiceHealthy)
+	require.Equal(t, fact.Yes, o.Etcd.ServiceHealthy)
 	require.EqualValues(t, 1, o.Etcd.MemberID)
 	require.Len(t, o.Etcd.Members, 2)
 	require.Empty(t, o.Etcd.MembersProblem)
-	require.Equal(t, Unknown, o.Services[1].Healthy, "a service without a check is neither healthy nor not")
+	require.Equal(t, fact.Unknown, o.Services[1].Healthy, "a service without a check is neither healthy nor not")
 
 	admin := map[string]bool{}
 	for _, call := range n.seen() {
@@ -115,7 +117,7 @@ func TestAMachineInMaintenanceIsSeenWithItsDisks(t *testing.T) {
 	require.Empty(t, o.BootID)
 	require.Nil(t, o.Active)
 	require.Equal(t, "maintenance", o.Stage)
-	require.Equal(t, Unknown, o.Etcd.Data, "maintenance says nothing about data")
+	require.Equal(t, fact.Unknown, o.Etcd.Data, "maintenance says nothing about data")
 	require.Equal(t, []Disk{
 		{Path: "/dev/nvme0n1", Size: 20 << 30, Model: "Disk"},
 		{Path: "/dev/sda", Size: 10 << 30, Model: "Disk", Contents: []string{"partition EPHEMERAL xfs"}},

@@ -21,6 +21,7 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	"ichor.maesh.dev/internal/helper/xslices"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/schema"
 )
 
@@ -274,30 +275,30 @@ func (s *Session) alarms(ctx context.Context) ([]EtcdAlarm, error) {
 
 // EtcdData reports whether the machine has etcd member data. See [EtcdObservation.Data] for when
 // the result is No.
-func (s *Session) EtcdData(ctx context.Context) (Fact, error) {
+func (s *Session) EtcdData(ctx context.Context) (fact.Fact, error) {
 	if s.maintenance {
-		return Unknown, nil
+		return fact.Unknown, nil
 	}
 	stage, err := s.stage(ctx)
 	if err != nil {
-		return Unknown, s.failed("reading its stage", err)
+		return fact.Unknown, s.failed("reading its stage", err)
 	}
 	data, err := s.etcdData(ctx, stage.Name)
 	return data, s.failed("checking for etcd data", err)
 }
 
 // etcdData looks before and after: a machine may leave its stage while it is being asked.
-func (s *Session) etcdData(ctx context.Context, stage string) (Fact, error) {
+func (s *Session) etcdData(ctx context.Context, stage string) (fact.Fact, error) {
 	there, err := s.exists(ctx, "/var/lib/etcd/member")
 	if err != nil || there {
 		return factOf(there, err), err
 	}
 	if !dataStage(stage) {
-		return Unknown, nil
+		return fact.Unknown, nil
 	}
 	mounted, err := s.etcdMounted(ctx)
 	if err != nil || !mounted {
-		return Unknown, err
+		return fact.Unknown, err
 	}
 	// The volume may have been mounted since the first check.
 	if there, err = s.exists(ctx, "/var/lib/etcd/member"); err != nil || there {
@@ -305,19 +306,19 @@ func (s *Session) etcdData(ctx context.Context, stage string) (Fact, error) {
 	}
 	after, err := s.stage(ctx)
 	if err != nil || !dataStage(after.Name) {
-		return Unknown, err
+		return fact.Unknown, err
 	}
-	return No, nil
+	return fact.No, nil
 }
 
-func factOf(yes bool, err error) Fact {
+func factOf(yes bool, err error) fact.Fact {
 	switch {
 	case err != nil:
-		return Unknown
+		return fact.Unknown
 	case yes:
-		return Yes
+		return fact.Yes
 	}
-	return No
+	return fact.No
 }
 
 // dataStage says whether "no such file" can be believed in that stage.

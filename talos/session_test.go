@@ -17,6 +17,8 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/api/common"
 	machineapi "github.com/siderolabs/talos/pkg/machinery/api/machine"
 	"github.com/siderolabs/talos/pkg/machinery/resources/block"
+
+	"ichor.maesh.dev/internal/rule/fact"
 )
 
 func TestASessionReadsTheMachine(t *testing.T) {
@@ -103,7 +105,7 @@ func TestMaintenanceTakesAFirstConfigAndNothingElse(t *testing.T) {
 	require.Empty(t, n.seen())
 	data, err := session.EtcdData(soon(t))
 	require.NoError(t, err)
-	require.Equal(t, Unknown, data)
+	require.Equal(t, fact.Unknown, data)
 	active, persistent, err := session.Configs(soon(t))
 	require.NoError(t, err)
 	require.Nil(t, active)
@@ -266,7 +268,7 @@ func TestEndlessFileNamesEndTheLook(t *testing.T) {
 	}
 	data, err := dialed(t, n, RoleReader).EtcdData(soon(t))
 	require.NoError(t, err)
-	require.Equal(t, Yes, data)
+	require.Equal(t, fact.Yes, data)
 	select {
 	case <-ended:
 	case <-time.After(3 * time.Minute):
@@ -282,23 +284,23 @@ func TestDataIsAbsentOnlyWhereThatCanBeBelieved(t *testing.T) {
 		phase   block.VolumePhase
 		mounted bool
 		answer  error
-		want    Fact
+		want    fact.Fact
 		failed  bool
 	}{
-		{"running, mounted, no such file", "running", block.VolumePhaseReady, true, status.Error(codes.Unknown, missing), No, false},
-		{"booting, mounted, no such file", "booting", block.VolumePhaseReady, true, status.Error(codes.Unknown, missing), No, false},
-		{"running, mounted, a file", "running", block.VolumePhaseReady, true, nil, Yes, false},
-		{"resetting, a file", "resetting", block.VolumePhaseClosed, false, nil, Yes, false},
-		{"not mounted yet", "booting", block.VolumePhaseReady, false, status.Error(codes.Unknown, missing), Unknown, false},
-		{"not located yet", "booting", block.VolumePhaseWaiting, true, status.Error(codes.Unknown, missing), Unknown, false},
-		{"rebooting", "rebooting", block.VolumePhaseReady, true, status.Error(codes.Unknown, missing), Unknown, false},
-		{"resetting", "resetting", block.VolumePhaseReady, true, status.Error(codes.Unknown, missing), Unknown, false},
-		{"installing", "installing", block.VolumePhaseReady, true, status.Error(codes.Unknown, missing), Unknown, false},
-		{"upgrading", "upgrading", block.VolumePhaseReady, true, status.Error(codes.Unknown, missing), Unknown, false},
-		{"maintenance", "maintenance", block.VolumePhaseReady, true, status.Error(codes.Unknown, missing), Unknown, false},
-		{"another error", "running", block.VolumePhaseReady, true, status.Error(codes.Unknown, "permission denied"), Unknown, true},
-		{"another file is missing", "running", block.VolumePhaseReady, true, status.Error(codes.Unknown, "lstat /var: no such file or directory"), Unknown, true},
-		{"the same words with another code", "running", block.VolumePhaseReady, true, status.Error(codes.Unavailable, missing), Unknown, true},
+		{"running, mounted, no such file", "running", block.VolumePhaseReady, true, status.Error(codes.Unknown, missing), fact.No, false},
+		{"booting, mounted, no such file", "booting", block.VolumePhaseReady, true, status.Error(codes.Unknown, missing), fact.No, false},
+		{"running, mounted, a file", "running", block.VolumePhaseReady, true, nil, fact.Yes, false},
+		{"resetting, a file", "resetting", block.VolumePhaseClosed, false, nil, fact.Yes, false},
+		{"not mounted yet", "booting", block.VolumePhaseReady, false, status.Error(codes.Unknown, missing), fact.Unknown, false},
+		{"not located yet", "booting", block.VolumePhaseWaiting, true, status.Error(codes.Unknown, missing), fact.Unknown, false},
+		{"rebooting", "rebooting", block.VolumePhaseReady, true, status.Error(codes.Unknown, missing), fact.Unknown, false},
+		{"resetting", "resetting", block.VolumePhaseReady, true, status.Error(codes.Unknown, missing), fact.Unknown, false},
+		{"installing", "installing", block.VolumePhaseReady, true, status.Error(codes.Unknown, missing), fact.Unknown, false},
+		{"upgrading", "upgrading", block.VolumePhaseReady, true, status.Error(codes.Unknown, missing), fact.Unknown, false},
+		{"maintenance", "maintenance", block.VolumePhaseReady, true, status.Error(codes.Unknown, missing), fact.Unknown, false},
+		{"another error", "running", block.VolumePhaseReady, true, status.Error(codes.Unknown, "permission denied"), fact.Unknown, true},
+		{"another file is missing", "running", block.VolumePhaseReady, true, status.Error(codes.Unknown, "lstat /var: no such file or directory"), fact.Unknown, true},
+		{"the same words with another code", "running", block.VolumePhaseReady, true, status.Error(codes.Unavailable, missing), fact.Unknown, true},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			n := configuredNode(t)
@@ -326,7 +328,7 @@ func TestAStageThatIsLeftMeanwhileIsNotBelieved(t *testing.T) {
 	}
 	data, err := dialed(t, n, RoleReader).EtcdData(soon(t))
 	require.NoError(t, err)
-	require.Equal(t, Unknown, data)
+	require.Equal(t, fact.Unknown, data)
 }
 
 // TestAWipeOfEphemeralTakesEtcdsOwnPartitionToo: from Talos 1.14 on etcd's data may have one, and would outlive the wipe that is to end it.

@@ -9,6 +9,8 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/config"
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 	"github.com/siderolabs/talos/pkg/machinery/resources/block"
+
+	"ichor.maesh.dev/internal/rule/fact"
 )
 
 // volume reads a volume's status. It returns nil if the machine has no such volume.
@@ -89,10 +91,10 @@ func (s *Session) mountedVolumes(ctx context.Context) (map[string]bool, error) {
 	return mounted, err
 }
 
-func (s *Session) encrypted(ctx context.Context, id string) (Fact, error) {
+func (s *Session) encrypted(ctx context.Context, id string) (fact.Fact, error) {
 	volume, err := s.volume(ctx, id)
 	if volume == nil {
-		return Unknown, err
+		return fact.Unknown, err
 	}
 	return factOf(volume.EncryptionProvider != block.EncryptionProviderNone, nil), nil
 }

@@ -8,6 +8,8 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/resources/block"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc"
+
+	"ichor.maesh.dev/internal/rule/fact"
 )
 
 func TestEtcdData_UnknownUntilDedicatedVolumeIsMounted(t *testing.T) {
@@ -16,7 +18,7 @@ func TestEtcdData_UnknownUntilDedicatedVolumeIsMounted(t *testing.T) {
 		return fmt.Errorf("lstat %s: no such file or directory", request.GetRoot())
 	}
 	session := dialed(t, n, RoleReader)
-	data := func() Fact {
+	data := func() fact.Fact {
 		fact, err := session.EtcdData(soon(t))
 		require.NoError(t, err)
 		return fact
@@ -25,12 +27,12 @@ func TestEtcdData_UnknownUntilDedicatedVolumeIsMounted(t *testing.T) {
 		volume := block.NewVolumeStatus(block.NamespaceName, id)
 		volume.TypedSpec().Type, volume.TypedSpec().Phase = block.VolumeTypePartition, block.VolumePhaseReady
 		n.put(volume)
-		require.Equal(t, Unknown, data(), id)
+		require.Equal(t, fact.Unknown, data(), id)
 
 		mount := block.NewMountStatus(block.NamespaceName, id)
 		mount.TypedSpec().Spec.VolumeID = id
 		n.put(mount)
-		require.Equal(t, No, data(), id)
+		require.Equal(t, fact.No, data(), id)
 	}
 }
 

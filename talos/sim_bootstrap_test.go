@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/talos"
 )
 
@@ -16,7 +17,7 @@ func TestBootstrap_WaitsForAnAddressOutsideTheNetworks(t *testing.T) {
 	r.cluster.Spec.Network.ServiceSubnets = []string{"127.0.40.0/24"}
 	r.configure(n, r.render(n))
 	waits := func(o talos.Observation) bool {
-		return o.Etcd.Data == talos.No && o.Etcd.Service == "Waiting" && strings.HasSuffix(o.Etcd.ServiceMessage, "for etcd spec")
+		return o.Etcd.Data == fact.No && o.Etcd.Service == "Waiting" && strings.HasSuffix(o.Etcd.ServiceMessage, "for etcd spec")
 	}
 	r.seen(n, "waits for its spec", waits)
 	require.NoError(t, r.session(n).Bootstrap(r.soon()))

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/internal/testing/talossim"
 	"ichor.maesh.dev/talos"
 )
@@ -22,7 +23,7 @@ func TestObserve_CrashLoopWithoutPodStatusAndVolumes(t *testing.T) {
 	r.configure(n, r.render(n, volume("data", "system_disk"), volume("fast", "!system_disk"),
 		map[string]any{"apiVersion": "v1alpha1", "kind": "VolumeConfig", "name": "EPHEMERAL", "provisioning": map[string]any{"maxSize": "10GiB"}},
 		map[string]any{"cluster": map[string]any{"apiServer": map[string]any{"extraArgs": map[string]any{"no-such-flag": "x"}}}}))
-	r.seen(n, "awaits the bootstrap", func(o talos.Observation) bool { return o.Etcd.Data == talos.No && o.Etcd.Service == "Preparing" })
+	r.seen(n, "awaits the bootstrap", func(o talos.Observation) bool { return o.Etcd.Data == fact.No && o.Etcd.Service == "Preparing" })
 	require.NoError(t, r.session(n).Bootstrap(r.soon()))
 
 	o := r.seen(n, "shows the crash loop", func(o talos.Observation) bool {

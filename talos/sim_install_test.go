@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/internal/testing/talossim"
 	"ichor.maesh.dev/internal/testing/talossim/world"
 	"ichor.maesh.dev/talos"
@@ -28,7 +29,7 @@ func TestBootstrap_DuringPullReplacesTheService(t *testing.T) {
 	r.farm.SetImage("etcd:v3.6.12", world.Image{PullTime: 1000 * time.Hour})
 	r.configure(n, r.render(n))
 	loaded := func() time.Time {
-		o := r.seen(n, "pulls etcd", func(o talos.Observation) bool { return o.Etcd.Service == "Preparing" && o.Etcd.Data == talos.No })
+		o := r.seen(n, "pulls etcd", func(o talos.Observation) bool { return o.Etcd.Service == "Preparing" && o.Etcd.Data == fact.No })
 		service, _ := talos.ServiceNamed(o.Services, "etcd")
 		return service.Loaded
 	}
@@ -77,7 +78,7 @@ func TestFirstInstall_Fails(t *testing.T) {
 		r.configure(n, r.render(n))
 		o := r.seen(n, "shows the error", func(o talos.Observation) bool { return o.Unattended.Error != "" && o.Stage == "booting" })
 		require.Equal(t, talos.UnattendedInstall{Pending: true, Error: "failed to detect bootloader: input/output error"}, o.Unattended)
-		require.Equal(t, talos.Unknown, o.Etcd.Data)
+		require.Equal(t, fact.Unknown, o.Etcd.Data)
 		r.farm.SetImage(":v1.14.1", world.Image{})
 		r.awaitEmptyEtcd(n, o.BootID)
 		o = r.client.Observe(t.Context(), r.target(n))
@@ -89,7 +90,7 @@ func TestFirstInstall_Fails(t *testing.T) {
 		r.farm.SetImage(":v1.14.1", world.Image{Fault: world.FailsLate})
 		r.configure(n, r.render(n))
 		o := r.seen(n, "claims to be installed", func(o talos.Observation) bool {
-			return o.EphemeralMounted == talos.Yes && o.Active != nil && !o.Installing()
+			return o.EphemeralMounted == fact.Yes && o.Active != nil && !o.Installing()
 		})
 		require.Equal(t, o.ActiveDigest, o.PersistentDigest, "it has not booted from its disk")
 	})
@@ -116,7 +117,7 @@ func TestUpgrade_FailuresOnGRUB(t *testing.T) {
 	broken, boot := r.pull(n, "v1.13.7"), n.BootID()
 	require.ErrorIs(t, r.legacyUpgrade(n, broken), talos.ErrInstallFailed)
 	o := r.readyAfter(n, boot)
-	require.Equal(t, talos.No, o.HasKernelArgs())
+	require.Equal(t, fact.No, o.HasKernelArgs())
 
 	r.farm.SetImage(":v1.13.7", world.Image{})
 	cached, err := r.session(n).PullImage(r.soon(), talos.SystemImages, installer+":v1.13.7")
@@ -126,7 +127,7 @@ func TestUpgrade_FailuresOnGRUB(t *testing.T) {
 	require.NotEqual(t, broken, repaired)
 	require.NoError(t, r.legacyUpgrade(n, repaired))
 	o = r.readyAfter(n, o.BootID)
-	require.Equal(t, talos.Yes, o.HasKernelArgs())
+	require.Equal(t, fact.Yes, o.HasKernelArgs())
 
 	r.farm.SetImage(":v1.13.8", world.Image{Fault: world.Unbootable})
 	r.install(n, "v1.13.8")

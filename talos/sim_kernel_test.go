@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/internal/testing/talossim"
 	"ichor.maesh.dev/talos"
 )
@@ -19,10 +20,10 @@ func TestObserve_KernelSettings(t *testing.T) {
 		"sysfs":   map[string]any{"kernel.mm.ksm.run": "1"},
 		"kernel":  map[string]any{"modules": []any{map[string]any{"name": "nvme-tcp"}, map[string]any{"name": "overlay"}}},
 	}}))
-	o := r.seen(n, "shows its settings", func(o talos.Observation) bool { return o.Kernel["module nvme_tcp"] == talos.Yes })
-	require.Equal(t, map[string]talos.Fact{
-		"sysctl vm.swappiness": talos.Yes, "sysctl vm.max_map_cuont": talos.No, "sysfs kernel.mm.ksm.run": talos.Yes,
-		"module nvme_tcp": talos.Yes, "module overlay": talos.Unknown,
+	o := r.seen(n, "shows its settings", func(o talos.Observation) bool { return o.Kernel["module nvme_tcp"] == fact.Yes })
+	require.Equal(t, map[string]fact.Fact{
+		"sysctl vm.swappiness": fact.Yes, "sysctl vm.max_map_cuont": fact.No, "sysfs kernel.mm.ksm.run": fact.Yes,
+		"module nvme_tcp": fact.Yes, "module overlay": fact.Unknown,
 	}, o.Kernel)
 
 	values, err := r.session(n).KernelValues(r.soon(), []string{"sysctl vm.swappiness", "sysctl vm.max_map_cuont", "sysfs kernel.mm.ksm.run"})

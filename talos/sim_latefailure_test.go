@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/internal/testing/talossim/world"
 	"ichor.maesh.dev/talos"
 )
@@ -19,7 +20,7 @@ func TestInstall_LateFailureChangesTheDefaultEntry(t *testing.T) {
 	require.NoError(t, n.BootOtherEntry(false))
 	after := r.readyAfter(n, before.BootID)
 	require.Equal(t, "v1.13.6", after.TalosVersion)
-	require.Equal(t, talos.No, after.RunsDefaultEntry())
+	require.Equal(t, fact.No, after.RunsDefaultEntry())
 
 	// The next install keeps the broken default entry, so nothing that boots is left.
 	r.farm.SetImage(":v1.13.8", world.Image{Fault: world.Unbootable})
@@ -49,8 +50,8 @@ func TestObserve_DefaultEntrySetInTheMenu(t *testing.T) {
 	for _, after := range []string{"the firmware", "a kexec"} {
 		o := r.readyAfter(n, boot)
 		require.Empty(t, o.BootEntries.Booted, after)
-		require.Equal(t, talos.Yes, o.Installation.SDBoot, after)
-		require.Equal(t, talos.Yes, o.RunsDefaultEntry(), after)
+		require.Equal(t, fact.Yes, o.Installation.SDBoot, after)
+		require.Equal(t, fact.Yes, o.RunsDefaultEntry(), after)
 		boot = o.BootID
 		require.NoError(t, r.session(n).Reboot(r.soon(), talos.RebootDefault))
 	}
@@ -60,7 +61,7 @@ func TestObserve_DefaultEntryWithoutAFile(t *testing.T) {
 	r, n := runningRig(t, "127.0.40.184", "v1.14.1", "v1.14")
 	boot := n.BootID()
 	require.NoError(t, n.KeepForeignDefault("Talos-v1.12.0.efi"))
-	require.Equal(t, talos.Yes, r.readyAfter(n, boot).RunsDefaultEntry())
+	require.Equal(t, fact.Yes, r.readyAfter(n, boot).RunsDefaultEntry())
 
 	r.install(n, "v1.14.2")
 	o := r.readyAfter(n, boot)

@@ -8,6 +8,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/machineconfig/schematic"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/internal/testing/talossim"
 	"ichor.maesh.dev/internal/testing/talossim/world"
 	"ichor.maesh.dev/schema"
@@ -31,7 +33,7 @@ func TestInstall_TakesThePlatformFromTheImage(t *testing.T) {
 	r.configure(n, r.render(n))
 	o := r.seen(n, "is installed", func(o talos.Observation) bool { return o.Installation.Schematic != "" })
 	require.Equal(t, "metal", o.Installation.Platform)
-	require.Equal(t, schema.SchematicBoot{Known: true, Overlay: "rpi_generic", KernelArgs: "quiet"}, o.Installation.Boot)
-	require.Equal(t, talos.Yes, o.Installation.HasSchematicArgs())
+	require.Equal(t, schematic.Boot{Known: true, Overlay: "rpi_generic", KernelArgs: "quiet"}, o.Installation.Boot)
+	require.Equal(t, fact.Yes, o.Installation.HasSchematicArgs())
 	require.Equal(t, "/dev/sda", o.SystemDisk.Path)
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/internal/testing/talossim"
 	"ichor.maesh.dev/internal/testing/tier"
@@ -119,11 +120,11 @@ func TestASimulatedMachineFromNothingToEtcdAndBack(t *testing.T) {
 	require.Equal(t, "maintenance", o.Stage)
 	require.NotEmpty(t, o.Disks)
 	require.Empty(t, o.Disks[0].Contents)
-	require.Equal(t, talos.Unknown, o.Etcd.Data, "no such file in maintenance says nothing")
+	require.Equal(t, fact.Unknown, o.Etcd.Data, "no such file in maintenance says nothing")
 
 	rendered := r.render(n)
 	r.configure(n, rendered)
-	o = r.seen(n, "is configured, and has no data", func(o talos.Observation) bool { return o.Mode == talos.ModeConfigured && o.Etcd.Data == talos.No })
+	o = r.seen(n, "is configured, and has no data", func(o talos.Observation) bool { return o.Mode == talos.ModeConfigured && o.Etcd.Data == fact.No })
 	require.Equal(t, "booting", o.Stage)
 	require.Equal(t, rendered.Digest, o.ActiveDigest)
 	require.Empty(t, o.PersistentDigest, "a machine that booted from its disk shows no stored config")
@@ -134,7 +135,7 @@ func TestASimulatedMachineFromNothingToEtcdAndBack(t *testing.T) {
 
 	require.Eventually(t, func() bool { return r.session(n).Bootstrap(r.soon()) == nil }, 3*time.Minute, 50*time.Millisecond)
 	o = r.seen(n, "has joined", func(o talos.Observation) bool {
-		return o.Etcd.Data == talos.Yes && len(o.Etcd.Members) == 1 && o.Etcd.ServiceHealthy == talos.Yes && o.Stage == "running" && o.Ready
+		return o.Etcd.Data == fact.Yes && len(o.Etcd.Members) == 1 && o.Etcd.ServiceHealthy == fact.Yes && o.Stage == "running" && o.Ready
 	})
 	require.Equal(t, o.Etcd.MemberID, o.Etcd.Members[0].ID)
 	require.Equal(t, n.Name(), o.Etcd.Members[0].Name)
@@ -148,7 +149,7 @@ func TestASimulatedMachineFromNothingToEtcdAndBack(t *testing.T) {
 	before := o.BootID
 	require.NoError(t, r.session(n).Reset(r.soon(), talos.ResetRequest{Partitions: []string{"EPHEMERAL"}, Reboot: true}))
 	o = r.seen(n, "came back without data", func(o talos.Observation) bool {
-		return o.BootID != "" && o.BootID != before && o.Etcd.Data == talos.No
+		return o.BootID != "" && o.BootID != before && o.Etcd.Data == fact.No
 	})
 	require.Equal(t, rendered.Digest, o.ActiveDigest, "the config stays")
 }
@@ -158,7 +159,7 @@ func TestConfigsTravelAsTheirModeSays(t *testing.T) {
 	n := r.farm.Nodes()[0]
 	first := r.render(n)
 	r.configure(n, first)
-	r.seen(n, "runs the first config", func(o talos.Observation) bool { return o.ActiveDigest == first.Digest && o.Etcd.Data == talos.No })
+	r.seen(n, "runs the first config", func(o talos.Observation) bool { return o.ActiveDigest == first.Digest && o.Etcd.Data == fact.No })
 	live := r.render(n, map[string]any{"machine": map[string]any{"sysctls": map[string]any{"vm.overcommit_memory": "1"}}})
 	reboot, _, err := talos.NeedsReboot(first.Config, live.Config)
 	require.NoError(t, err)
@@ -202,7 +203,7 @@ func TestAMachineThatIsCutOffIsUnknownAndSeenAgainLater(t *testing.T) {
 	r.seen(cp, "is configured", func(o talos.Observation) bool { return o.Mode == talos.ModeConfigured && o.Problem == "" })
 	o := r.seen(worker, "is configured", func(o talos.Observation) bool { return o.Mode == talos.ModeConfigured && o.Problem == "" })
 	require.Equal(t, "worker", o.MachineType)
-	require.Equal(t, talos.Unknown, o.Etcd.Data, "a worker's etcd is not asked for")
+	require.Equal(t, fact.Unknown, o.Etcd.Data, "a worker's etcd is not asked for")
 	require.Empty(t, o.Etcd.MembersProblem)
 
 	require.NoError(t, cp.PowerOff())

@@ -20,6 +20,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/internal/testing/talossim"
 	"ichor.maesh.dev/internal/testing/talossim/safety"
 	"ichor.maesh.dev/internal/testing/talossim/world"
@@ -47,7 +48,7 @@ func (r *rig) awaitEmptyEtcd(n *talossim.Node, oldBoot string) {
 func (r *rig) readyAfter(n *talossim.Node, oldBoot string) talos.Observation {
 	r.t.Helper()
 	return r.seen(n, "is ready", func(o talos.Observation) bool {
-		return o.BootID != oldBoot && o.Problem == "" && o.Stage == "running" && o.Ready && o.APIServer.Ready == talos.Yes
+		return o.BootID != oldBoot && o.Problem == "" && o.Stage == "running" && o.Ready && o.APIServer.Ready == fact.Yes
 	})
 }
 
@@ -103,7 +104,7 @@ func TestUpgrade_FromTalos112To114(t *testing.T) {
 		"extraKernelArgs": []string{"quiet"}, "grubUseUKICmdline": false,
 	}}}).Config
 	require.False(t, o.NeedsLegacyUpgrade(), "systemd-boot ignores the arguments")
-	o.Installation.SDBoot = talos.No
+	o.Installation.SDBoot = fact.No
 	require.True(t, o.NeedsLegacyUpgrade())
 
 	schematic := strings.Repeat("a", 64)
@@ -113,7 +114,7 @@ func TestUpgrade_FromTalos112To114(t *testing.T) {
 	require.Equal(t, []string{"v1.14.1", "v3.7.1", "v3.7.0"}, []string{o.TalosVersion, o.Etcd.Version, o.Etcd.StorageVersion})
 	require.Equal(t, talos.Installation{
 		Known: true, Schematic: schematic, Extensions: "iscsi-tools, zfs", Platform: "metal",
-		SecureBoot: talos.No, SDBoot: talos.Yes, StateEncrypted: talos.No, EphemeralEncrypted: talos.No, Cmdline: "talos.platform=metal",
+		SecureBoot: fact.No, SDBoot: fact.Yes, StateEncrypted: fact.No, EphemeralEncrypted: fact.No, Cmdline: "talos.platform=metal",
 	}, o.Installation)
 	require.Equal(t, "powercycle", n.Accepted("Reboot")[0].Request["mode"])
 
@@ -166,7 +167,7 @@ func TestInstall_FaultyImages(t *testing.T) {
 	r.install(n, "v1.13.9")
 	r.reboot(n)
 	r.seen(n, "is not ready", func(o talos.Observation) bool {
-		return o.TalosVersion == "v1.13.9" && o.APIServer.Ready == talos.Yes && o.NodeReady == talos.No
+		return o.TalosVersion == "v1.13.9" && o.APIServer.Ready == fact.Yes && o.NodeReady == fact.No
 	})
 	require.False(t, n.KubeletUp())
 
@@ -303,7 +304,7 @@ func TestMaintenance_OlderReleases(t *testing.T) {
 	for _, n := range r.farm.Nodes() {
 		o := r.seen(n, "is in maintenance", func(o talos.Observation) bool { return o.Mode == talos.ModeMaintenance && o.Problem == "" })
 		require.Equal(t, n.Spec().TalosVersion, o.TalosVersion)
-		require.Equal(t, n.Spec().Installed, o.Preinstalled == talos.Yes)
+		require.Equal(t, n.Spec().Installed, o.Preinstalled == fact.Yes)
 		session, err := r.client.DialMaintenance(r.soon(), r.target(n), o.Fingerprint)
 		require.NoError(t, err)
 		defer session.Close()

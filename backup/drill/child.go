@@ -37,17 +37,17 @@ func RunIfChild() {
 }
 
 // restore makes a data folder as `etcdutl snapshot restore` would, which checks the trailer, and counts what is in it.
-func restore(asked order) (Counts, error) {
+func restore(asked order) (keyspace.Counts, error) {
 	const peer = "http://127.0.0.1:2380" // nothing listens there: the folder is never served
 	err := snapshot.NewV3(zap.NewNop()).Restore(snapshot.RestoreConfig{
 		SnapshotPath: asked.File, Name: "drill", OutputDataDir: asked.Dir, PeerURLs: []string{peer}, InitialCluster: "drill=" + peer, InitialClusterToken: "drill",
 	})
 	if err != nil {
-		return Counts{}, fmt.Errorf("etcd cannot restore it: %w", err)
+		return keyspace.Counts{}, fmt.Errorf("etcd cannot restore it: %w", err)
 	}
 	db, err := bbolt.Open(filepath.Join(asked.Dir, "member", "snap", "db"), 0o400, &bbolt.Options{ReadOnly: true, Timeout: time.Second})
 	if err != nil {
-		return Counts{}, fmt.Errorf("opening the restored database: %w", err)
+		return keyspace.Counts{}, fmt.Errorf("opening the restored database: %w", err)
 	}
 	counts, err := keyspace.Count(db)
 	return counts, errors.Join(err, db.Close())

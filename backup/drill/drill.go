@@ -14,9 +14,6 @@ import (
 // needs is how many times the plaintext's size a drill takes on disk: itself, the restored copy, and a little for the rest.
 const needs = 2.1
 
-// Counts summarizes a keyspace.
-type Counts = keyspace.Counts
-
 // FailedError reports an invalid snapshot. Other errors from [Run] leave its validity unknown.
 type FailedError struct{ Problem string }
 
@@ -25,31 +22,31 @@ func (e *FailedError) Error() string { return e.Problem }
 // Run restores a plaintext snapshot of the given size in the spool, counts its contents and cleans
 // up. Reading plain must fail if the snapshot is incomplete, as with [backup.Destination.Open]. Run
 // fails with a [*FailedError], a local error or a context error.
-func Run(ctx context.Context, plain io.Reader, size int64, spool *backup.Spool) (Counts, error) {
+func Run(ctx context.Context, plain io.Reader, size int64, spool *backup.Spool) (keyspace.Counts, error) {
 	if err := spool.Need("the drill", int64(float64(size)*needs)); err != nil {
-		return Counts{}, err
+		return keyspace.Counts{}, err
 	}
 	folder, err := spool.Folder()
 	if err != nil {
-		return Counts{}, err
+		return keyspace.Counts{}, err
 	}
 	defer func() { _ = folder.Close() }()
 	file, err := folder.Write("snapshot.db", plain)
 	if backup.Bad(err) {
-		return Counts{}, &FailedError{err.Error()}
+		return keyspace.Counts{}, &FailedError{err.Error()}
 	}
 	if err != nil {
-		return Counts{}, err
+		return keyspace.Counts{}, err
 	}
 	return start(ctx, order{File: file, Dir: filepath.Join(folder.Dir, "data")})
 }
 
 // start runs a child.
-func start(ctx context.Context, todo order) (Counts, error) {
-	var counts Counts
+func start(ctx context.Context, todo order) (keyspace.Counts, error) {
+	var counts keyspace.Counts
 	err := childprocess.Run(ctx, work, todo, &counts)
 	if failed, ok := errors.AsType[*childprocess.FailedError](err); ok {
-		return Counts{}, &FailedError{failed.Problem}
+		return keyspace.Counts{}, &FailedError{failed.Problem}
 	}
 	return counts, err
 }

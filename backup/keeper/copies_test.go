@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/backup"
-	"ichor.maesh.dev/backup/drill"
+	"ichor.maesh.dev/backup/keyspace"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
@@ -107,9 +107,9 @@ func TestASnapshotThatIsToBeRestoredIsNotPrunedForTheOneOfNow(t *testing.T) {
 func TestADrillThatTakesTooLongSaysWhatTookLongerThanWhat(t *testing.T) {
 	h, data := newHost(t)
 	h.drillLimit = 50 * time.Millisecond
-	h.drill = func(ctx context.Context, _ io.Reader, _ int64, _ *backup.Spool) (drill.Counts, error) {
+	h.drill = func(ctx context.Context, _ io.Reader, _ int64, _ *backup.Spool) (keyspace.Counts, error) {
 		<-ctx.Done()
-		return drill.Counts{}, ctx.Err()
+		return keyspace.Counts{}, ctx.Err()
 	}
 	k := h.keep(t, "prod", streaming{data})
 	k.want.Backups[0].Spec.Drill = &schema.Drill{Schedule: "*/5 * * * *"}

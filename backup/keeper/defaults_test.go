@@ -10,15 +10,15 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/backup"
-	"ichor.maesh.dev/backup/drill"
+	"ichor.maesh.dev/backup/keyspace"
 )
 
 func TestKeeper_MinimalBackupDrillsAndKeepsWeeks(t *testing.T) {
 	h, data := newHost(t)
 	drills := 0
-	h.drill = func(context.Context, io.Reader, int64, *backup.Spool) (drill.Counts, error) {
+	h.drill = func(context.Context, io.Reader, int64, *backup.Spool) (keyspace.Counts, error) {
 		drills++
-		return drill.Counts{}, nil
+		return keyspace.Counts{}, nil
 	}
 	k := h.keep(t, "prod", streaming{data})
 	k.keeper.Once(t.Context(), k.want)
@@ -36,8 +36,8 @@ func TestKeeper_MinimalBackupDrillsAndKeepsWeeks(t *testing.T) {
 	require.Equal(t, 9, drills, "one at once, and one for each day")
 }
 
-func drillWithoutSpace(context.Context, io.Reader, int64, *backup.Spool) (drill.Counts, error) {
-	return drill.Counts{}, errors.New("the spool is too small")
+func drillWithoutSpace(context.Context, io.Reader, int64, *backup.Spool) (keyspace.Counts, error) {
+	return keyspace.Counts{}, errors.New("the spool is too small")
 }
 
 func TestKeeper_SnapshotsContinueWithoutDrillOrCopy(t *testing.T) {

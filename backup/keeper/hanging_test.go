@@ -17,6 +17,7 @@ import (
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/backup/drill"
 	"ichor.maesh.dev/backup/keeper"
+	"ichor.maesh.dev/backup/keyspace"
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/internal/testing/etcdfile"
 	"ichor.maesh.dev/internal/testing/fleettest"
@@ -52,7 +53,7 @@ type host struct {
 	limits *keeper.Limits
 	clock  *testclock.FakeClock
 	// drill and drillLimit are the keeper's own where they are not given.
-	drill      func(ctx context.Context, plain io.Reader, size int64, spool *backup.Spool) (drill.Counts, error)
+	drill      func(ctx context.Context, plain io.Reader, size int64, spool *backup.Spool) (keyspace.Counts, error)
 	drillLimit time.Duration
 	// typo is appended to the secret key.
 	typo string

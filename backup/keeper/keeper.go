@@ -15,6 +15,7 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/backup/drill"
+	"ichor.maesh.dev/backup/keyspace"
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -47,7 +48,7 @@ type Options struct {
 	// History orders the copies of the cluster's files. If it is nil, no successful copy is kept.
 	History History
 	// Drill restores a snapshot and counts what it holds; nil is [drill.Run].
-	Drill func(ctx context.Context, plain io.Reader, size int64, spool *backup.Spool) (drill.Counts, error)
+	Drill func(ctx context.Context, plain io.Reader, size int64, spool *backup.Spool) (keyspace.Counts, error)
 	// DrillLimit bounds one drill; zero is three hours. A drill also ends 30 minutes after a snapshot is due.
 	DrillLimit time.Duration
 	Clock      clock.WithTickerAndDelayedExecution

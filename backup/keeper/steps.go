@@ -10,6 +10,7 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/backup/drill"
+	"ichor.maesh.dev/backup/keyspace"
 	"ichor.maesh.dev/internal/helper/sleep"
 	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/schema"
@@ -498,7 +499,7 @@ func (t *tender) restore(ctx context.Context, place *Place, snapshot backup.Snap
 // try makes the drill. The result's time is zero when nobody knows whether the snapshot is any good.
 func (t *tender) try(ctx context.Context, place *Place, snapshot backup.Snapshot) (backup.DrillResult, error) {
 	plain, err := place.Open(ctx, snapshot.Name, snapshot.SHA256)
-	var counts drill.Counts
+	var counts keyspace.Counts
 	if err == nil {
 		counts, err = t.keeper.options.Drill(ctx, plain, snapshot.Size, t.keeper.options.Spool)
 		_ = plain.Close()

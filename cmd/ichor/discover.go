@@ -16,6 +16,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/author/discovery"
 	"ichor.maesh.dev/cmd/ichor/internal/author/scaffold"
 	"ichor.maesh.dev/internal/helper/xslices"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/internal/text/bytesize"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/reconcile"
@@ -188,7 +189,7 @@ func isUUID(text string) bool {
 func (a *app) describe(endpoint string, o discovery.Probe) discoveredMachine {
 	m := discoveredMachine{Endpoint: endpoint, UUID: strings.ToLower(o.UUID), Fingerprint: a.clean(o.Fingerprint),
 		Hostname: a.clean(o.Hostname), TalosVersion: a.clean(o.TalosVersion), InstallImage: o.Installation.FactoryImage(),
-		Extensions: a.clean(o.Installation.Extensions), SecureBoot: o.Installation.SecureBoot == talos.Yes}
+		Extensions: a.clean(o.Installation.Extensions), SecureBoot: o.Installation.SecureBoot == fact.Yes}
 	m.seen = o.Observation
 	m.Addresses = xslices.Map(o.Addresses, a.clean)
 	for _, d := range o.Disks {

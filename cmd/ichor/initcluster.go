@@ -15,6 +15,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/author/scaffold"
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/machineconfig/talosrelease"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
@@ -109,7 +110,7 @@ func machineToFollow(machines []initMachine) *initMachine {
 		return cmp.Or(semver.Compare(semver.MajorMinor(a.booted), semver.MajorMinor(b.booted)), semver.Compare(b.booted, a.booted))
 	})
 	// A machine that booted from its disk runs no installer, so a newer default would start with an upgrade.
-	installs := !slices.ContainsFunc(usable, func(m initMachine) bool { return m.seen.Preinstalled == talos.Yes })
+	installs := !slices.ContainsFunc(usable, func(m initMachine) bool { return m.seen.Preinstalled == fact.Yes })
 	if installs && semver.MajorMinor(m.booted) == talosrelease.Newest && semver.Compare(m.booted, defaultTalosVersion) <= 0 {
 		return nil
 	}

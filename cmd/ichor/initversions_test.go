@@ -9,6 +9,7 @@ import (
 
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/machineconfig/talosrelease"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/talos"
 )
 
@@ -28,6 +29,6 @@ func TestInit_FollowsTheBootedVersion(t *testing.T) {
 }
 
 func TestInit_FollowsTheVersionOnADisk(t *testing.T) {
-	onDisk := initMachine{booted: talosrelease.Newest + ".0", seen: talos.Observation{Preinstalled: talos.Yes}}
+	onDisk := initMachine{booted: talosrelease.Newest + ".0", seen: talos.Observation{Preinstalled: fact.Yes}}
 	require.Equal(t, onDisk.booted, cmp.Or(machineToFollow([]initMachine{onDisk}), &initMachine{}).booted)
 }

@@ -19,6 +19,7 @@ import (
 	"go.uber.org/zap"
 	"k8s.io/utils/clock"
 
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/internal/testing/etcdfile"
 	"ichor.maesh.dev/internal/testing/s3gateway"
@@ -379,7 +380,7 @@ func (b *restoreBench) configure(name string) {
 	require.NoError(b.t, err)
 	defer func() { _ = session.Close() }()
 	require.NoError(b.t, session.ApplyConfig(ctx, talos.ApplyRequest{Config: rendered.Bytes, Mode: talos.ApplyNoReboot}))
-	require.Eventually(b.t, func() bool { return client.Observe(ctx, target).Etcd.Data == talos.No }, 10*time.Minute, 50*time.Millisecond)
+	require.Eventually(b.t, func() bool { return client.Observe(ctx, target).Etcd.Data == fact.No }, 10*time.Minute, 50*time.Millisecond)
 }
 
 func TestLong_AnAgentThatFindsSnapshotsAndNoEtcdWaitsLooksOnAndGoesOn(t *testing.T) {

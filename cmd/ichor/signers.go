@@ -12,7 +12,6 @@ import (
 	"ichor.maesh.dev/internal/git/signedcommit"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/operation"
-	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/validate"
 )
@@ -108,9 +107,9 @@ func (f signerFlags) loader() *fileloader.Loader[*operation.AllowedSigners] {
 }
 
 // loader is the same for who may sign commits.
-func (f commitFlags) loader(signers signerFlags) *fileloader.Loader[reconcile.CommitSigners] {
-	return &fileloader.Loader[reconcile.CommitSigners]{What: "loading the allowed signers", Files: []string{signers.allowed, signers.revoked, f.keyring}, Read: func() (reconcile.CommitSigners, error) {
-		var all reconcile.CommitSigners
+func (f commitFlags) loader(signers signerFlags) *fileloader.Loader[operation.CommitSigners] {
+	return &fileloader.Loader[operation.CommitSigners]{What: "loading the allowed signers", Files: []string{signers.allowed, signers.revoked, f.keyring}, Read: func() (operation.CommitSigners, error) {
+		var all operation.CommitSigners
 		var err error
 		if all.SSH, err = signers.load(); err != nil {
 			return all, err

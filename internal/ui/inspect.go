@@ -179,7 +179,7 @@ func (s *Site) inspectPage(p *page, r *http.Request, c *reconcile.ClusterStatus)
 		p.explain(http.StatusBadRequest, "Invalid request", err.Error())
 	default:
 		v := inspectView{s.newNodeHeader(c, m, view), query, slices.Compact(slices.Sorted(slices.Values(append([]int{query.Tail}, tails...))))}
-		p.Crumbs = append(p.Crumbs, link{name, v.URL})
+		p.Crumbs = append(p.Crumbs, Link{name, v.URL})
 		p.show("inspect", viewTitles[view]+" · "+name+" · "+c.Name, v)
 	}
 }

@@ -114,6 +114,6 @@ func (s *Site) nodePage(p *page, r *http.Request, c *reconcile.ClusterStatus) {
 	v.Operations = recent(c, slices.DeleteFunc(slices.Clone(c.Operations), func(op reconcile.OperationStatus) bool {
 		return op.Target != name || typeOf(op).Target != schema.TargetMachine
 	}), p.now)
-	p.Crumbs = append(p.Crumbs, link{name, v.URL})
+	p.Crumbs = append(p.Crumbs, Link{name, v.URL})
 	p.show("node", name+" · "+c.Name, v)
 }

@@ -64,7 +64,7 @@ func (s *Site) operationsPage(p *page, r *http.Request, c *reconcile.ClusterStat
 
 func (s *Site) operationPage(p *page, r *http.Request, c *reconcile.ClusterStatus) {
 	name := r.PathValue("operation")
-	p.Crumbs = append(p.Crumbs, link{"Operations", p.Cluster.URL + "/operations"})
+	p.Crumbs = append(p.Crumbs, Link{"Operations", p.Cluster.URL + "/operations"})
 	op := findOperation(c, name, r.URL.Query().Get("digest"))
 	if op == nil {
 		p.notFound("Operation", name)
@@ -92,7 +92,7 @@ func (s *Site) operationPage(p *page, r *http.Request, c *reconcile.ClusterStatu
 	case schema.TargetOperation:
 		v.TargetURL = OperationURL(c.Name, op.Target, "")
 	}
-	p.Crumbs = append(p.Crumbs, link{name, v.URL})
+	p.Crumbs = append(p.Crumbs, Link{name, v.URL})
 	p.show("operation", v.Title+" · "+v.Status.Text, v)
 }
 

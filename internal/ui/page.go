@@ -13,7 +13,7 @@ import (
 // page is the input of layout.html.
 type page struct {
 	Title   string
-	Crumbs  []link
+	Crumbs  []Link
 	Version string
 	Signer  *Signer
 	User    string
@@ -38,7 +38,8 @@ type page struct {
 	now      time.Time
 }
 
-type link struct{ Text, URL string }
+// Link is a breadcrumb, or a choice on a page that explains something.
+type Link struct{ Text, URL string }
 
 // clusterHeader is what all pages of a cluster show.
 type clusterHeader struct {
@@ -70,9 +71,6 @@ type message struct {
 	Title, Text string
 	Links       []Link
 }
-
-// Link is a choice on a page that explains something.
-type Link = link
 
 func (s *Site) newPage(r *http.Request, data Data) *page {
 	now := s.Now()
@@ -128,7 +126,7 @@ func (p *page) enter(c *reconcile.ClusterStatus) {
 			p.Cluster.Active++
 		}
 	}
-	p.Crumbs = []link{{c.Name, p.Cluster.URL}}
+	p.Crumbs = []Link{{c.Name, p.Cluster.URL}}
 }
 
 func (p *page) show(template, title string, content any) {

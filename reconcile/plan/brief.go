@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/internal/machineconfig/installdisk"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/internal/engine/converge"
@@ -45,7 +46,7 @@ func firstConfigSentence(machine string, seen core.Seen) string {
 	if seen.Config.DiskOutcome == installdisk.ReusesData {
 		return machine + " gets its config again, and keeps its data"
 	}
-	if seen.Preinstalled == talos.Yes {
+	if seen.Preinstalled == fact.Yes {
 		return machine + " gets its first config, and keeps the Talos on its disk"
 	}
 	return fmt.Sprintf("%s gets its first config, installs Talos on %s and boots from it", machine, installTarget(seen.Config))
@@ -77,7 +78,7 @@ func briefOf(s reconcile.Step, in reconcile.Input, sentence string) string {
 		if seen.Config.DiskOutcome == installdisk.ReusesData {
 			return configAgain
 		}
-		if seen.Preinstalled == talos.Yes {
+		if seen.Preinstalled == fact.Yes {
 			return firstConfigOnImage
 		}
 		return firstInstall + installTarget(seen.Config) + " with the first config"

@@ -7,6 +7,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config"
 
 	"ichor.maesh.dev/internal/problem/diag"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/engine/effect"
@@ -34,26 +35,26 @@ func (c *clusterPlan) describeDeferred(in reconcile.Input, m *schema.TalosMachin
 	})
 	ignored := diag.None
 	bootloader := bootsWithSystemd(seen.Installation)
-	if bootloader == talos.Yes && slices.Contains(fields, effect.InstallOptions) {
+	if bootloader == fact.Yes && slices.Contains(fields, effect.InstallOptions) {
 		fields = slices.DeleteFunc(fields, func(field string) bool { return field == effect.InstallOptions })
 		next := seen
 		next.Active = desired.Config
-		next.Installation.SDBoot = talos.Yes
+		next.Installation.SDBoot = fact.Yes
 		_, ignored = upgrade.KernelArgsConditions(next)
 	}
 	fields = slices.DeleteFunc(fields, func(field string) bool { return installedBy(did, field) })
 
 	pending := upgrade.ForVersion(seen, effect.Explain(effect.AtUpgrade, fields))
-	if bootloader == talos.Unknown && slices.Contains(fields, effect.InstallOptions) {
+	if bootloader == fact.Unknown && slices.Contains(fields, effect.InstallOptions) {
 		pending = pending.WithCause(pending.Cause() + " (the installer's options only with GRUB, because systemd-boot ignores them)")
 	}
 	return pending.String(), diag.Join(ignored, effect.Explain(effect.Never, fields)).String()
 }
 
 // bootsWithSystemd also knows the answer for an offline plan with Secure Boot, which GRUB does not support.
-func bootsWithSystemd(on talos.Installation) talos.Fact {
-	if on.SecureBoot == talos.Yes {
-		return talos.Yes
+func bootsWithSystemd(on talos.Installation) fact.Fact {
+	if on.SecureBoot == fact.Yes {
+		return fact.Yes
 	}
 	return on.SDBoot
 }

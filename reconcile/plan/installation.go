@@ -9,6 +9,7 @@ import (
 	"golang.org/x/mod/semver"
 
 	"ichor.maesh.dev/internal/machineconfig/installation"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
@@ -50,7 +51,7 @@ func installationNotes(install installation.Install, seen core.Seen) (notes []st
 	if seen.Config.OtherDisk != "" {
 		notes = append(notes, installation.OtherDisk(seen.Config.OtherDisk))
 	}
-	if seen.Preinstalled == talos.No && semver.Compare(install.Installer.Version, seen.TalosVersion) < 0 {
+	if seen.Preinstalled == fact.No && semver.Compare(install.Installer.Version, seen.TalosVersion) < 0 {
 		notes = append(notes, fmt.Sprintf("the install downgrades the booted Talos %s to %s", seen.TalosVersion, install.Installer.Version))
 	}
 	return notes

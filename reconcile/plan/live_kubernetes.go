@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
@@ -29,7 +30,7 @@ func (c *clusterPlan) noteKubernetes(ctx context.Context, in *core.Input, f reco
 
 func mayServeAPI(in *core.Input) bool {
 	for _, seen := range in.Seen {
-		if seen.APIServer.Ready == talos.Yes || seen.APIServer.Blocked {
+		if seen.APIServer.Ready == fact.Yes || seen.APIServer.Blocked {
 			return true
 		}
 	}

@@ -6,11 +6,11 @@ import (
 
 	"ichor.maesh.dev/internal/machineconfig/installs"
 	"ichor.maesh.dev/internal/machineconfig/schematic"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/internal/report/settingtext"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/talos"
 )
 
 // schematicChanges describes what a machine's new image adds and removes. It is empty unless the
@@ -19,7 +19,7 @@ import (
 // Extensions are not redacted: a schematic is never encrypted, but their names recur in their encrypted configs.
 func (c *clusterPlan) schematicChanges(seen reconcile.Seen) (lines []string) {
 	after, known := c.schematic(seen.Config.Installer.Schematic)
-	if !known || seen.Config.Installer.SameSchematic(seen.Installation) != talos.No {
+	if !known || seen.Config.Installer.SameSchematic(seen.Installation) != fact.No {
 		return nil
 	}
 	before, known := c.schematic(seen.Installation.Schematic)

@@ -12,6 +12,7 @@ import (
 
 	"ichor.maesh.dev/internal/helper/sleep"
 	"ichor.maesh.dev/internal/rule/contract"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/internal/engine/admit"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
@@ -163,8 +164,8 @@ func joinsOutdated(seen core.Seen, declared string) bool {
 	if seen.Mode != talos.ModeMaintenance || installer.Version == "" {
 		return false
 	}
-	if seen.Preinstalled == talos.Yes { // No installer runs.
-		return seen.TalosVersion != declared || installer.SameSchematic(seen.Installation) == talos.No
+	if seen.Preinstalled == fact.Yes { // No installer runs.
+		return seen.TalosVersion != declared || installer.SameSchematic(seen.Installation) == fact.No
 	}
 	return installer.Version != declared
 }

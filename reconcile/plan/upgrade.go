@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/internal/helper/xslices"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/internal/engine/canary"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
@@ -156,7 +157,7 @@ func (c *clusterPlan) upgradeNotes(in reconcile.Input, f reconcile.Forecast) {
 		if s.Action.Kind == core.ActStage && !in.Seen[s.Machine].Config.NeedsReboot {
 			c.note("the new image boots with the new config, which is therefore not tried first; a mistake in the network settings would need the first machine's console")
 		}
-		if seen := in.Seen[s.Machine]; s.Action.Kind == core.ActStage && seen.Config.Installer.SameSchematic(seen.Installation) != talos.Yes {
+		if seen := in.Seen[s.Machine]; s.Action.Kind == core.ActStage && seen.Config.Installer.SameSchematic(seen.Installation) != fact.Yes {
 			c.note("a config that boots with other extensions or kernel arguments is not rolled back, because that image may need it; the upgrade stops at the machine that fails")
 		}
 		if s.PointOfNoReturn {

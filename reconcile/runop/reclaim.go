@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/internal/problem/reason"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/internal/text/bytesize"
 	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/kube"
@@ -93,7 +94,7 @@ func (d *ReclaimDraft) pin(paths []string) error {
 	}
 	for _, disk := range disks {
 		named := slices.ContainsFunc(paths, func(path string) bool { return is(disk, path) })
-		foreign := len(paths) == 0 && disk.Path == d.facts.RefusedDisk && d.facts.Seen.Preinstalled == talos.No
+		foreign := len(paths) == 0 && disk.Path == d.facts.RefusedDisk && d.facts.Seen.Preinstalled == fact.No
 		pin := reclaim.Pin(mode, disk, named || foreign)
 		switch {
 		case len(pin.Erase) == 0 && named:

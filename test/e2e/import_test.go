@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/internal/testing/gittest"
 	"ichor.maesh.dev/internal/testing/tier"
 	"ichor.maesh.dev/talos"
@@ -54,7 +55,7 @@ func (w *world) bootstrapWithTalosctl() {
 	for _, node := range w.farm.Nodes() {
 		await(t, "a ready node", func(ctx context.Context) error {
 			o := client.Observe(ctx, talos.Target{Name: node.Name(), Endpoint: node.Address()})
-			if !o.Ready || o.Stage != "running" || o.NodeReady != talos.Yes || len(o.Discovery) != len(w.farm.Nodes()) {
+			if !o.Ready || o.Stage != "running" || o.NodeReady != fact.Yes || len(o.Discovery) != len(w.farm.Nodes()) {
 				return fmt.Errorf("%s is %s with %d members: %v %s", node.Name(), o.Stage, len(o.Discovery), o.Unmet, o.Problem)
 			}
 			return nil

@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/internal/testing/fleettest"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile"
@@ -59,7 +60,7 @@ func TestLong_Reclaim_RemovedMachineAndItsVolume(t *testing.T) {
 	require.NoError(t, err)
 	await(t, "the Node of w-1 not Ready", func(ctx context.Context) error {
 		nodes, err := api.Nodes(ctx)
-		if slices.ContainsFunc(nodes, func(n kube.Node) bool { return n.Name == "w-1" && n.Ready == kube.Yes }) {
+		if slices.ContainsFunc(nodes, func(n kube.Node) bool { return n.Name == "w-1" && n.Ready == fact.Yes }) {
 			return errors.New("it is Ready")
 		}
 		return err

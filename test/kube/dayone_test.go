@@ -11,6 +11,7 @@ import (
 	applyv1 "k8s.io/client-go/applyconfigurations/core/v1"
 
 	"ichor.maesh.dev/internal/fleet/initialmanifest"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/internal/testing/helmtest"
 	"ichor.maesh.dev/internal/testing/talossim"
@@ -63,7 +64,7 @@ func TestDayOne(t *testing.T) {
 		return nil
 	})
 	client, daemonSets := w.client(t), w.api.AppsV1().DaemonSets("kube-system")
-	require.Equal(t, kube.Yes, w.node(t, "w-1").Ready)
+	require.Equal(t, fact.Yes, w.node(t, "w-1").Ready)
 	kubeconfig := w.kubeconfig(t, simulated.Endpoint)
 	upgrade := func(t *testing.T, values string) {
 		_, err := helmtest.Run(t, "upgrade", "--install", "cni", standInChart, "--kubeconfig", kubeconfig, "--namespace", "kube-system", "--set", values)

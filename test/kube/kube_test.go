@@ -15,6 +15,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/test/kube/harness"
@@ -86,7 +87,7 @@ func version(t *testing.T, w *world) {
 func whatANodeSays(t *testing.T, w *world) {
 	harness.StartKubelet(t, w.api, "says-1", func(n *corev1.Node) { n.Labels["node-role.kubernetes.io/control-plane"] = "" })
 	harness.Eventually(t, "the node is ready", func() error {
-		if got := w.node(t, "says-1"); got.Ready != kube.Yes {
+		if got := w.node(t, "says-1"); got.Ready != fact.Yes {
 			return errors.New(got.ReadyReason)
 		}
 		return nil
@@ -112,7 +113,7 @@ func whatANodeSays(t *testing.T, w *world) {
 	require.NoError(t, err)
 	node = w.node(t, "says-2")
 	require.True(t, renewed.Time.Equal(node.Heartbeat), node.Heartbeat)
-	require.NotEqual(t, kube.Yes, node.Ready)
+	require.NotEqual(t, fact.Yes, node.Ready)
 }
 
 func cordonOfSomebodyElse(t *testing.T, w *world) {

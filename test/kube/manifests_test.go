@@ -14,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/yaml"
 
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/test/kube/harness"
 )
@@ -173,7 +174,7 @@ func TestManifests(t *testing.T) {
 			return err
 		})
 		require.Never(t, func() bool { return len(done) > 0 }, 2*time.Second, 100*time.Millisecond)
-		require.Equal(t, kube.Unknown, w.plainNode(t, "off").Ready)
+		require.Equal(t, fact.Unknown, w.plainNode(t, "off").Ready)
 		require.NoError(t, <-done)
 	})
 	t.Run("a resource and its definition", func(t *testing.T) {

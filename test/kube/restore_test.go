@@ -16,6 +16,7 @@ import (
 
 	"ichor.maesh.dev/backup/drill"
 	"ichor.maesh.dev/backup/revision"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/internal/testing/talossim"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/test/kube/harness"
@@ -146,7 +147,7 @@ func restore(t *testing.T, client *talos.Client, node *talossim.Node, target tal
 			if err != nil {
 				return err
 			}
-			if data, err := s.EtcdData(within(t)); err != nil || data != talos.No {
+			if data, err := s.EtcdData(within(t)); err != nil || data != fact.No {
 				return fmt.Errorf("data %v: %w", data, err)
 			}
 			return nil

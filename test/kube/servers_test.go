@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/test/kube/harness"
 )
@@ -79,14 +80,14 @@ func TestLong_ANodeThatStopsBeatingIsUnknown(t *testing.T) {
 	w := newWorld(t, "127.0.75.5")
 	harness.StartControllers(t, w.secrets, w.server.URL())
 	kubelet := w.inPool(t, "beats", 1)
-	require.Equal(t, kube.Yes, w.node(t, "beats-1").Ready)
+	require.Equal(t, fact.Yes, w.node(t, "beats-1").Ready)
 	kubelet.Stop()
 	last := w.node(t, "beats-1").Heartbeat
 	require.False(t, last.IsZero())
 	harness.Eventually(t, "Kubernetes notices", func() error {
 		node := w.node(t, "beats-1")
 		require.True(t, last.Equal(node.Heartbeat), "nobody renews the Lease any more")
-		if node.Ready != kube.Unknown {
+		if node.Ready != fact.Unknown {
 			return errors.New(node.ReadyReason)
 		}
 		require.Contains(t, node.ReadyReason, "NodeStatusUnknown")

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/internal/testing/fleettest"
 	"ichor.maesh.dev/internal/testing/talossim"
 	"ichor.maesh.dev/internal/testing/tier"
@@ -125,7 +126,7 @@ func TestLong_KubernetesOnSimulatedMachines(t *testing.T) {
 	for _, machine := range farm.Nodes() {
 		harness.Eventually(t, machine.Name()+" is a Ready node", func() error {
 			node, err := find(within(t), client, machine.Name())
-			if err == nil && node.Ready != kube.Yes {
+			if err == nil && node.Ready != fact.Yes {
 				err = errors.New(node.ReadyReason)
 			}
 			nodes[machine.Name()] = node
@@ -167,7 +168,7 @@ func TestLong_KubernetesOnSimulatedMachines(t *testing.T) {
 	for _, name := range []string{"cp-1", "cp-2", "cp-3", "w-1"} {
 		harness.Eventually(t, name+" is Ready in its new boot", func() error {
 			node, err := find(within(t), client, name)
-			if err == nil && (node.Ready != kube.Yes || node.BootID != farm.Node(name).BootID()) {
+			if err == nil && (node.Ready != fact.Yes || node.BootID != farm.Node(name).BootID()) {
 				err = fmt.Errorf("%s in boot %s: %s", node.Ready, node.BootID, node.ReadyReason)
 			}
 			require.True(t, err != nil || node.UID == nodes[name].UID)
@@ -205,7 +206,7 @@ func TestARebootIsDrainedFor(t *testing.T) {
 	}))
 	harness.Eventually(t, "w-1 is Ready in a new boot", func() error {
 		node, err = find(within(t), client, "w-1")
-		if err == nil && (node.BootID == before || node.Ready != kube.Yes) {
+		if err == nil && (node.BootID == before || node.Ready != fact.Yes) {
 			err = fmt.Errorf("%s in boot %s", node.Ready, node.BootID)
 		}
 		return err

@@ -20,6 +20,7 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/backup/revision"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/internal/testing/talossim"
 	"ichor.maesh.dev/reconcile"
@@ -373,7 +374,7 @@ func (f *restoreFarm) settle() {
 	for _, node := range f.farm.Nodes() {
 		f.until(node.Name()+" is ready", func(ctx context.Context) error {
 			seen := f.client.Observe(ctx, talos.Target{Name: node.Name(), Endpoint: node.Address(), ControlPlane: true})
-			if seen.Etcd.ServiceHealthy != talos.Yes || seen.NodeReady != talos.Yes {
+			if seen.Etcd.ServiceHealthy != fact.Yes || seen.NodeReady != fact.Yes {
 				return errors.New(seen.Problem)
 			}
 			return nil

@@ -9,6 +9,8 @@ import (
 	"unicode/utf8"
 
 	"go.yaml.in/yaml/v4"
+
+	"ichor.maesh.dev/internal/yaml/yamllimit"
 )
 
 // invisible matches the characters that look like a space or like nothing, but are text to YAML.
@@ -25,7 +27,7 @@ var (
 )
 
 // findInvisible returns the error for a match in a text that starts at a position, or nil.
-func findInvisible(pattern *regexp.Regexp, text string, line, column int) *Error {
+func findInvisible(pattern *regexp.Regexp, text string, line, column int) *yamllimit.Error {
 	match := pattern.FindStringSubmatchIndex(text)
 	if match == nil {
 		return nil
@@ -38,7 +40,7 @@ func findInvisible(pattern *regexp.Regexp, text string, line, column int) *Error
 	if unicode.IsSpace(character) {
 		remedy = "replace it with a plain space"
 	}
-	return &Error{Line: line, Column: column + utf8.RuneCountInString(text[:match[2]]),
+	return &yamllimit.Error{Line: line, Column: column + utf8.RuneCountInString(text[:match[2]]),
 		Message: fmt.Sprintf("the line has %s (%U), perhaps copied from a web page, which YAML reads as text; %s", name, character, remedy)}
 }
 
@@ -49,7 +51,7 @@ func MayHaveInvisible(data []byte) bool {
 
 // Invisible returns the invisible characters in and directly after the keys of a document. Quoted
 // strings, block scalars and the rest of a value may have them.
-func Invisible(document *yaml.Node) (found []*Error) {
+func Invisible(document *yaml.Node) (found []*yamllimit.Error) {
 	var walk func(n *yaml.Node, pattern *regexp.Regexp)
 	walk = func(n *yaml.Node, pattern *regexp.Regexp) {
 		if n.Kind == yaml.ScalarNode && n.Style == 0 && len(found) < maxMistakes && MayHaveInvisible([]byte(n.Value)) {
@@ -74,7 +76,7 @@ func Invisible(document *yaml.Node) (found []*Error) {
 
 // invisibleBefore returns the invisible character that explains a syntax error, or nil. The parser
 // often fails only at the next line with content.
-func invisibleBefore(data []byte, failed int) *Error {
+func invisibleBefore(data []byte, failed int) *yamllimit.Error {
 	const maxLookBack = 100
 	for number := failed; number > max(0, failed-maxLookBack); number-- {
 		line := lineOf(data, number)

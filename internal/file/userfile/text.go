@@ -1,7 +1,7 @@
 // Package userfile reads the files that users write: YAML, and lists with one entry per line.
 //
 // A file is UTF-8 text with LF or CRLF line ends, and may start with a byte order mark. What would
-// be misread is an [*Error]. Errors may name a key but quote no value, because files hold secrets.
+// be misread is a [*yamllimit.Error]. Errors may name a key but quote no value, because files hold secrets.
 package userfile
 
 import (
@@ -13,15 +13,12 @@ import (
 	"ichor.maesh.dev/internal/yaml/yamllimit"
 )
 
-// Error is a mistake and its position. The caller adds the file name.
-type Error = yamllimit.Error
-
 const byteOrderMark = "\ufeff"
 
 // CheckText returns the first mistake in the encoding or the line ends of a file, or nil.
-func CheckText(data []byte) *Error {
+func CheckText(data []byte) *yamllimit.Error {
 	if isUTF16(data) {
-		return &Error{Line: 1, Column: 1, Message: "the file is UTF-16 text; save it as UTF-8"}
+		return &yamllimit.Error{Line: 1, Column: 1, Message: "the file is UTF-16 text; save it as UTF-8"}
 	}
 	data = bytes.TrimPrefix(data, []byte(byteOrderMark))
 	line, column := 1, 1
@@ -43,7 +40,7 @@ func CheckText(data []byte) *Error {
 			message = "the line starts with a byte order mark, perhaps from joining two files; remove it"
 		}
 		if message != "" {
-			return &Error{Line: line, Column: column, Message: message}
+			return &yamllimit.Error{Line: line, Column: column, Message: message}
 		}
 		column++
 	}
@@ -74,7 +71,7 @@ type Line struct {
 }
 
 // Lines returns the entries of a list. It skips empty lines and comments, which start with # at
-// the start of a line or after a space. The error is an [*Error].
+// the start of a line or after a space. The error is a [*yamllimit.Error].
 func Lines(data []byte) (lines []Line, _ error) {
 	if _, err := Secret(data); err != nil {
 		return nil, err
@@ -86,7 +83,7 @@ func Lines(data []byte) (lines []Line, _ error) {
 		text, _, _ = strings.Cut(text, "\t#")
 		text = strings.TrimSpace(text)
 		if at := strings.IndexFunc(text, func(r rune) bool { return r < ' ' && r != '\t' || r == 0x7f }); at >= 0 {
-			return nil, &Error{Line: number, Message: fmt.Sprintf("the line contains a control character (byte 0x%02x); remove it", text[at])}
+			return nil, &yamllimit.Error{Line: number, Message: fmt.Sprintf("the line contains a control character (byte 0x%02x); remove it", text[at])}
 		}
 		if text != "" {
 			lines = append(lines, Line{number, text})

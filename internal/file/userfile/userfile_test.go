@@ -81,7 +81,7 @@ func FuzzRead(f *testing.F) {
 		if len(data) > 1<<10 {
 			return
 		}
-		read := func(data []byte) (values []string, _ *Error) {
+		read := func(data []byte) (values []string, _ *yamllimit.Error) {
 			var flatten func(n *yaml.Node)
 			flatten = func(n *yaml.Node) {
 				values = append(values, n.Tag, n.Value)
@@ -95,7 +95,7 @@ func FuzzRead(f *testing.F) {
 		}
 		windows := []byte(byteOrderMark + strings.ReplaceAll(string(data), "\n", "\r\n"))
 		comparable := !bytes.Contains(data, []byte("\r")) && !bytes.HasPrefix(data, []byte(byteOrderMark))
-		check := func(err *Error) {
+		check := func(err *yamllimit.Error) {
 			if err.Line < 1 || err.Line > bytes.Count(data, []byte("\n"))+1 || !utf8.ValidString(err.Message) || strings.Contains(err.Message, "panicked") {
 				t.Fatalf("bad error: %v", err)
 			}
@@ -112,7 +112,7 @@ func FuzzRead(f *testing.F) {
 		}
 
 		lines, err := Lines(data)
-		if refused, ok := errors.AsType[*Error](err); ok {
+		if refused, ok := errors.AsType[*yamllimit.Error](err); ok {
 			check(refused)
 		} else if comparable {
 			again, err := Lines(windows)

@@ -22,8 +22,8 @@ import (
 // Both results refuse the file. A mistake leaves it readable, and a running cluster may have it, so
 // a caller that must not stop a running cluster can report it and continue. After failed, the
 // documents are incomplete.
-func Read(data []byte, usage *yamllimit.Usage, visit func(document *yaml.Node)) (mistake, failed *Error) {
-	if failed, exceeded := errors.AsType[*Error](yamllimit.CheckText(data)); exceeded {
+func Read(data []byte, usage *yamllimit.Usage, visit func(document *yaml.Node)) (mistake, failed *yamllimit.Error) {
+	if failed, exceeded := errors.AsType[*yamllimit.Error](yamllimit.CheckText(data)); exceeded {
 		return nil, failed
 	}
 	text := CheckText(data)
@@ -32,7 +32,7 @@ func Read(data []byte, usage *yamllimit.Usage, visit func(document *yaml.Node)) 
 		if failed != nil {
 			return mistake, cmp.Or(text, failed)
 		}
-		if failed, exceeded := errors.AsType[*Error](usage.Add(document)); exceeded {
+		if failed, exceeded := errors.AsType[*yamllimit.Error](usage.Add(document)); exceeded {
 			return mistake, failed
 		}
 		if found := slices.Concat(Invisible(document), Mistakes(document)); mistake == nil && len(found) > 0 {
@@ -44,8 +44,8 @@ func Read(data []byte, usage *yamllimit.Usage, visit func(document *yaml.Node)) 
 }
 
 // Documents yields the documents of a file, or its syntax error. The caller bounds the file's size.
-func Documents(data []byte) iter.Seq2[*yaml.Node, *Error] {
-	return func(yield func(*yaml.Node, *Error) bool) {
+func Documents(data []byte) iter.Seq2[*yaml.Node, *yamllimit.Error] {
+	return func(yield func(*yaml.Node, *yamllimit.Error) bool) {
 		for document, err := range yamllimit.Documents(data) {
 			if err != nil {
 				yield(nil, syntaxError(data, err))
@@ -59,12 +59,12 @@ func Documents(data []byte) iter.Seq2[*yaml.Node, *Error] {
 // quotation matches where the parser quotes the file, such as a password that starts with *.
 var quotation = regexp.MustCompile("(?s)(unknown anchor|found character) '.*'(?: referenced)?| `.*`")
 
-func syntaxError(data []byte, err error) *Error {
-	if exceeded, ok := errors.AsType[*Error](err); ok {
+func syntaxError(data []byte, err error) *yamllimit.Error {
+	if exceeded, ok := errors.AsType[*yamllimit.Error](err); ok {
 		return exceeded
 	}
 	if line := conflict(data); line > 0 {
-		return &Error{Line: line, Column: 1, Message: "the file contains merge conflict markers; resolve the conflict"}
+		return &yamllimit.Error{Line: line, Column: 1, Message: "the file contains merge conflict markers; resolve the conflict"}
 	}
 	e := place(err, data)
 	if found := invisibleBefore(data, e.Line); found != nil {
@@ -81,12 +81,12 @@ func syntaxError(data []byte, err error) *Error {
 }
 
 // place returns the position and the message of a parser error.
-func place(err error, data []byte) *Error {
+func place(err error, data []byte) *yamllimit.Error {
 	failed, ok := errors.AsType[*yaml.LoadError](err)
 	if !ok {
-		return &Error{Line: 1, Column: 1, Message: strings.TrimPrefix(err.Error(), "yaml: ")}
+		return &yamllimit.Error{Line: 1, Column: 1, Message: strings.TrimPrefix(err.Error(), "yaml: ")}
 	}
-	e := &Error{Line: max(1, failed.Mark.Line), Column: max(1, failed.Mark.Column), Message: failed.Message}
+	e := &yamllimit.Error{Line: max(1, failed.Mark.Line), Column: max(1, failed.Mark.Column), Message: failed.Message}
 	switch context := failed.ContextMsg; {
 	case failed.Stage == yaml.ReaderStage: // The reader knows only the byte offset.
 		e.Line, e.Column = bytes.Count(data[:min(failed.Mark.Index, len(data))], []byte("\n"))+1, 1
@@ -109,10 +109,10 @@ var standardTags = []string{"!!str", "!!int", "!!float", "!!bool", "!!null", "!!
 
 // Mistakes returns the repeated keys and the unknown tags in a document. Decoders drop both
 // without an error.
-func Mistakes(document *yaml.Node) (found []*Error) {
+func Mistakes(document *yaml.Node) (found []*yamllimit.Error) {
 	report := func(n *yaml.Node, message string) {
 		if message != "" && len(found) < maxMistakes {
-			found = append(found, &Error{Line: n.Line, Column: n.Column, Message: message})
+			found = append(found, &yamllimit.Error{Line: n.Line, Column: n.Column, Message: message})
 		}
 	}
 	var walk func(n *yaml.Node, at string)

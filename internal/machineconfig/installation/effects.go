@@ -5,7 +5,7 @@ import (
 
 	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/internal/problem/remedy"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/internal/rule/fact"
 )
 
 // GRUBRemedy brings a schematic's kernel arguments into effect on a machine that boots with GRUB.
@@ -27,7 +27,7 @@ func (i Install) Pending() diag.Message {
 func (i Install) Ignored() string {
 	next := i.Result()
 	next.Cmdline = i.On.Cmdline + " " + i.Options.KernelArgs
-	if i.ownCmdline() && i.On.Cmdline != "" && next.HasSchematicArgs() == talos.No {
+	if i.ownCmdline() && i.On.Cmdline != "" && next.HasSchematicArgs() == fact.No {
 		return "the schematic's kernel arguments have no effect, because GRUB keeps its own command line; " + GRUBRemedy
 	}
 	return ""
@@ -35,10 +35,10 @@ func (i Install) Ignored() string {
 
 // lacksSchematicArgs reports whether GRUB has started the declared schematic without its arguments.
 func (i Install) lacksSchematicArgs() bool {
-	if i.On.SDBoot != talos.No || i.Installer.SameSchematic(i.On) != talos.Yes {
+	if i.On.SDBoot != fact.No || i.Installer.SameSchematic(i.On) != fact.Yes {
 		return false
 	}
-	return i.On.HasSchematicArgs() == talos.No
+	return i.On.HasSchematicArgs() == fact.No
 }
 
 // OtherDisk describes a machine that runs from another disk than its install disk.

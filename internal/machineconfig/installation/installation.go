@@ -10,6 +10,8 @@ import (
 
 	"ichor.maesh.dev/internal/machineconfig/installation/imagename"
 	"ichor.maesh.dev/internal/machineconfig/installs"
+	"ichor.maesh.dev/internal/machineconfig/schematic"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )
@@ -33,7 +35,7 @@ type Install struct {
 
 // Next returns the next install of an observed machine, if it has the declared config by then.
 func Next(cluster *schema.TalosCluster, m *schema.TalosMachine, seen talos.Observation, installer talos.Installer) Install {
-	first := seen.Mode == talos.ModeMaintenance && seen.Preinstalled != talos.Yes
+	first := seen.Mode == talos.ModeMaintenance && seen.Preinstalled != fact.Yes
 	return Install{Cluster: cluster, Machine: m, On: seen.Installation, Installer: installer, Options: installer.Options, First: first}
 }
 
@@ -44,7 +46,7 @@ func Assumed(installer talos.Installer) talos.Installation {
 		on.Platform = "" // That is the default, which a machine from a cloud's disk image has never used.
 	}
 	if name, _ := imagename.Parse(installer.Image); name.SecureBoot {
-		on.SecureBoot = talos.Yes
+		on.SecureBoot = fact.Yes
 	}
 	return on
 }
@@ -61,11 +63,11 @@ func (i Install) Result() talos.Installation {
 }
 
 // ownCmdline reports whether GRUB keeps its own command line, and ignores that of the image.
-func (i Install) ownCmdline() bool { return i.On.SDBoot == talos.No && !i.Options.ImageCmdline }
+func (i Install) ownCmdline() bool { return i.On.SDBoot == fact.No && !i.Options.ImageCmdline }
 
 // boot describes the installer's schematic. A machine that runs it can tell what Git does not.
-func (i Install) boot() schema.SchematicBoot {
-	if !i.Installer.Boot.Known && i.Installer.SameSchematic(i.On) == talos.Yes {
+func (i Install) boot() schematic.Boot {
+	if !i.Installer.Boot.Known && i.Installer.SameSchematic(i.On) == fact.Yes {
 		return i.On.Boot
 	}
 	return i.Installer.Boot
@@ -115,7 +117,7 @@ func (i Install) FittingName() imagename.Name {
 	if imagename.HasInstaller(i.ownPlatform()) {
 		name.Platform = i.ownPlatform()
 	}
-	if i.On.SecureBoot == talos.Yes {
+	if i.On.SecureBoot == fact.Yes {
 		name.SecureBoot = true
 	}
 	if i.Installer.LosesExtensions(i.On) {

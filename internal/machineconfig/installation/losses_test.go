@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/machineconfig/schematic"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )
@@ -15,11 +16,11 @@ func TestLosses(t *testing.T) {
 	factory := func(kind, id string) talos.Installer {
 		return talos.Installer{Image: "factory.example.com:5000/" + kind + "/" + id + ":v1.14.1", Schematic: id, Declared: true}
 	}
-	on := func(platform string, boot schema.SchematicBoot) talos.Installation {
+	on := func(platform string, boot schematic.Boot) talos.Installation {
 		return talos.Installation{Known: true, Schematic: own, Platform: platform, Boot: boot}
 	}
-	plain := schema.SchematicBoot{Known: true}
-	board := schema.SchematicBoot{Known: true, Overlay: "rpi_generic"}
+	plain := schematic.Boot{Known: true}
+	board := schematic.Boot{Known: true, Overlay: "rpi_generic"}
 	custom := talos.Installer{Image: "example.com/own:v1.14.1", Declared: true}
 
 	for name, test := range map[string]struct {
@@ -33,7 +34,7 @@ func TestLosses(t *testing.T) {
 		"plain installer":       {on("digital-ocean", plain), factory("installer-secureboot", own), "", "to factory.example.com:5000/digital-ocean-installer-secureboot/" + own},
 		"metal to a cloud":      {on("metal", plain), factory("aws-installer", own), "", "runs on metal, but its installer is for aws"},
 		"allowed":               {on("nocloud", plain), factory("metal-installer", own), "overlay, platform", "^$"},
-		"argument of schematic": {on("nocloud", schema.SchematicBoot{Known: true, KernelArgs: "talos.platform=nocloud"}), factory("metal-installer", own), "", "^$"},
+		"argument of schematic": {on("nocloud", schematic.Boot{Known: true, KernelArgs: "talos.platform=nocloud"}), factory("metal-installer", own), "", "^$"},
 		"custom image":          {on("nocloud", board), custom, "", "^$"},
 		"container":             {on("container", plain), factory("metal-installer", own), "", "^$"},
 		"no installer exists":   {on("equinixMetal", plain), factory("metal-installer", own), "", "^$"},

@@ -15,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/talos"
 )
@@ -92,7 +93,7 @@ func Check(o talos.Observation) Problems {
 	if o.Stage == "running" && !o.Ready && len(o.Unmet) == 0 {
 		problems = append(problems, Problem{Component: "talos", Message: "Talos reports that it is not ready"})
 	}
-	if o.NodeReady == talos.No && !problems.Has(Node) {
+	if o.NodeReady == fact.No && !problems.Has(Node) {
 		problems = append(problems, Problem{Component: Node, Message: "its Kubernetes Node is not Ready"})
 	}
 	return problems
@@ -123,7 +124,7 @@ func describeStage(o talos.Observation) string {
 }
 
 func isUp(service talos.Service) bool {
-	return service.State == "Running" && service.Healthy != talos.No
+	return service.State == "Running" && service.Healthy != fact.No
 }
 
 // checkServices checks etcd and the kubelet. Talos's ready flag covers a service that is missing.
@@ -170,7 +171,7 @@ func checkStaticPods(o talos.Observation) (problems Problems) {
 			problem.Message = pod.Name + " has not restarted with the current config"
 		case !pod.Ready:
 			problem.Message = pod.Name + " is not ready"
-		case pod.Name == APIServer && o.APIServer.Ready != talos.Yes && !o.APIServer.Blocked:
+		case pod.Name == APIServer && o.APIServer.Ready != fact.Yes && !o.APIServer.Blocked:
 			problem.Message = fmt.Sprintf("%s fails /readyz (%s)", pod.Name, o.APIServer.Detail)
 		default:
 			continue

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/talos"
 )
 
@@ -13,12 +14,12 @@ func controlPlane() talos.Observation {
 	started := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	return talos.Observation{
 		Mode: talos.ModeConfigured, Stage: "running", Ready: true, BootID: "boot", ActiveDigest: "config",
-		Services: []talos.Service{{ID: Kubelet, State: "Running", Healthy: talos.Yes, Started: started}},
+		Services: []talos.Service{{ID: Kubelet, State: "Running", Healthy: fact.Yes, Started: started}},
 		StaticPods: []talos.StaticPod{
 			{Name: APIServer, Revision: "2", Started: started, Current: true, Ready: true},
 			{Name: "kube-scheduler", Revision: "1", Started: started, Current: true, Ready: true},
 		},
-		APIServer: talos.Readyz{Ready: talos.Yes},
+		APIServer: talos.Readyz{Ready: fact.Yes},
 	}
 }
 
@@ -26,13 +27,13 @@ func controlPlane() talos.Observation {
 func TestCheck(t *testing.T) {
 	for want, change := range map[string]func(*talos.Observation){
 		"": func(o *talos.Observation) { o.APIServer = talos.Readyz{Blocked: true} },
-		"kube-apiserver fails /readyz (HTTP 500)":                  func(o *talos.Observation) { o.APIServer = talos.Readyz{Ready: talos.No, Detail: "HTTP 500"} },
+		"kube-apiserver fails /readyz (HTTP 500)":                  func(o *talos.Observation) { o.APIServer = talos.Readyz{Ready: fact.No, Detail: "HTTP 500"} },
 		"kube-apiserver has not started":                           func(o *talos.Observation) { o.StaticPods[0] = talos.StaticPod{Name: APIServer} },
 		"kube-apiserver has not restarted with the current config": func(o *talos.Observation) { o.StaticPods[0].Current = false },
 		"kube-scheduler is not running (CrashLoopBackOff)":         func(o *talos.Observation) { o.StaticPods[1].Waiting = "CrashLoopBackOff" },
 		"kube-scheduler is not ready":                              func(o *talos.Observation) { o.StaticPods[1].Ready = false },
 		"kubelet is not running (Waiting)":                         func(o *talos.Observation) { o.Services[0].State = "Waiting" },
-		"its Kubernetes Node is not Ready":                         func(o *talos.Observation) { o.NodeReady = talos.No },
+		"its Kubernetes Node is not Ready":                         func(o *talos.Observation) { o.NodeReady = fact.No },
 		"the machine is booting":                                   func(o *talos.Observation) { o.Stage = "booting" },
 	} {
 		o := controlPlane()

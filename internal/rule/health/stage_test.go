@@ -5,12 +5,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/talos"
 )
 
 func TestDescribeStage_NamesServicesOnlyDuringABoot(t *testing.T) {
 	services := []talos.Service{
-		{ID: "apid", State: "Running", Healthy: talos.Yes},
+		{ID: "apid", State: "Running", Healthy: fact.Yes},
 		{ID: "dashboard", State: "Running"},
 		{ID: "ext-once", State: "Finished"},
 		{ID: Etcd, State: "Preparing"},

@@ -18,6 +18,7 @@ import (
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/backup/revision"
 	"ichor.maesh.dev/internal/machineconfig/talosrelease"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/talos"
 )
 
@@ -45,9 +46,9 @@ func Configured(o talos.Observation) Node {
 func Installed(o talos.Observation, first *talos.Rendered) Node {
 	booted, installed := nodeOf(first.Config, o.TalosVersion), nodeOf(first.Config, first.Installer.Version)
 	switch o.Preinstalled {
-	case talos.Yes:
+	case fact.Yes:
 		return booted
-	case talos.No:
+	case fact.No:
 		return installed
 	}
 	return installed.or(booted)

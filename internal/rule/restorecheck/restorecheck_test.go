@@ -7,6 +7,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/talos"
 )
 
@@ -59,7 +60,7 @@ func TestNode(t *testing.T) {
 	require.Equal(t, want, Configured(o))
 
 	first := &talos.Rendered{Config: with(""), Installer: talos.Installer{Version: "v1.14.1"}}
-	for preinstalled, want := range map[talos.Fact]string{talos.Yes: "v3.6", talos.No: "v3.7", talos.Unknown: "v3.6"} {
+	for preinstalled, want := range map[fact.Fact]string{fact.Yes: "v3.6", fact.No: "v3.7", fact.Unknown: "v3.6"} {
 		require.Equal(t, want, Installed(talos.Observation{TalosVersion: "v1.13.6", Preinstalled: preinstalled}, first).Etcd)
 	}
 }

@@ -18,6 +18,7 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/backup/drill"
+	"ichor.maesh.dev/backup/keyspace"
 )
 
 // Database is a [backup.Node] that can read its member's database file.
@@ -32,7 +33,7 @@ type Copier struct {
 	Passphrase backup.Passphrase
 	Clock      clock.WithDelayedExecution
 	// Drill is usually [drill.Run].
-	Drill func(ctx context.Context, plain io.Reader, size int64, spool *backup.Spool) (drill.Counts, error)
+	Drill func(ctx context.Context, plain io.Reader, size int64, spool *backup.Spool) (keyspace.Counts, error)
 }
 
 // Copy is an encrypted database that has passed its drill. The caller must close it.
@@ -131,10 +132,10 @@ func statusOf(ctx context.Context, node backup.Node) (backup.EtcdStatus, error) 
 	return node.EtcdStatus(ctx)
 }
 
-func (c Copier) drill(ctx context.Context, taken *backup.Taken) (drill.Counts, error) {
+func (c Copier) drill(ctx context.Context, taken *backup.Taken) (keyspace.Counts, error) {
 	plain, err := backup.OpenChecked(taken.Sealed(), c.Passphrase)
 	if err != nil {
-		return drill.Counts{}, err
+		return keyspace.Counts{}, err
 	}
 	return c.Drill(ctx, plain, taken.Size, c.Spool)
 }

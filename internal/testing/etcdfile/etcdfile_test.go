@@ -9,6 +9,7 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/backup/drill"
+	"ichor.maesh.dev/backup/keyspace"
 	"ichor.maesh.dev/internal/testing/etcdfile"
 )
 
@@ -31,5 +32,5 @@ func TestEtcdRestoresWhatWasMadeUp(t *testing.T) {
 	require.NoError(t, err)
 	counts, err := drill.Run(t.Context(), file, size, spool)
 	require.NoError(t, err)
-	require.Equal(t, drill.Counts{Revision: 3001, Keys: 3000, Resources: map[string]int64{"pods": 3000}}, counts)
+	require.Equal(t, keyspace.Counts{Revision: 3001, Keys: 3000, Resources: map[string]int64{"pods": 3000}}, counts)
 }

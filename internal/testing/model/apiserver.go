@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"time"
 
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/talos"
 )
 
@@ -97,9 +98,9 @@ func (m *Machine) observeAPIServer(o *talos.Observation) {
 	}
 	pod := m.API.Status
 	pod.Name, pod.Revision, pod.Current = "kube-apiserver", strconv.Itoa(m.API.Revision), !pod.Started.Before(m.API.changed)
-	o.StaticPods, o.APIServer = []talos.StaticPod{pod}, talos.Readyz{Ready: talos.No, Detail: "nothing listens"}
+	o.StaticPods, o.APIServer = []talos.StaticPod{pod}, talos.Readyz{Ready: fact.No, Detail: "nothing listens"}
 	if m.Serves() {
-		o.APIServer = talos.Readyz{Ready: talos.Yes, Version: talos.ReleaseOf(m.API.image)}
+		o.APIServer = talos.Readyz{Ready: fact.Yes, Version: talos.ReleaseOf(m.API.image)}
 	}
 	if m.Cluster.imageFault(m.Active.Images.Kubelet) == ImageNeverReady { // Talos drops the pods' statuses without a kubelet.
 		o.StaticPods = []talos.StaticPod{{Name: pod.Name, Revision: pod.Revision}}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/talos"
 )
 
@@ -75,7 +76,7 @@ func (m *Machine) writeDisk(image storedImage, c *Config) {
 // observeInstall completes the observation of a machine that has its config only in memory.
 func (m *Machine) observeInstall(o talos.Observation) talos.Observation {
 	o.Mode, o.BootID, o.MachineType = talos.ModeConfigured, m.BootID(), string(m.Role)
-	o.Active, o.ActiveDigest, o.EphemeralMounted = m.Active.Provider, m.Active.Digest, talos.No
+	o.Active, o.ActiveDigest, o.EphemeralMounted = m.Active.Provider, m.Active.Digest, fact.No
 	if m.installing.unattended && m.Stage == StageInstalling {
 		o.Stage, o.Unattended = StageBooting, talos.UnattendedInstall{Pending: true, Error: m.installing.failure}
 	}

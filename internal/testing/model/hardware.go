@@ -8,7 +8,8 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/nethelpers"
 	"github.com/siderolabs/talos/pkg/machinery/resources/network"
 
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/internal/machineconfig/links"
+	"ichor.maesh.dev/internal/rule/fact"
 )
 
 // No kernel has these settings. RemovedSysctl exists only before Talos 1.14.
@@ -19,29 +20,29 @@ const (
 )
 
 // kernel returns what Talos reports of the declared settings.
-func (m *Machine) kernel() map[string]talos.Fact {
+func (m *Machine) kernel() map[string]fact.Fact {
 	if m.Active.Provider == nil {
 		return nil
 	}
-	found, modern := map[string]talos.Fact{}, !strings.HasPrefix(m.Version, "v1.13.") && !strings.HasPrefix(m.Version, "v1.12.")
+	found, modern := map[string]fact.Fact{}, !strings.HasPrefix(m.Version, "v1.13.") && !strings.HasPrefix(m.Version, "v1.12.")
 	for key := range m.Active.Provider.SysctlConfig() {
-		found["sysctl "+key] = fact(key != MisspelledSysctl && (key != RemovedSysctl || !modern))
+		found["sysctl "+key] = factOf(key != MisspelledSysctl && (key != RemovedSysctl || !modern))
 	}
 	for _, module := range m.Active.Provider.KernelModuleConfigs() {
 		name := "module " + module.Name()
-		if found[name] = fact(module.Name() != MisspelledModule); found[name] == talos.No && !modern {
-			found[name] = talos.Unknown
+		if found[name] = factOf(module.Name() != MisspelledModule); found[name] == fact.No && !modern {
+			found[name] = fact.Unknown
 		}
 	}
 	return found
 }
 
 // inventory returns nil unless the test has named the machine's links.
-func (m *Machine) inventory() *talos.LinkInventory {
+func (m *Machine) inventory() *links.Inventory {
 	if m.Links == nil {
 		return nil
 	}
-	inventory := &talos.LinkInventory{Addresses: map[string][]netip.Prefix{m.Links[0]: {netip.MustParsePrefix(m.IP + "/24")}}}
+	inventory := &links.Inventory{Addresses: map[string][]netip.Prefix{m.Links[0]: {netip.MustParsePrefix(m.IP + "/24")}}}
 	for _, name := range m.Links {
 		link := network.NewLinkStatus(network.NamespaceName, name)
 		link.TypedSpec().Type = nethelpers.LinkEther

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/internal/helper/xslices"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/talos"
 )
@@ -32,7 +33,7 @@ type Node struct {
 	labels []string
 	boot   int // the boot that BootID was computed for
 	// reported is what the kubelet last wrote.
-	reported kube.Fact
+	reported fact.Fact
 	probes   []*probePod
 	// overwritten is Machine.sysctlsWritten as of the last start of a pod. configSeen is the config of the last tick.
 	overwritten string
@@ -51,7 +52,7 @@ func (m *Machine) Register() *Node {
 		uid += fmt.Sprint("-", m.registrations)
 	}
 	m.Node = &Node{created: m.now(), Node: kube.Node{Name: m.Hostname, UID: uid, SystemUUID: m.UUID,
-		Ready: kube.Yes, ControlPlane: m.ControlPlane(), Addresses: []string{m.nodeIP()}, KubeletVersion: "v1.36.2"}}
+		Ready: fact.Yes, ControlPlane: m.ControlPlane(), Addresses: []string{m.nodeIP()}, KubeletVersion: "v1.36.2"}}
 	if m.Active != nil {
 		m.Node.Taints, m.Node.Metadata = m.Active.taints, m.Active.taints
 	}
@@ -100,7 +101,7 @@ func (c *Cluster) Heartbeats() {
 		case running && !n.Silent:
 			m.heartbeat()
 		case m.elapsed(DelayNodeTimeout, n.Heartbeat.Add(-m.ClockOffset), 41*time.Second):
-			n.Ready, n.ReadyReason = kube.Unknown, "NodeStatusUnknown: Kubelet stopped posting node status."
+			n.Ready, n.ReadyReason = fact.Unknown, "NodeStatusUnknown: Kubelet stopped posting node status."
 		}
 	}
 }
@@ -116,7 +117,7 @@ func (m *Machine) heartbeat() {
 	if now := m.now().Add(m.ClockOffset); m.Cluster.scripted || now.Sub(n.Heartbeat).Abs() >= leasePeriod {
 		n.Heartbeat = now
 	}
-	n.Ready, n.ReadyReason = kube.Yes, n.NotReady
+	n.Ready, n.ReadyReason = fact.Yes, n.NotReady
 	if c := m.Cluster; c.Addons.lacksCNI() || c.InstallCNIAfter > 0 && c.now().Sub(c.firstServed) < c.InstallCNIAfter {
 		n.ReadyReason = "KubeletNotReady: cni plugin not initialized"
 	}
@@ -124,7 +125,7 @@ func (m *Machine) heartbeat() {
 		n.KubeletVersion = talos.ReleaseOf(image)
 	}
 	if n.ReadyReason != "" {
-		n.Ready = kube.No
+		n.Ready = fact.No
 	}
 	n.reported = n.Ready
 	n.applyLabels(m.Active.labels)

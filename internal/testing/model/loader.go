@@ -7,6 +7,7 @@ import (
 
 	"golang.org/x/mod/semver"
 
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/talos"
 )
 
@@ -78,7 +79,7 @@ func (m *Machine) observeEntries() talos.BootEntries {
 	}
 	menu := m.menu()
 	found := talos.BootEntries{
-		Default: cmp.Or(m.lostDefault, m.runningFile()), DefaultFromMenu: m.setInMenu, DefaultRewritten: talos.No,
+		Default: cmp.Or(m.lostDefault, m.runningFile()), DefaultFromMenu: m.setInMenu, DefaultRewritten: fact.No,
 		Preferred: m.preferred, Selected: menu.selected, Listed: strings.Join(menu.listed, " "), Kexec: m.kexecBoot,
 	}
 	switch {
@@ -93,7 +94,7 @@ func (m *Machine) observeEntries() talos.BootEntries {
 	case next != nil && next == m.written:
 		found.Default = next.file
 		found.DefaultFromMenu = false
-		found.DefaultRewritten = talos.Yes
+		found.DefaultRewritten = fact.Yes
 	case next != nil && m.lostDefault == "":
 		found.Default = next.file
 	}

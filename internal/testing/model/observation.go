@@ -7,15 +7,15 @@ import (
 	"slices"
 	"time"
 
-	"ichor.maesh.dev/kube"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/talos"
 )
 
-func fact(yes bool) talos.Fact {
+func factOf(yes bool) fact.Fact {
 	if yes {
-		return talos.Yes
+		return fact.Yes
 	}
-	return talos.No
+	return fact.No
 }
 
 // Observe returns what the Talos client would read from the machine.
@@ -32,7 +32,7 @@ func (m *Machine) observe(discovery bool) talos.Observation {
 	}
 	if m.Stage == StageMaintenance {
 		o.Mode, o.Fingerprint, o.Ready = talos.ModeMaintenance, m.Fingerprint(), true
-		o.Preinstalled, o.Links = fact(m.Preinstalled), m.inventory()
+		o.Preinstalled, o.Links = factOf(m.Preinstalled), m.inventory()
 		o.Installation = m.bootImage()
 		return o
 	}
@@ -45,7 +45,7 @@ func (m *Machine) observe(discovery bool) talos.Observation {
 	if m.PersistentShown || m.Cluster.scripted {
 		o.Persistent, o.PersistentDigest = m.Persistent.Provider, m.Persistent.Digest
 	}
-	if o.EphemeralMounted = fact(m.mounted()); discovery {
+	if o.EphemeralMounted = factOf(m.mounted()); discovery {
 		o.Discovery = m.Cluster.discovery()
 	}
 	o.Services, o.Installation, o.Keys = m.services(), m.installation(), m.observeKeys()
@@ -53,12 +53,12 @@ func (m *Machine) observe(discovery bool) talos.Observation {
 	o.BootEntries = m.observeEntries()
 	o.KubeletImage, o.ProxyImage = m.Active.Images.Kubelet, m.Active.Images.Proxy
 	if m.Node != nil && (m.Cluster.scripted || m.Cluster.Served()) {
-		o.NodeReady, o.Unschedulable = fact(m.Stage == StageRunning && (m.Cluster.scripted || m.Node.Ready == kube.Yes)), fact(m.Node.Unschedulable)
+		o.NodeReady, o.Unschedulable = factOf(m.Stage == StageRunning && (m.Cluster.scripted || m.Node.Ready == fact.Yes)), factOf(m.Node.Unschedulable)
 		o.CordonedBy = m.Node.CordonedBy
 	}
 	if n := m.Node; n != nil && m.cutOff() && !m.Cluster.scripted {
 		// Talos keeps what it last saw in this boot.
-		o.NodeReady = fact(m.Stage == StageRunning && n.boot == m.Boot && n.reported == kube.Yes)
+		o.NodeReady = factOf(m.Stage == StageRunning && n.boot == m.Boot && n.reported == fact.Yes)
 	}
 	if o.Volumes = m.volumes(); m.Cluster.holderOf(m.servedVIP()) == m {
 		o.Addresses = append(o.Addresses, m.Active.vip)
@@ -69,7 +69,7 @@ func (m *Machine) observe(discovery bool) talos.Observation {
 		o.Manifests = m.manifestDigests()
 	}
 	m.observeServingCertificate(&o)
-	o.Ready = m.Stage == StageRunning && (!m.ControlPlane() || o.Etcd.ServiceHealthy == talos.Yes)
+	o.Ready = m.Stage == StageRunning && (!m.ControlPlane() || o.Etcd.ServiceHealthy == fact.Yes)
 	if !o.Ready && !m.Cluster.scripted {
 		o.Unmet = []string{"services: not all are healthy"}
 	}
@@ -94,7 +94,7 @@ func (m *Machine) services() (services []talos.Service) {
 		return nil
 	}
 	running := func(id string, healthy bool, started time.Time) {
-		services = append(services, talos.Service{ID: id, State: "Running", Healthy: fact(healthy), Started: started.Add(m.ClockOffset)})
+		services = append(services, talos.Service{ID: id, State: "Running", Healthy: factOf(healthy), Started: started.Add(m.ClockOffset)})
 	}
 	if !m.Cluster.scripted {
 		running("cri", true, m.Since)
@@ -124,10 +124,10 @@ func (m *Machine) observeEtcd() talos.EtcdObservation {
 	if !m.mounted() || m.DataUnreadable {
 		return e
 	}
-	if e.Data = fact(m.Etcd != nil); m.Etcd == nil {
+	if e.Data = factOf(m.Etcd != nil); m.Etcd == nil {
 		return e
 	}
-	if e.ServiceHealthy = talos.No; m.Service != "Running" {
+	if e.ServiceHealthy = fact.No; m.Service != "Running" {
 		return e
 	}
 	if e.MembersProblem = "deadline exceeded"; !m.Etcd.Has(m.Member) || m.Hung == "etcd" {
@@ -140,7 +140,7 @@ func (m *Machine) observeEtcd() talos.EtcdObservation {
 	if !m.Etcd.QuorumFor(m) {
 		return e
 	}
-	e.ServiceHealthy, e.Leader = talos.Yes, m.Etcd.Leader
+	e.ServiceHealthy, e.Leader = fact.Yes, m.Etcd.Leader
 	e.DBSize, e.DBSizeInUse = m.DBSize()
 	e.Version, e.StorageVersion = m.EtcdVersion(), cmp.Or(m.Etcd.Storage, "v3.6")+".0"
 	e.Members, e.MembersProblem = slices.Clone(m.Etcd.Members), ""

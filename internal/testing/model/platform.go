@@ -6,8 +6,9 @@ import (
 	"slices"
 	"strings"
 
+	"ichor.maesh.dev/internal/machineconfig/schematic"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/kube"
-	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )
 
@@ -49,7 +50,7 @@ func (m *Machine) takeHostname() {
 	}
 	m.Hostname = name
 	if m.Node != nil {
-		m.Node.Ready = kube.Unknown
+		m.Node.Ready = fact.Unknown
 		m.Cluster.OtherNodes = append(m.Cluster.OtherNodes, m.Node.Node)
 		m.Node = nil
 	}
@@ -64,8 +65,8 @@ func (m *Machine) takeHostname() {
 func (m *Machine) bootImage() talos.Installation {
 	contents, known := m.Cluster.Schematics[m.Schematic]
 	return talos.Installation{
-		Known: true, Schematic: m.Schematic, SecureBoot: fact(m.SecureBoot), SDBoot: fact(m.SDBoot && !m.flagMissing), Platform: cmp.Or(m.Cloud, "metal"),
-		Boot: schema.SchematicBoot{Known: known, Overlay: contents.Overlay, KernelArgs: strings.Join(contents.KernelArgs, "\n")},
+		Known: true, Schematic: m.Schematic, SecureBoot: factOf(m.SecureBoot), SDBoot: factOf(m.SDBoot && !m.flagMissing), Platform: cmp.Or(m.Cloud, "metal"),
+		Boot: schematic.Boot{Known: known, Overlay: contents.Overlay, KernelArgs: strings.Join(contents.KernelArgs, "\n")},
 	}
 }
 

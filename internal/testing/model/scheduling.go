@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/internal/rule/workload"
 	"ichor.maesh.dev/kube"
 )
@@ -152,7 +153,7 @@ func (w *Workload) protects(r replica) bool {
 
 // RunsPods reports whether the machine runs, and its Node is Ready.
 func (m *Machine) RunsPods() bool {
-	return m.Powered && m.Stage == StageRunning && m.Node != nil && m.Node.Ready == kube.Yes
+	return m.Powered && m.Stage == StageRunning && m.Node != nil && m.Node.Ready == fact.Yes
 }
 
 // HasPods reports whether a drain would find a pod to evict.

@@ -44,7 +44,7 @@ func (m *Machine) observeServingCertificate(o *talos.Observation) {
 	if !m.signsServingCertificate() {
 		return
 	}
-	o.ServingCertificate = fact(!m.LacksServingCertificate())
+	o.ServingCertificate = factOf(!m.LacksServingCertificate())
 	if m.KubeletVerified() {
 		return
 	}

@@ -10,6 +10,7 @@ import (
 
 	"google.golang.org/grpc/codes"
 
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/talos"
 )
@@ -96,13 +97,13 @@ func (s *Session) ConfigDigests(ctx context.Context) (active, persistent string,
 	return o.ActiveDigest, o.PersistentDigest, err
 }
 
-func (s *Session) APIServer(ctx context.Context) (talos.Fact, error) {
-	return read(ctx, s, "Containers", func(m *Machine) talos.Fact {
-		return fact(m.Etcd != nil && m.Stage == StageRunning || m.now().Before(m.ServesUntil))
+func (s *Session) APIServer(ctx context.Context) (fact.Fact, error) {
+	return read(ctx, s, "Containers", func(m *Machine) fact.Fact {
+		return factOf(m.Etcd != nil && m.Stage == StageRunning || m.now().Before(m.ServesUntil))
 	})
 }
 
-func (s *Session) EtcdData(ctx context.Context) (talos.Fact, error) {
+func (s *Session) EtcdData(ctx context.Context) (fact.Fact, error) {
 	o, err := read(ctx, s, "EtcdData", (*Machine).observeEtcd)
 	return o.Data, err
 }

@@ -10,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/yaml"
 
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/internal/rule/storage"
 	"ichor.maesh.dev/kube"
 )
@@ -63,7 +64,7 @@ func (s *Storage) tick(c *Cluster) {
 		if n == nil {
 			continue
 		}
-		n.down = m.Node == nil || m.Node.Ready != kube.Yes
+		n.down = m.Node == nil || m.Node.Ready != fact.Yes
 		if !n.HasReplica {
 			continue
 		}

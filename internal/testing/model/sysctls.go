@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/talos"
 )
 
@@ -59,7 +60,7 @@ func (c Client) KernelValues(ctx context.Context, target talos.Target, names []s
 			if (key == Forwarding || key == HarmlessForwarding) && m.sysctlsOverwritten() {
 				value = "1"
 			}
-			if declared && m.kernel()[name] == talos.Yes {
+			if declared && m.kernel()[name] == fact.Yes {
 				values[name] = value + "\n"
 			}
 		}

@@ -10,8 +10,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/internal/rule/workload"
-	"ichor.maesh.dev/kube"
 )
 
 const (
@@ -217,7 +217,7 @@ func (m *Machine) plugins() workload.Node {
 
 // agentReady returns what the kubelet last reported, which is from the previous boot until it reports again.
 func (m *Machine) agentReady() bool {
-	if m.Node.Ready != kube.Yes || m.agentReplaced() {
+	if m.Node.Ready != fact.Yes || m.agentReplaced() {
 		return false
 	}
 	return m.pluginBoot != m.Boot || m.PluginsReady() && m.Hurt() != SettingCrashesPods

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/internal/rule/contract"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -31,7 +32,7 @@ func (s *scenario) misreport(name string, while func() bool, change func(*talos.
 	})
 }
 
-func nodeNotReady(o *talos.Observation) { o.NodeReady = talos.No }
+func nodeNotReady(o *talos.Observation) { o.NodeReady = fact.No }
 
 func TestContract_PlanSeesTheRevertOfAnUnreachableMachine(t *testing.T) {
 	t.Parallel()

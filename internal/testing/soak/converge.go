@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/internal/testing/model"
-	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
@@ -428,7 +428,7 @@ func (r *run) unsettledMachines(c *wantedCluster, s *statefile.State) (left []st
 			left = append(left, fmt.Sprintf("%s is not Ready: %+v", name, said))
 			continue
 		}
-		if m.Stage != model.StageRunning || m.Node == nil || m.Node.Ready != kube.Yes {
+		if m.Stage != model.StageRunning || m.Node == nil || m.Node.Ready != fact.Yes {
 			left = append(left, fmt.Sprintf("%s is %q", name, m.Stage))
 			continue
 		}

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/internal/testing/model"
-	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"
 )
@@ -96,7 +96,7 @@ func (d *day) wrongInModel() (wrong []string) {
 }
 
 func (d *day) wrongOn(m *model.Machine) (wrong []string) {
-	if !m.Up() || m.Stage != model.StageRunning || m.Node == nil || m.Node.Ready != kube.Yes {
+	if !m.Up() || m.Stage != model.StageRunning || m.Node == nil || m.Node.Ready != fact.Yes {
 		return []string{m.Name + " is down"}
 	}
 	if m.Node.CordonedBy != "" {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -106,7 +107,7 @@ func TestFirstVersion_ReachesWorkersAfterEtcdHasFilled(t *testing.T) {
 			serving = while(s.machine("cp-1").Serves(), serving)
 			return !serving.IsZero() && time.Since(serving) < 15*time.Second
 		}
-		s.misreport("cp-1", starting, func(o *talos.Observation) { o.APIServer.Ready = talos.No })
+		s.misreport("cp-1", starting, func(o *talos.Observation) { o.APIServer.Ready = fact.No })
 		s.bump("v1.13.6", "v1.36.2")
 		s.requireVerdict(statefile.ResultSuccess, "")
 		require.NotContains(s.t, s.each(kubeletInConfig), "v1.36.22")

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )
@@ -19,7 +20,7 @@ func TestFirstInstall_FailedReadIsNoFailure(t *testing.T) {
 		"install status": func(o *talos.Observation) { o.Unattended = talos.UnattendedInstall{Unread: o.Active != nil} },
 		"disks": func(o *talos.Observation) {
 			o.Disks = nil
-			o.Preinstalled = talos.Unknown
+			o.Preinstalled = fact.Unknown
 		},
 		"lost reply": func(o *talos.Observation) { o.UUID = "" },
 	} {

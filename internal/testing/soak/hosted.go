@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/internal/testing/model"
-	"ichor.maesh.dev/kube"
 )
 
 // Agents that live in the cluster which they manage: each is a pod of a Deployment on a control plane of the first cluster. It dies with its
@@ -48,7 +48,7 @@ func (h *host) cutOff(m *model.Machine) bool {
 
 // takes says whether a machine starts pods that are bound to it.
 func takes(m *model.Machine, now time.Time) bool {
-	return m.ControlPlane() && m.Powered && m.Stage == model.StageRunning && m.Node != nil && m.Node.Ready == kube.Yes && !m.KubeletStarted.IsZero() && now.Sub(m.KubeletStarted) > 8*time.Second
+	return m.ControlPlane() && m.Powered && m.Stage == model.StageRunning && m.Node != nil && m.Node.Ready == fact.Yes && !m.KubeletStarted.IsZero() && now.Sub(m.KubeletStarted) > 8*time.Second
 }
 
 // another says whether a pod that is evicted from a machine can run on another one. Where none can, the agent is run as what drains leave alone,

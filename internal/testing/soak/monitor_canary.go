@@ -18,8 +18,8 @@ import (
 // A change is the set of config lines that its machine has never run, or a Talos version. Machines
 // of one role that get the same line are therefore a pool, whichever patch the line is from.
 
-// fact is a config line or a Talos version on the machines of a role.
-type fact struct {
+// trait is a config line or a Talos version on the machines of a role.
+type trait struct {
 	role schema.Role
 	text string
 }
@@ -30,14 +30,14 @@ func (v *clusterReports) noteSurvival(m *model.Machine, t *track) {
 		return
 	}
 	if m.Stage == model.StageRunning {
-		v.survived[fact{m.Role, m.Version}] = true
+		v.survived[trait{m.Role, m.Version}] = true
 	}
 	if t.counted == m.Active {
 		return
 	}
 	t.counted = m.Active
 	for _, line := range m.Active.Lines() {
-		t.ran[line], v.survived[fact{m.Role, line}] = true, true
+		t.ran[line], v.survived[trait{m.Role, line}] = true, true
 	}
 }
 
@@ -77,7 +77,7 @@ func (v *clusterReports) checkConfigCanary(m *model.Machine, config *model.Confi
 		return
 	}
 	for _, line := range config.Lines() {
-		if t.ran[line] || v.survived[fact{m.Role, line}] || hasLine(m, line) {
+		if t.ran[line] || v.survived[trait{m.Role, line}] || hasLine(m, line) {
 			continue
 		}
 		for _, other := range v.poolMates(m) {
@@ -103,7 +103,7 @@ func (v *clusterReports) checkInstall(m *model.Machine, image string, signed boo
 	if !signed {
 		v.checkPausedFailures(m, version)
 	}
-	if t.installed, t.installedIn = version, m.Boot; signed || v.survived[fact{m.Role, version}] {
+	if t.installed, t.installedIn = version, m.Boot; signed || v.survived[trait{m.Role, version}] {
 		return
 	}
 	for _, other := range v.poolMates(m) {

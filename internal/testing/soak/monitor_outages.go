@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/internal/testing/model"
-	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
@@ -342,7 +342,7 @@ func machineSymptom(m *model.Machine) symptom {
 		return symptom{cause: "is cut off from etcd", masked: noQuorum}
 	case m.ControlPlane() && m.API.Crashes:
 		return symptom{cause: "has an API server that crashes", service: true}
-	case m.Node == nil || m.Node.Ready != kube.Yes:
+	case m.Node == nil || m.Node.Ready != fact.Yes:
 		// Only a working Kubernetes API has current Nodes, and the agent must be able to reach it.
 		readable := slices.ContainsFunc(c.Machines, func(cp *model.Machine) bool { return cp.Serves() && !cp.LockedOut() })
 		return symptom{cause: noReadyNode, service: true, masked: !c.Served() || c.ReadOnly() || !readable}

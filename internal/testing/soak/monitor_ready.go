@@ -3,8 +3,8 @@ package soak
 import (
 	"slices"
 
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/internal/testing/model"
-	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile"
 )
@@ -19,7 +19,7 @@ type sighting struct {
 // called at each observation with the agent's report, so it also sees passes that write nothing.
 func (o *monitor) observed(p *process, m *model.Machine, report reconcile.Report) {
 	key, why := sighting{p, m}, m.NotReady()
-	byNode := why == "" && m.Node != nil && m.Node.Ready != kube.Yes
+	byNode := why == "" && m.Node != nil && m.Node.Ready != fact.Yes
 	if byNode {
 		why = "its Node is not Ready"
 	}

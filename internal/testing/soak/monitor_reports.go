@@ -59,7 +59,7 @@ func newReports(w *World, violate func(rule, string, ...any)) *reports {
 	o := &reports{w: w, violate: violate, checked: map[string]int{}}
 	for _, c := range w.clusters {
 		o.clusters = append(o.clusters, &clusterReports{reports: o, c: c, parts: []*part{{name: partQuorum}, {name: partEtcd}},
-			rollouts: rollouts{tracks: map[*model.Machine]*track{}, survived: map[fact]bool{}, soaked: map[string]time.Duration{}}})
+			rollouts: rollouts{tracks: map[*model.Machine]*track{}, survived: map[trait]bool{}, soaked: map[string]time.Duration{}}})
 	}
 	return o
 }

@@ -16,7 +16,7 @@ type rollouts struct {
 	applied *declaration
 	tracks  map[*model.Machine]*track
 	// survived has the config lines and Talos versions that a machine has run, by role.
-	survived map[fact]bool
+	survived map[trait]bool
 	failures []failure
 	// retries has the digests of the signed retries that have completed.
 	retries map[string]bool

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/kube"
 )
 
@@ -29,7 +30,7 @@ func TestNodes_OutsideGit(t *testing.T) {
 	play(t, 1, 0, func(s *scenario) {
 		s.locked(func() {
 			s.cluster.c.OtherNodes = []kube.Node{
-				{Name: "auto-1", UID: "1", SystemUUID: "abc", Ready: kube.Yes, Addresses: []string{"auto-1", "10.0.1.99"}, KubeletVersion: "v1.32.0"},
+				{Name: "auto-1", UID: "1", SystemUUID: "abc", Ready: fact.Yes, Addresses: []string{"auto-1", "10.0.1.99"}, KubeletVersion: "v1.32.0"},
 				{Name: "earlier-name", UID: "2", SystemUUID: s.machine("cp-1").UUID},
 			}
 		})

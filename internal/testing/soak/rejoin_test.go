@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -129,7 +130,7 @@ func TestRejoin_SparesAnEtcdThatHasJustStarted(t *testing.T) {
 		s.sleep(10 * time.Minute)
 		s.locked(func() { // From now on, etcd has just restarted.
 			s.machine("cp-3").Misread = func(o *talos.Observation) {
-				o.Etcd = talos.EtcdObservation{Service: "Running", Data: talos.Yes, MembersProblem: "deadline exceeded"}
+				o.Etcd = talos.EtcdObservation{Service: "Running", Data: fact.Yes, MembersProblem: "deadline exceeded"}
 			}
 		})
 		s.signAction(schema.ActionEtcdRejoin, "cp-3", "    confirm: cp-3\n")
@@ -144,7 +145,7 @@ func TestRejoin_SparesAnEtcdThatPullsItsImage(t *testing.T) {
 		s.hang("etcd", "cp-3")
 		s.locked(func() {
 			s.machine("cp-3").Misread = func(o *talos.Observation) {
-				o.Etcd = talos.EtcdObservation{Service: "Preparing", ServiceMessage: "running pre state", Data: talos.Yes}
+				o.Etcd = talos.EtcdObservation{Service: "Preparing", ServiceMessage: "running pre state", Data: fact.Yes}
 			}
 		})
 		s.sleep(5 * time.Minute)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -175,7 +176,7 @@ func TestRemove_ErasesTheSystemDiskOnlyOnRequest(t *testing.T) {
 func TestRemove_ReportsADiskThatStillHoldsTalos(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 2, func(s *scenario) {
-		s.locked(func() { s.machine("w-1").Misread = func(o *talos.Observation) { o.Preinstalled = talos.Yes } })
+		s.locked(func() { s.machine("w-1").Misread = func(o *talos.Observation) { o.Preinstalled = fact.Yes } })
 		removal := s.signAction("remove", "w-1", eraseSystemDisk)
 		require.Contains(t, s.awaitOperation(removal, statefile.OperationPaused).Message, "a disk still holds Talos")
 	})

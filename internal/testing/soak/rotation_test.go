@@ -11,9 +11,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/internal/testing/crashmatrix"
 	"ichor.maesh.dev/internal/testing/model"
-	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -106,7 +106,7 @@ func TestRotation_BothCAsInTurn(t *testing.T) {
 			name := s.signRotation(s.cluster, "")
 			s.await("the rotation", func(state *statefile.State) bool {
 				for _, m := range s.cluster.c.Machines {
-					require.Equal(s.t, kube.Yes, m.Node.Ready, "the kubelet of %s is locked out", m.Name)
+					require.Equal(s.t, fact.Yes, m.Node.Ready, "the kubelet of %s is locked out", m.Name)
 				}
 				return state.Operations[len(state.Operations)-1].Phase.Over()
 			})

@@ -7,8 +7,8 @@ import (
 
 	"google.golang.org/grpc/codes"
 
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/internal/testing/model"
-	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
@@ -144,7 +144,7 @@ func seeming(m *model.Machine) *model.Machine {
 func withNode(m model.Machine) *model.Machine {
 	if m.Node != nil {
 		node := *m.Node
-		node.BootID, node.Ready, node.ReadyReason, node.Heartbeat = m.BootID(), kube.Yes, "", time.Now()
+		node.BootID, node.Ready, node.ReadyReason, node.Heartbeat = m.BootID(), fact.Yes, "", time.Now()
 		m.Node = &node
 	}
 	return &m

@@ -14,6 +14,7 @@ import (
 
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/secret/sealed"
+	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/validate"
@@ -47,7 +48,7 @@ type Config struct {
 	// Identities decrypt patches. If it is nil, only the validator's rules are checked.
 	Identities func() (*sealed.Identities, error)
 	// Signers is called on every use. If it is nil, commits need no signature.
-	Signers func() (CommitSigners, error)
+	Signers func() (operation.CommitSigners, error)
 }
 
 const (

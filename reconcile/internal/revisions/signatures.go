@@ -13,29 +13,8 @@ import (
 	"ichor.maesh.dev/operation"
 )
 
-// CommitSigners holds the keys that may sign the commits that the agent applies.
-type CommitSigners struct {
-	// SSH holds the allowed signers and PGP the OpenPGP keys. Either may be nil.
-	SSH *operation.AllowedSigners
-	PGP *signedcommit.Keyring
-}
-
-// Names describes the signers for display.
-func (s CommitSigners) Names() []string {
-	var list []string
-	if s.SSH != nil {
-		list = append(list, s.SSH.CommitSigners()...)
-	}
-	if s.PGP != nil {
-		for _, key := range s.PGP.Keys() {
-			list = append(list, key.String()+" (OpenPGP)")
-		}
-	}
-	return list
-}
-
-// verify returns why a commit object lacks an allowed signature, or "".
-func (s CommitSigners) verify(object []byte, r *gitsource.Revision, now time.Time) string {
+// verifyCommit returns why a commit object lacks an allowed signature, or "".
+func verifyCommit(s operation.CommitSigners, object []byte, r *gitsource.Revision, now time.Time) string {
 	commit, err := signedcommit.Parse(object)
 	if err != nil {
 		return "it is not a well-formed Git commit: " + err.Error()
@@ -77,7 +56,7 @@ func (h *History) Unsigned(r *gitsource.Revision, now time.Time) string {
 		why = fmt.Sprintf("cannot load commit signers: %v", err)
 	} else if object, err := h.config.Source.Object(r.Commit); err != nil {
 		why = err.Error()
-	} else if why = signers.verify(object, r, now); why == "" {
+	} else if why = verifyCommit(signers, object, r, now); why == "" {
 		return ""
 	}
 	return fmt.Sprintf("commit-signature: commit %.12s by %s (%s) and later commits are not applied: %s", r.Commit, cmp.Or(r.Author, "an unknown author"),

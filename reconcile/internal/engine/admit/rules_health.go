@@ -8,12 +8,12 @@ import (
 	"ichor.maesh.dev/internal/machineconfig/transition"
 	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/internal/problem/remedy"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/engine/handover"
 	"ichor.maesh.dev/reconcile/internal/engine/steps"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
 )
 
 // These rules require a machine that can take the step, and a cluster that can do without it meanwhile.
@@ -51,7 +51,7 @@ func checkControlPlane(d *steps.Decision, r Request) Verdict {
 	}
 	seen, _ := d.In.Observed(name)
 	failing := core.NeedsRepair(d.In, d.Next, name)
-	outsideQuorum := seen.Etcd.ServiceHealthy != talos.Yes && seen.Etcd.Members == nil
+	outsideQuorum := seen.Etcd.ServiceHealthy != fact.Yes && seen.Etcd.Members == nil
 	if failing && outsideQuorum {
 		return Verdict{} // Its config may be the reason.
 	}

@@ -2,6 +2,7 @@ package admit
 
 import (
 	"ichor.maesh.dev/internal/problem/remedy"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/engine/steps"
 	"ichor.maesh.dev/statefile"
@@ -31,7 +32,7 @@ func failsWithNewEtcd(d *steps.Decision, joiner string) bool {
 	seen, _ := d.In.Observed(joiner)
 	// A crashing etcd counts as running for a moment after each restart.
 	started := seen.Etcd.CrashLooping() || seen.Etcd.Service == "Running"
-	return started && seen.Etcd.ServiceHealthy != talos.Yes && !seen.Config.ChangesEtcdProcess
+	return started && seen.Etcd.ServiceHealthy != fact.Yes && !seen.Config.ChangesEtcdProcess
 }
 
 // hidesEtcd reports whether a machine that Ichor has installed has not been up long enough to show a failure of its etcd.

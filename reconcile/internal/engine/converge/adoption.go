@@ -6,11 +6,11 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/internal/problem/remedy"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/engine/steps"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
 )
 
 // Adopt marks a configured machine as managed if it runs what Ichor sent, or matches the desired
@@ -93,7 +93,7 @@ func AdoptEtcd(in *core.Input, next *statefile.State, etcd core.EtcdView) {
 	}
 	for _, name := range core.ControlPlaneNames(in) {
 		seen, ok := in.Observed(name)
-		if ok && seen.Etcd.Data == talos.Yes {
+		if ok && seen.Etcd.Data == fact.Yes {
 			next.Bootstrap = &statefile.BootstrapRecord{Machine: name, UUID: seen.UUID, At: in.Timestamp(), Done: in.Timestamp(), Adopted: true}
 			return
 		}

@@ -12,6 +12,7 @@ import (
 	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/internal/problem/remedy"
 	"ichor.maesh.dev/internal/rule/exclusion"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/reconcile/internal/engine/activity"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/engine/steps"
@@ -84,7 +85,7 @@ func BootstrapMayClear(d *steps.Decision) bool {
 	for _, name := range d.Wanted {
 		seen, _ := d.In.Observed(name)
 		needsOperator := seen.Mode == talos.ModeMaintenance && d.Verdicts[name].Reason != "Configuring"
-		if needsOperator || seen.Etcd.Data == talos.Yes {
+		if needsOperator || seen.Etcd.Data == fact.Yes {
 			return false
 		}
 	}
@@ -110,9 +111,9 @@ func notSeenEmpty(in *core.Input, next *statefile.State, wanted []string, says m
 			return diag.Newf("%s is not configured yet", name)
 		case seen.Stage != "booting" && seen.Stage != "running":
 			return diag.Newf("%s is %s", name, cmp.Or(seen.Stage, "in an unknown stage"))
-		case seen.Etcd.Data == talos.Unknown:
+		case seen.Etcd.Data == fact.Unknown:
 			return diag.Newf("cannot tell whether %s has etcd data: %s", name, cmp.Or(seen.Problem, "it is still booting"))
-		case seen.Etcd.Data == talos.Yes:
+		case seen.Etcd.Data == fact.Yes:
 			return diag.Newf("%s has etcd data", name)
 		case !configuredByUs(in, memory, seen) || !memory.Managed:
 			return diag.Newf("%s was not configured by this Ichor instance", name)
@@ -138,7 +139,7 @@ func otherMembers(in *core.Input, next *statefile.State, wanted []string) diag.M
 			continue
 		}
 		seen, _ := in.Observed(name)
-		seenEmpty := seen.Etcd.Data == talos.No
+		seenEmpty := seen.Etcd.Data == fact.No
 		if seen.Mode == talos.ModeMaintenance {
 			seenEmpty = !installdisk.HasSystemData(seen.Disks) // It may have lost only its config.
 		}
@@ -152,10 +153,10 @@ func otherMembers(in *core.Input, next *statefile.State, wanted []string) diag.M
 	// Any machine with a certificate of this cluster counts, even if its UUID is unexpected.
 	for _, name := range slices.Sorted(maps.Keys(in.Seen)) {
 		seen := in.Seen[name]
-		if slices.Contains(wanted, name) || seen.Mode != talos.ModeConfigured || !mayHoldEtcd(in, name) || seen.Etcd.Data == talos.No {
+		if slices.Contains(wanted, name) || seen.Mode != talos.ModeConfigured || !mayHoldEtcd(in, name) || seen.Etcd.Data == fact.No {
 			continue
 		}
-		if seen.Etcd.Data == talos.Yes {
+		if seen.Etcd.Data == fact.Yes {
 			return diag.Newf("the machine at %s (%s) has etcd data", in.Endpoint(name), name)
 		}
 		return diag.Newf("cannot tell whether the machine at %s (%s) has etcd data: %s", in.Endpoint(name), name,
@@ -185,7 +186,7 @@ func withoutData(in *core.Input, next *statefile.State) []string {
 			return true
 		}
 		booted := seen.Mode == talos.ModeConfigured && (seen.Stage == "booting" || seen.Stage == "running")
-		return !booted || seen.Etcd.Data != talos.No || etcdAnswers(seen)
+		return !booted || seen.Etcd.Data != fact.No || etcdAnswers(seen)
 	})
 }
 

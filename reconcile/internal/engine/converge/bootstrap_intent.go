@@ -6,6 +6,7 @@ import (
 	"maps"
 
 	"ichor.maesh.dev/internal/problem/diag"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/engine/steps"
 	"ichor.maesh.dev/statefile"
@@ -99,9 +100,9 @@ func resolveBootstrap(d *steps.Decision, intent statefile.Intent) steps.Outcome 
 	etcd := seen.Etcd
 	untouched := etcdServiceID(seen) != "" && etcdServiceID(seen) == intent.Facts[factEtcdService]
 	switch {
-	case etcd.Data == talos.Yes:
+	case etcd.Data == fact.Yes:
 		return steps.Waiting(cmp.Or(etcdFailure(d.In, intent.Machine, d.In.IntentAge(intent)), diag.New("it has etcd data, but etcd has not responded yet")))
-	case etcd.Data == talos.Unknown || seen.BootID == "":
+	case etcd.Data == fact.Unknown || seen.BootID == "":
 		return steps.Waiting(diag.New("cannot tell whether it has etcd data"))
 	case intent.BootID != seen.BootID:
 		return steps.Ineffective("it rebooted without etcd data, so the bootstrap had no effect")

@@ -9,6 +9,7 @@ import (
 
 	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/internal/problem/remedy"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/engine/steps"
 	"ichor.maesh.dev/schema"
@@ -52,12 +53,12 @@ func trackBootstrapWait(d *steps.Decision) {
 	wait := &d.Next.Bootstrap.Wait
 	seen, _ := d.In.Observed(d.Next.Bootstrap.Machine)
 	etcd := seen.Etcd
-	if seen.BootID == "" || etcd.Data == talos.Unknown {
+	if seen.BootID == "" || etcd.Data == fact.Unknown {
 		return
 	}
 	// A service that is started again after a failure also checks its conditions for a moment.
 	blocked := etcd.Service == "Waiting" && !etcd.CrashLooping() && wait.Failure == ""
-	progress := fmt.Sprintf("boot=%s config=%s blocked=%t data=%t", seen.BootID, core.Short(seen.Config.Active), blocked, etcd.Data == talos.Yes)
+	progress := fmt.Sprintf("boot=%s config=%s blocked=%t data=%t", seen.BootID, core.Short(seen.Config.Active), blocked, etcd.Data == fact.Yes)
 	if progress != wait.Progress {
 		*wait = statefile.BootstrapWait{AcceptedIn: wait.AcceptedIn, Progress: progress, Since: d.In.Timestamp()}
 	}
@@ -84,7 +85,7 @@ func bootstrapStatus(in *core.Input, record *statefile.BootstrapRecord) core.Ver
 	var cause string
 	limit := in.Timing.ComeBack
 	switch {
-	case seen.Etcd.Data == talos.Yes:
+	case seen.Etcd.Data == fact.Yes:
 		return core.Verdictf("Bootstrapping", "%s has etcd data, but etcd has not responded yet", name)
 	case wait.Refusal != "":
 		cause = "Talos refuses the bootstrap (" + wait.Refusal + ")"
@@ -133,13 +134,13 @@ func etcdFailure(in *core.Input, name string, age time.Duration) diag.Message {
 	fails := etcd.Stopped() || etcd.CrashLooping() || hangs
 	switch {
 	case age < in.Timing.BootstrapQuiet:
-	case etcd.Data == talos.Yes && fails:
+	case etcd.Data == fact.Yes && fails:
 		return diag.Newf("it has etcd data, but etcd does not respond, and its service is %s", describeService(etcd)).With(
 			logs.Then(remedy.Run("talosctl -n %s reboot", host)),
 			core.EraseEtcdData(host, seen).As("let Ichor bootstrap again by erasing the data").
 				When("if etcd still does not respond and the cluster was never used"),
 		)
-	case etcd.Data == talos.No && etcd.CrashLooping():
+	case etcd.Data == fact.No && etcd.CrashLooping():
 		return diag.New("etcd exits at each start").With(logs.Then(remedy.Edit("correct its settings in Git")))
 	}
 	return diag.None

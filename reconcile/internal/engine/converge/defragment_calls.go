@@ -6,11 +6,11 @@ import (
 
 	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/internal/problem/remedy"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/internal/text/bytesize"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/engine/steps"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
 )
 
 // DatabaseSize describes a member's database.
@@ -30,7 +30,7 @@ func DefragmentAction(name string, seen core.Seen, cause string) *core.Action {
 func ResolveDefragment(in *core.Input, intent statefile.Intent, retry ...remedy.Remedy) steps.Outcome {
 	name := intent.Machine
 	seen, ok := in.Observed(name)
-	answers := ok && seen.Etcd.MemberID != 0 && seen.Etcd.ServiceHealthy == talos.Yes
+	answers := ok && seen.Etcd.MemberID != 0 && seen.Etcd.ServiceHealthy == fact.Yes
 	age := in.IntentAge(intent)
 	switch {
 	case answers && len(seen.Etcd.Errors) <= len(seen.Etcd.Alarms) && intent.Outcome == statefile.OutcomeOK:

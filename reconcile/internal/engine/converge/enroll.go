@@ -5,6 +5,7 @@ import (
 
 	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/internal/problem/remedy"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/engine/steps"
 	"ichor.maesh.dev/reconcile/internal/engine/upgrade"
@@ -117,7 +118,7 @@ func awaitNewApproval(d *steps.Decision, m *schema.TalosMachine, seen core.Seen)
 // manage adopts a machine that runs an installed system, or reports why it is left alone.
 func manage(d *steps.Decision, m *schema.TalosMachine, seen core.Seen) (managed bool) {
 	name := m.Metadata.Name
-	if seen.EphemeralMounted == talos.Yes {
+	if seen.EphemeralMounted == fact.Yes {
 		core.DropCondition(d.Next.Machines[name], conditionInstallFailed)
 	}
 	if v := Adopt(d.In, d.Next, m, seen); !v.None() {

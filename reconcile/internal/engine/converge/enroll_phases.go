@@ -1,6 +1,7 @@
 package converge
 
 import (
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -69,7 +70,7 @@ func (e enrollment) maintenancePhase() enrollPhase {
 	if e.deferred {
 		return sendDeferred
 	}
-	if installUnproved(e.memory) && e.seen.Preinstalled == talos.Yes {
+	if installUnproved(e.memory) && e.seen.Preinstalled == fact.Yes {
 		return installInterrupted
 	}
 	// Older approvals count as used too; otherwise a Git revert would renew one.

@@ -12,6 +12,7 @@ import (
 	"ichor.maesh.dev/internal/machineconfig/transition"
 	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/internal/problem/remedy"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/internal/rule/reuse"
 	"ichor.maesh.dev/reconcile/internal/engine/activity"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
@@ -77,7 +78,7 @@ func checkFirstConfig(in *core.Input, next *statefile.State, m *schema.TalosMach
 	if seen.Config.Problem != "" {
 		return core.Verdictf("RenderFailed", "cannot render the config of %s: %s", name, seen.Config.Problem)
 	}
-	if seen.Preinstalled == talos.Unknown && seen.Problem != "" {
+	if seen.Preinstalled == fact.Unknown && seen.Problem != "" {
 		return core.Verdictf("Waiting", "cannot read the disks of %s: %s", name, seen.Problem)
 	}
 	if seen.Config.DiskProblem != "" && !core.LostOnlyConfig(next, name, seen) {
@@ -98,7 +99,7 @@ func checkFirstConfig(in *core.Input, next *statefile.State, m *schema.TalosMach
 	if seen.LinksUnread {
 		return core.Verdictf("Waiting", "cannot read the links of %s: %s", name, seen.Problem)
 	}
-	if seen.Preinstalled == talos.Yes {
+	if seen.Preinstalled == fact.Yes {
 		return core.Verdict{} // No installer runs.
 	}
 	if !seen.Installation.Known && seen.Problem != "" {
@@ -134,12 +135,12 @@ func firstConfig(in *core.Input, next *statefile.State, m *schema.TalosMachine, 
 		attempt = 2
 	}
 	facts := map[string]string{"mode": "maintenance"}
-	if seen.Config.InstallReboots && seen.Preinstalled == talos.No {
+	if seen.Config.InstallReboots && seen.Preinstalled == fact.No {
 		facts[factInstalls] = "yes"
 	}
 	return &core.Action{
 		Kind: core.ActFirstConfig, Machine: name, UUID: seen.UUID, Boot: seen.Fingerprint, Digest: seen.Config.Wanted, Approval: key,
-		Facts: facts, Attempt: attempt, EmptyDisk: seen.Preinstalled == talos.No,
+		Facts: facts, Attempt: attempt, EmptyDisk: seen.Preinstalled == fact.No,
 		Why: fmt.Sprintf("applying the first config to %s, which is in maintenance mode and approved (%s)", name, key),
 	}, refusalOr(memory, seen.Config.Wanted, core.Verdictf("Configuring", "applying the first config to %s", name))
 }

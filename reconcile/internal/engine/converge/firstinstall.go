@@ -3,6 +3,7 @@ package converge
 import (
 	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/internal/problem/remedy"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/engine/steps"
 	"ichor.maesh.dev/statefile"
@@ -23,7 +24,7 @@ func TrackInstall(memory *statefile.MachineState, seen core.Seen) {
 		memory.Installs = false
 		memory.InstallSequence = false
 	}
-	if seen.EphemeralMounted == talos.Yes { // The install sequence reboots before it mounts that.
+	if seen.EphemeralMounted == fact.Yes { // The install sequence reboots before it mounts that.
 		memory.InstallSequence = false
 	}
 	runsFirstConfig := memory.ConfigSentTo != "" && memory.LastReconciled.IsZero() && view.Active == memory.ConfigDigest
@@ -35,7 +36,7 @@ func TrackInstall(memory *statefile.MachineState, seen core.Seen) {
 // trackWipe forgets an install that has left nothing on the disk, so that a disk image can follow it.
 func trackWipe(memory *statefile.MachineState, seen core.Seen) {
 	laterBoot := seen.Mode == talos.ModeMaintenance && seen.Fingerprint != memory.ConfigSentTo
-	if laterBoot && seen.Preinstalled == talos.No {
+	if laterBoot && seen.Preinstalled == fact.No {
 		memory.Installs = false
 		memory.InstallSequence = false
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/internal/problem/diag"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/internal/rule/health"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/engine/steps"
@@ -29,7 +30,7 @@ func RestartHungKubelet(d *steps.Decision) {
 	d.Plan.Actions = slices.DeleteFunc(d.Plan.Actions, func(a core.Action) bool {
 		seen, _ := d.In.Observed(a.Machine)
 		kubelet, _ := talos.ServiceNamed(seen.Services, health.Kubelet)
-		if !slices.Contains(core.EndsBoot, a.Kind) || kubelet.State != "Running" || kubelet.Healthy != talos.No || d.Next.Machines[a.Machine].KubeletRestarted {
+		if !slices.Contains(core.EndsBoot, a.Kind) || kubelet.State != "Running" || kubelet.Healthy != fact.No || d.Next.Machines[a.Machine].KubeletRestarted {
 			return false
 		}
 		call := steps.RestartAction(a.Machine, seen, health.Kubelet,

@@ -5,11 +5,11 @@ import (
 
 	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/internal/problem/remedy"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/engine/steps"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
 )
 
 // ExpectInitialManifests records that the objects are due if the plan bootstraps etcd. The record
@@ -110,6 +110,6 @@ func createObjects(d *steps.Decision) steps.Result {
 func anyNodeReady(in *core.Input) bool {
 	return slices.ContainsFunc(in.Cluster.Machines, func(m *schema.TalosMachine) bool {
 		seen, _ := in.Observed(m.Metadata.Name)
-		return seen.NodeReady == talos.Yes
+		return seen.NodeReady == fact.Yes
 	})
 }

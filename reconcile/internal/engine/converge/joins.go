@@ -10,6 +10,7 @@ import (
 
 	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/internal/problem/remedy"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/reconcile/internal/engine/activity"
 	"ichor.maesh.dev/reconcile/internal/engine/admit"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
@@ -126,11 +127,11 @@ func repairByReset(in *core.Input, next *statefile.State, etcd core.EtcdView, sa
 		join := next.Joins[key]
 		seen, ok := in.Observed(join.Machine)
 		removed := join.Step == stepRemoved || join.Step == StepReset
-		if !removed || !ok || seen.Etcd.Data != talos.Yes {
+		if !removed || !ok || seen.Etcd.Data != fact.Yes {
 			continue
 		}
 		if _, still := etcd.Member[join.Machine]; still || next.Machines[join.Machine] == nil || next.Machines[join.Machine].MemberID != "" ||
-			seen.Etcd.ServiceHealthy == talos.Yes {
+			seen.Etcd.ServiceHealthy == fact.Yes {
 			continue // The data may belong to a live member that was not matched to it.
 		}
 		if stuck := awaitRepair(in, join, seen); !stuck.None() {
@@ -162,7 +163,7 @@ func repairStaleName(in *core.Input, next *statefile.State, etcd core.EtcdView, 
 		name := etcd.Machine[member.ID]
 		seen, ok := in.Observed(name)
 		renamed := member.Name != "" && seen.Hostname != "" && !strings.EqualFold(member.Name, seen.Hostname)
-		if !ok || !renamed || seen.Etcd.Data != talos.No {
+		if !ok || !renamed || seen.Etcd.Data != fact.No {
 			continue
 		}
 		if other := claimed(in, next, name, member); other != "" {
@@ -202,7 +203,7 @@ func repairDeadService(in *core.Input, next *statefile.State, etcd core.EtcdView
 	var first *core.Action
 	for _, name := range steps.WantedControlPlanes(in, nil) {
 		seen, ok := in.Observed(name)
-		if !ok || seen.Etcd.Data != talos.No || seen.Etcd.Service != "Failed" && seen.Etcd.Service != "Finished" {
+		if !ok || seen.Etcd.Data != fact.No || seen.Etcd.Service != "Failed" && seen.Etcd.Service != "Finished" {
 			continue
 		}
 		if _, listed := etcd.Member[name]; listed {

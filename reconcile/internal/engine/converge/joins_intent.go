@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"ichor.maesh.dev/internal/problem/diag"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/engine/steps"
 	"ichor.maesh.dev/statefile"
@@ -69,7 +70,7 @@ func ResolveRepair(d *steps.Decision, intent statefile.Intent) steps.Outcome {
 	seen, ok := d.In.Observed(intent.Machine)
 	rebooted := ok && seen.Mode == talos.ModeConfigured && seen.BootID != "" && seen.BootID != intent.BootID
 	hasNewMember := seen.Etcd.MemberID != 0 && core.HexID(seen.Etcd.MemberID) != intent.Member && d.Etcd.Has(seen.Etcd.MemberID)
-	wiped := seen.Etcd.Data == talos.No || hasNewMember
+	wiped := seen.Etcd.Data == fact.No || hasNewMember
 	resultLost := intent.Outcome == "" && intent.Writer.Epoch != d.Next.Writer.Epoch
 	staysUp := ok && seen.BootID == intent.BootID && !steps.GoingDown(seen.Stage)
 	switch {
@@ -77,9 +78,9 @@ func ResolveRepair(d *steps.Decision, intent statefile.Intent) steps.Outcome {
 		return steps.Done(diag.New("it has a new boot ID"))
 	case rebooted && wiped:
 		return steps.Done(diag.New("it rebooted, and its old data is gone"))
-	case rebooted && seen.Etcd.Data == talos.Yes && seen.Etcd.MemberID == 0 && !steps.Elapsed(d.In, d.Next, intent, d.In.Timing.MendCap):
+	case rebooted && seen.Etcd.Data == fact.Yes && seen.Etcd.MemberID == 0 && !steps.Elapsed(d.In, d.Next, intent, d.In.Timing.MendCap):
 		return steps.Waiting(diag.New("it rebooted and has etcd data that may be new"))
-	case rebooted && seen.Etcd.Data == talos.Yes:
+	case rebooted && seen.Etcd.Data == fact.Yes:
 		return steps.Ineffective("it rebooted and still has its old data")
 	case ok && intent.Outcome == statefile.OutcomeRefused:
 		if join != nil {

@@ -1,6 +1,7 @@
 package converge
 
 import (
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -74,7 +75,7 @@ func joinEnded(in *core.Input, etcd core.EtcdView, join *statefile.JoinState, ph
 		return true
 	}
 	seen, observed := in.Observed(join.Machine)
-	wiped := observed && seen.Etcd.Data == talos.No
+	wiped := observed && seen.Etcd.Data == fact.No
 	leftGit := in.Cluster.Machine(join.Machine) == nil
 	switch phase {
 	case promoted:

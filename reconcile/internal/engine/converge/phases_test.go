@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/engine/steps"
@@ -33,7 +34,7 @@ func TestEnrollPhase(t *testing.T) {
 	const earlier, approval, later = "2026-01-01", "2026-01-02", "2026-01-03"
 	maintenance := talos.Observation{Mode: talos.ModeMaintenance, Fingerprint: "f"}
 	running := talos.Observation{Mode: talos.ModeConfigured, ActiveDigest: "a"}
-	partitioned := talos.Observation{Mode: talos.ModeMaintenance, Fingerprint: "f", Preinstalled: talos.Yes}
+	partitioned := talos.Observation{Mode: talos.ModeMaintenance, Fingerprint: "f", Preinstalled: fact.Yes}
 	for name, c := range map[string]struct {
 		memory   record
 		seen     talos.Observation
@@ -84,21 +85,21 @@ func TestJoinPhase(t *testing.T) {
 	const voter, learner, unnamed, gone = "1", "2", "3", "4"
 	for name, c := range map[string]struct {
 		key, step string
-		data      talos.Fact
+		data      fact.Fact
 		want      joinPhase
 		ended     bool
 	}{
-		"learner":         {learner, "", talos.Yes, joining, false},
-		"unnamed":         {unnamed, stepRemove, talos.No, joining, false},
-		"voter":           {voter, "", talos.Yes, promoted, true},
-		"late voter":      {voter, stepRemove, talos.Yes, promotedDuringRemoval, false},
-		"removed":         {gone, stepRemove, talos.No, removalSeen, false},
-		"removed by hand": {gone, "", talos.Yes, removedByOthers, true},
-		"has old data":    {gone, stepRemoved, talos.Yes, awaitingWipe, false},
-		"had no data":     {gone, stepRemoved, talos.No, awaitingWipe, true},
-		"wipe not shown":  {gone, StepReset, talos.Unknown, wiping, false},
-		"wiped":           {gone, StepReset, talos.No, wiping, true},
-		"dead service":    {core.MachineKey("cp-2"), stepReboot, talos.No, restartingService, false},
+		"learner":         {learner, "", fact.Yes, joining, false},
+		"unnamed":         {unnamed, stepRemove, fact.No, joining, false},
+		"voter":           {voter, "", fact.Yes, promoted, true},
+		"late voter":      {voter, stepRemove, fact.Yes, promotedDuringRemoval, false},
+		"removed":         {gone, stepRemove, fact.No, removalSeen, false},
+		"removed by hand": {gone, "", fact.Yes, removedByOthers, true},
+		"has old data":    {gone, stepRemoved, fact.Yes, awaitingWipe, false},
+		"had no data":     {gone, stepRemoved, fact.No, awaitingWipe, true},
+		"wipe not shown":  {gone, StepReset, fact.Unknown, wiping, false},
+		"wiped":           {gone, StepReset, fact.No, wiping, true},
+		"dead service":    {core.MachineKey("cp-2"), stepReboot, fact.No, restartingService, false},
 	} {
 		in := inputWith(talos.EtcdObservation{Data: c.data})
 		etcd := core.EtcdView{Members: []talos.EtcdMember{{ID: 1, Name: "a"}, {ID: 2, Name: "b", Learner: true}, {ID: 3}}}
@@ -134,17 +135,17 @@ func TestRemovalPhase(t *testing.T) {
 	removed := statefile.MachineState{Conditions: []statefile.Condition{{Type: core.ConditionMemberRemoved}}}
 	for name, c := range map[string]struct {
 		memory statefile.MachineState
-		data   talos.Fact
+		data   fact.Fact
 		// peer is the member ID of cp-1, which the state records as 1.
 		peer uint64
 		want removalPhase
 	}{
-		"never a member":     {statefile.MachineState{}, talos.Yes, 1, notRemoved},
-		"no longer listed":   {member, talos.Yes, 1, removalNoticed},
-		"data unknown":       {removed, talos.Unknown, 1, removalRecorded},
-		"wiped":              {removed, talos.No, 1, removalSettled},
-		"another etcd":       {member, talos.Yes, 9, etcdReplaced},
-		"another etcd later": {removed, talos.Yes, 9, etcdReplaced},
+		"never a member":     {statefile.MachineState{}, fact.Yes, 1, notRemoved},
+		"no longer listed":   {member, fact.Yes, 1, removalNoticed},
+		"data unknown":       {removed, fact.Unknown, 1, removalRecorded},
+		"wiped":              {removed, fact.No, 1, removalSettled},
+		"another etcd":       {member, fact.Yes, 9, etcdReplaced},
+		"another etcd later": {removed, fact.Yes, 9, etcdReplaced},
 	} {
 		in := inputWith(talos.EtcdObservation{Data: c.data})
 		in.State.Machines = map[string]*statefile.MachineState{"cp-1": {MemberID: core.HexID(1)}, "cp-2": &c.memory}

@@ -7,6 +7,7 @@ import (
 	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/internal/problem/remedy"
 	"ichor.maesh.dev/internal/rule/exclusion"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/engine/steps"
@@ -64,7 +65,7 @@ func removalPhaseOf(d *steps.Decision, name string) removalPhase {
 	switch {
 	case d.Etcd.Holds(name), !hadMember && !recorded:
 		return notRemoved
-	case memory.Removed, seen.Etcd.Data == talos.No, seen.Mode == talos.ModeMaintenance:
+	case memory.Removed, seen.Etcd.Data == fact.No, seen.Mode == talos.ModeMaintenance:
 		return removalSettled
 	case !sameEtcd(d):
 		return etcdReplaced
@@ -125,9 +126,9 @@ func refuseRejoin(d *steps.Decision, name string, failed func(*steps.Decision, s
 	case d.Etcd.Unavailable(name) != "":
 		return diag.Newf("%s, and etcd accepts no new member until %s is healthy", core.CountMembers(d.Etcd), d.Etcd.Unavailable(name)).
 			With(remedy.Do("repair it first"))
-	case seen.Etcd.Data == talos.No:
+	case seen.Etcd.Data == fact.No:
 		return diag.Newf("%s has no etcd data, so it joins by itself", name)
-	case seen.Etcd.Data != talos.Yes:
+	case seen.Etcd.Data != fact.Yes:
 		return diag.Newf("cannot read whether %s has etcd data", name)
 	case !holds && !core.HasStaleData(d.Next.Machines[name]):
 		return diag.Newf("Ichor did not see %s leave the running etcd, so its data may be the only copy of another one", name).
@@ -147,7 +148,7 @@ func memberKeepsFailing(d *steps.Decision, name string) bool {
 // it. The machine's failure alone is not enough: it may be the kubelet's, and etcd may have just started.
 func memberHangs(d *steps.Decision, name string) bool {
 	seen, _ := d.In.Observed(name)
-	if !spareVoter(d, name) || d.Etcd.Joined[name] || seen.Etcd.Service != "Running" || seen.Etcd.ServiceHealthy != talos.No {
+	if !spareVoter(d, name) || d.Etcd.Joined[name] || seen.Etcd.Service != "Running" || seen.Etcd.ServiceHealthy != fact.No {
 		return false
 	}
 	op, limit := rejoining(d.Next, name), d.In.Timing.ComeBack
@@ -201,7 +202,7 @@ func RejoinRemedy(d *steps.Decision, name string) remedy.Remedy {
 func RemovedMember(d *steps.Decision, name string) core.Verdict {
 	seen, _ := d.In.Observed(name)
 	outside := d.Etcd.Known && d.Etcd.Split == "" && !d.Etcd.Holds(name)
-	stranded := outside && seen.Etcd.Data == talos.Yes && seen.Etcd.Members == nil
+	stranded := outside && seen.Etcd.Data == fact.Yes && seen.Etcd.Members == nil
 	if !stranded && !d.Etcd.RunsStale(name) {
 		return core.Verdict{}
 	}

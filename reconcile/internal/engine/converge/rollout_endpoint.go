@@ -3,9 +3,9 @@ package converge
 import (
 	"slices"
 
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/engine/steps"
-	"ichor.maesh.dev/talos"
 )
 
 // heldForEndpoint keeps a worker from moving to an endpoint that the control planes have yet to serve,
@@ -13,10 +13,10 @@ import (
 func heldForEndpoint(d *steps.Decision, name string) core.Verdict {
 	outside, endpoint := d.In.Outside(), d.In.Cluster.Endpoint()
 	moves := func(machine string) bool { return core.MovesEndpoint(d.In, machine) }
-	if outside == nil || outside.Endpoints[endpoint] != talos.No || core.IsControlPlane(d.In.Cluster.Machine(name)) {
+	if outside == nil || outside.Endpoints[endpoint] != fact.No || core.IsControlPlane(d.In.Cluster.Machine(name)) {
 		return core.Verdict{}
 	}
-	oldAnswers := outside.Endpoints[core.ActiveEndpoint(d.In, d.In.Seen[name])] == talos.Yes
+	oldAnswers := outside.Endpoints[core.ActiveEndpoint(d.In, d.In.Seen[name])] == fact.Yes
 	if !oldAnswers || !slices.ContainsFunc(d.Wanted, moves) {
 		return core.Verdict{}
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/engine/handover"
 	"ichor.maesh.dev/reconcile/internal/engine/steps"
@@ -11,7 +12,6 @@ import (
 	"ichor.maesh.dev/reconcile/internal/engine/virtualip"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
 )
 
 // The order of a rollout. In each role, live changes go before those with a reboot, because try mode
@@ -78,7 +78,7 @@ func TurnOf(in *core.Input, s *statefile.State, m *schema.TalosMachine) int {
 		return vipTurn
 	case core.IsControlPlane(m):
 		return controlPlaneTurn
-	case seen.Unschedulable == talos.Yes:
+	case seen.Unschedulable == fact.Yes:
 		return cordonedTurn
 	}
 	return WorkerTurn

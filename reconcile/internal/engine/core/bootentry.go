@@ -3,6 +3,7 @@ package core
 import (
 	"golang.org/x/mod/semver"
 
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
@@ -24,8 +25,8 @@ func BootEntryInDoubt(memory *statefile.MachineState, seen Seen) bool {
 	}
 	// The boot menu's list predates an install on this boot, so it cannot show that the default is missing.
 	listOutdated := seen.BootID == memory.InstalledOn && memory.DefaultEntry != nil && seen.DefaultEntryMissing()
-	if read := seen.RunsDefaultEntry(); read != talos.Unknown && !listOutdated {
-		return read == talos.No
+	if read := seen.RunsDefaultEntry(); read != fact.Unknown && !listOutdated {
+		return read == fact.No
 	}
 	return memory.DefaultEntry != nil && !RunsEntry(seen, memory.DefaultEntry)
 }
@@ -50,7 +51,7 @@ func InstallerFindsRunningEntry(version string) bool {
 // DefaultEntryReplaceable reports whether such an installer may replace the default entry. After a kexec,
 // it takes the default for the running entry. The running system must work, because only that one remains.
 func DefaultEntryReplaceable(memory *statefile.MachineState, seen Seen) bool {
-	if seen.RunsDefaultEntry() != talos.No || seen.BootEntries.Kexec {
+	if seen.RunsDefaultEntry() != fact.No || seen.BootEntries.Kexec {
 		return false
 	}
 	return seen.BootID != memory.InstalledOn && RunsReady(seen)

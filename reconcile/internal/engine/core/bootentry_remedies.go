@@ -5,6 +5,7 @@ import (
 
 	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/internal/problem/remedy"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
@@ -21,7 +22,7 @@ func BootEntryDoubt(in *Input, name string, memory *statefile.MachineState, seen
 	if !BootEntryInDoubt(memory, seen) {
 		return diag.None
 	}
-	if seen.RunsDefaultEntry() == talos.No {
+	if seen.RunsDefaultEntry() == fact.No {
 		return otherDefaultDoubt(in, name, memory, seen)
 	}
 	cause := "the machine returned to its previous system, and its next reboot may start the other one"
@@ -86,7 +87,7 @@ func unreadEntryRemedies(in *Input, name string, seen Seen) []remedy.Remedy {
 	install := remedy.Run("ichor node upgrade %s --boot-entry-checked", name)
 	// 'talosctl rollback' is a swap only on GRUB. On systemd-boot, it can move the default away from the running entry.
 	correct := remedy.Do("select it there again, and %s", pressShiftD)
-	if seen.Installation.SDBoot == talos.No {
+	if seen.Installation.SDBoot == fact.No {
 		correct = remedy.Run("talosctl -n %s rollback", Host(in.Endpoint(name)))
 	}
 	return []remedy.Remedy{

@@ -9,6 +9,7 @@ import (
 
 	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/internal/problem/remedy"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/talos"
 )
 
@@ -79,7 +80,7 @@ func ViewEtcd(in *Input) EtcdView {
 		seen, ok := in.Observed(name)
 		etcd := seen.Etcd
 		votes := !member.Learner && !etcd.Learner && member.Name != ""
-		answers := ok && etcd.MemberID == member.ID && etcd.ServiceHealthy == talos.Yes
+		answers := ok && etcd.MemberID == member.ID && etcd.ServiceHealthy == fact.Yes
 		works := votes && answers && etcd.RaftApplied+caughtUp >= etcd.RaftIndex
 		// etcd lists each alarm among its errors.
 		v.Joined[name] = works && len(etcd.Errors) <= len(etcd.Alarms) && !v.blames(member.ID)

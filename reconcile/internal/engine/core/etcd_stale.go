@@ -6,6 +6,7 @@ import (
 
 	"ichor.maesh.dev/internal/problem/remedy"
 	"ichor.maesh.dev/internal/rule/exclusion"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -32,7 +33,7 @@ func StillExcluded(in *Input, record *statefile.MachineState, seen Seen) bool {
 	if !exclusion.Recorded(record) {
 		return false
 	}
-	if seen.Mode == talos.ModeMaintenance || seen.Etcd.Data == talos.No {
+	if seen.Mode == talos.ModeMaintenance || seen.Etcd.Data == fact.No {
 		return false
 	}
 	if len(seen.Etcd.Members) == 1 && !Marked(in, record, seen.Config.Owner) {

@@ -6,6 +6,7 @@ import (
 
 	"golang.org/x/mod/semver"
 
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -20,7 +21,7 @@ func ImagesCompared(seen Seen) bool {
 
 // RunsInstaller reports whether a machine shows what the installer installs.
 func RunsInstaller(seen Seen, installer talos.Installer) bool {
-	return seen.TalosVersion == installer.Version && (installer.Schematic == "" || installer.SameSchematic(seen.Installation) == talos.Yes)
+	return seen.TalosVersion == installer.Version && (installer.Schematic == "" || installer.SameSchematic(seen.Installation) == fact.Yes)
 }
 
 // RunningSchematic returns the ID of the schematic that a machine shows, or "" for a custom image.
@@ -57,5 +58,5 @@ func ChangesContents(memory *statefile.MachineState, seen Seen) bool {
 	case DropsExtensions(memory, seen): // Unless Git declared them before, it never described this machine.
 		return seen.Installation.Schematic != "" && strings.Contains(request.From, seen.Installation.Schematic)
 	}
-	return target.SameSchematic(seen.Installation) == talos.No
+	return target.SameSchematic(seen.Installation) == fact.No
 }

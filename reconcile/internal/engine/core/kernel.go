@@ -8,10 +8,10 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/internal/machineconfig/kernelsettings"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/internal/rule/health"
 	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
 )
 
 // A declared sysctl, sysfs value or module must be in effect after a change, unless it had failed
@@ -31,9 +31,9 @@ func KernelProblems(in *Input, before *statefile.KernelBaseline, seen Seen) (pro
 		return health.Problems{{Component: kernelPrefix, Message: "its kernel settings cannot be read"}}
 	}
 	for _, name := range checkedSettings(in, seen) {
-		fact := seen.Kernel[name]
-		newlyFailed := fact == talos.No && !listsSetting(before.Failed, name)
-		unloaded := fact == talos.Unknown && listsSetting(before.Loaded, name)
+		works := seen.Kernel[name]
+		newlyFailed := works == fact.No && !listsSetting(before.Failed, name)
+		unloaded := works == fact.Unknown && listsSetting(before.Loaded, name)
 		if newlyFailed || unloaded {
 			problems = append(problems, health.Problem{Component: kernelPrefix + name, Message: describeSetting(name)})
 		}
@@ -66,7 +66,7 @@ func checkedSettings(in *Input, seen Seen) []string {
 // FailedSettings describes the declared settings that are not in effect on a running machine.
 func FailedSettings(in *Input, seen Seen) (messages []string) {
 	for _, name := range checkedSettings(in, seen) {
-		if seen.Kernel[name] == talos.No && seen.Stage == "running" {
+		if seen.Kernel[name] == fact.No && seen.Stage == "running" {
 			messages = append(messages, describeSetting(name))
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/reconcile/internal/engine/nodeaddress"
 	"ichor.maesh.dev/talos"
 )
@@ -35,7 +36,7 @@ const ProbeFailed = "the probe failed"
 
 // Path is what is known of one need.
 type Path struct {
-	Works talos.Fact
+	Works fact.Fact
 	// Problem is why it does not work, or why that is not known yet. New is set if a failure has yet to last.
 	Problem string
 	New     bool
@@ -100,9 +101,9 @@ func needs() []need {
 
 func worksUnless(problem string) Path {
 	if problem != "" {
-		return Path{Works: talos.No, Problem: problem}
+		return Path{Works: fact.No, Problem: problem}
 	}
-	return Path{Works: talos.Yes}
+	return Path{Works: fact.Yes}
 }
 
 func proveAddress(in *Input, name string) Path {
@@ -114,7 +115,7 @@ func proveAPIAccess(in *Input, name string) Path {
 	if seen, _ := in.Observed(name); seen.APIServer.Blocked {
 		return worksUnless("the agent can no longer connect to its API server; a firewall rule must allow the agent's address")
 	}
-	return Path{Works: talos.Yes}
+	return Path{Works: fact.Yes}
 }
 
 func provePorts(in *Input, name string) Path {
@@ -132,13 +133,13 @@ func proveEndpoint(in *Input, name string) Path {
 	endpoint := ActiveEndpoint(in, seen)
 	works, watched := in.outside.Endpoints[endpoint]
 	path := Path{Works: works}
-	if works == talos.No {
+	if works == fact.No {
 		path.Problem = "the cluster endpoint answered before the change, and " + endpoint + " does not"
 	}
 	switch {
-	case works == talos.No && !in.outside.EndpointAnswered:
+	case works == fact.No && !in.outside.EndpointAnswered:
 		path.Doubt = "it has never answered Ichor"
-	case works == talos.Unknown && watched:
+	case works == fact.Unknown && watched:
 		path.Doubt = CannotReadKubernetes
 	}
 	return path
@@ -152,13 +153,13 @@ func endpointUnwatched(in *Input, name string) bool {
 func proveKubelet(in *Input, name string) Path {
 	path := in.outside.Kubelets[name]
 	seen, _ := in.Observed(name)
-	if path.Works == talos.Unknown && RunsReady(seen) { // Otherwise no kubelet serves the path.
+	if path.Works == fact.Unknown && RunsReady(seen) { // Otherwise no kubelet serves the path.
 		return Path{Doubt: cmp.Or(NodeUnchecked(seen), path.Doubt)}
 	}
-	if path.Works != talos.No {
+	if path.Works != fact.No {
 		return Path{Works: path.Works}
 	}
-	if seen.ServingCertificate == talos.No {
+	if seen.ServingCertificate == fact.No {
 		return worksUnless("the API server can no longer reach its kubelet, which has no serving certificate; an approver must run before the kubelet requests one")
 	}
 	return worksUnless(fmt.Sprintf("the API server can no longer reach its kubelet (%s); routes and firewall rules must let the control planes connect to port 10250", path.Problem))
@@ -168,7 +169,7 @@ func proveKubelet(in *Input, name string) Path {
 func probed(need, loss string) func(*Input, string) Path {
 	return func(in *Input, name string) Path {
 		path := in.outside.Probed[Probe{name, need}]
-		if path.Works == talos.No && path.Problem != NoNewConnection {
+		if path.Works == fact.No && path.Problem != NoNewConnection {
 			path.Problem = fmt.Sprintf(loss, path.Problem)
 		}
 		return path
@@ -180,7 +181,7 @@ func proveTime(in *Input, name string) Path {
 		return probed(PathTime, "%s, so its kubelet would not start after a boot")(in, name)
 	}
 	return Path{
-		Works: talos.No,
+		Works: fact.No,
 		Doubt: "Talos can test them only without NTS, which gets no answer",
 		Problem: talos.NoTimeWithoutNTS + " any more, so its kubelet may not start after a boot " +
 			"(if they serve only NTS, allow the change lost-path, and then retry the machine)",
@@ -197,7 +198,7 @@ func proveLease(in *Input, name string) Path {
 		age = in.Elapsed(r.Since)
 	}
 	if !seen.outside.read || seen.outside.reporting && leaseRenewed(in, seen, age) {
-		return Path{Works: talos.Yes}
+		return Path{Works: fact.Yes}
 	}
 	if age < in.Timing.Quiet {
 		return Path{Problem: leaseNotRenewed}

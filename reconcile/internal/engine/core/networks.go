@@ -3,8 +3,8 @@ package core
 import (
 	"maps"
 
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
 )
 
 // NetworkChange is a change of the pod network, service network or DNS domain that would harm the
@@ -18,7 +18,7 @@ type NetworkChange struct {
 // EtcdNeverHadData reports whether the state and the observations show that etcd has never had data.
 func EtcdNeverHadData(in *Input) bool {
 	for _, seen := range in.Seen {
-		if seen.Etcd.Data == talos.Yes {
+		if seen.Etcd.Data == fact.Yes {
 			return false
 		}
 	}
@@ -27,7 +27,7 @@ func EtcdNeverHadData(in *Input) bool {
 		return in.State.Origin == statefile.OriginNew
 	}
 	seen, _ := in.Observed(record.Machine)
-	return record.Done.IsZero() && seen.Etcd.Data == talos.No
+	return record.Done.IsZero() && seen.Etcd.Data == fact.No
 }
 
 // AcceptNetworkChanges returns the observations without the refusals that protect no data: etcd has

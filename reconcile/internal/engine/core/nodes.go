@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/internal/helper/xslices"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/schema"
@@ -32,7 +33,7 @@ func readyNode(in *Input, name string) (node kube.Node, ready bool) {
 	}
 	node = view.Nodes[name]
 	// While etcd refuses writes, the Node of a dead machine stays Ready.
-	return node, node.Ready == kube.Yes && !ViewEtcd(in).ReadOnly()
+	return node, node.Ready == fact.Yes && !ViewEtcd(in).ReadOnly()
 }
 
 // NodeIsReady reports whether Kubernetes shows that a machine runs.
@@ -83,7 +84,7 @@ func NewAddress(in *Input, m *schema.TalosMachine) string {
 		return ""
 	}
 	for _, node := range append([]kube.Node{view.Nodes[m.Metadata.Name]}, view.Strangers...) {
-		running := node.Ready == kube.Yes && talos.SameUUID(m.Spec.UUID, node.SystemUUID)
+		running := node.Ready == fact.Yes && talos.SameUUID(m.Spec.UUID, node.SystemUUID)
 		if running && !slices.Contains(node.Addresses, m.Spec.Host()) {
 			return firstIP(node)
 		}

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/internal/rule/health"
 	"ichor.maesh.dev/internal/rule/storage/live"
-	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
@@ -27,7 +27,7 @@ type Outside struct {
 	// problem. EndpointDown reports that it has then failed for the quiet period.
 	EndpointAnswered, EndpointDown bool
 	// Endpoints says whether it and the endpoints in the active configs answer.
-	Endpoints map[string]talos.Fact
+	Endpoints map[string]fact.Fact
 	// Kubelets is by machine name. A result can be minutes old, unless its machine is being changed.
 	Kubelets map[string]Path
 	// Probed has only the machines that are being changed.
@@ -102,18 +102,18 @@ func (s *Seen) addNode(o *Outside, name string, readOnly bool) {
 	case !found:
 		problem = "it has no Node in Kubernetes"
 		s.outside.missing = true
-	case node.Ready != kube.Yes:
+	case node.Ready != fact.Yes:
 		problem = fmt.Sprintf("its Kubernetes Node is not Ready (%s)", cmp.Or(node.ReadyReason, "no reason given"))
 	}
 	s.outside.read = found
 	if found {
 		seconds, _ := s.Active.K8sKubeletConfig().ExtraConfig()["nodeLeaseDurationSeconds"].(int)
-		s.outside.reporting = node.Ready != kube.Unknown
+		s.outside.reporting = node.Ready != fact.Unknown
 		s.outside.leased = seconds <= longestLease
 		s.outside.renewed = o.Renewed[node.UID]
 	}
 	if problem != "" {
-		s.NodeReady = talos.No
+		s.NodeReady = fact.No
 		s.outside.problems = health.Problems{{Component: health.Node, Message: problem}}
 	}
 }
@@ -161,7 +161,7 @@ func PassedChecks(in *Input, name string) string {
 	if seen.outside.reporting {
 		passed = append(passed, checkNode)
 	}
-	if seen.APIServer.Ready == talos.Yes {
+	if seen.APIServer.Ready == fact.Yes {
 		passed = append(passed, checkReadyz)
 	}
 	return strings.Join(passed, ",")

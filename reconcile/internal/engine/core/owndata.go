@@ -2,6 +2,7 @@ package core
 
 import (
 	"ichor.maesh.dev/internal/machineconfig/installdisk"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -30,5 +31,5 @@ func LostEtcdData(s *statefile.State, name string, seen Seen) bool {
 	if seen.Mode == talos.ModeMaintenance {
 		return !LostOnlyConfig(s, name, seen)
 	}
-	return seen.Etcd.Data == talos.No
+	return seen.Etcd.Data == fact.No
 }

@@ -6,9 +6,9 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/internal/machineconfig/transition"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/internal/rule/health"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
 )
 
 // A config change records the needs that are met before it. Once another config is active, the
@@ -26,8 +26,8 @@ func WorkingPaths(in *Input, s *statefile.State, a Action, earlier []string) (wo
 			continue
 		}
 		works := n.prove(in, name).Works
-		met := works == talos.Yes && !n.isWaived(in, name)
-		lostOtherwise := healthy && works == talos.No
+		met := works == fact.Yes && !n.isWaived(in, name)
+		lostOtherwise := healthy && works == fact.No
 		stillOwed := slices.Contains(earlier, n.name) && !lostOtherwise
 		if met || stillOwed {
 			working = append(working, n.name)
@@ -40,7 +40,7 @@ func WorkingPaths(in *Input, s *statefile.State, a Action, earlier []string) (wo
 func MissingPath(in *Input, name string) string {
 	working := strings.Fields(in.Record(name).Paths.Working)
 	for _, n := range needs() {
-		if in.outside != nil && slices.Contains(working, n.name) && n.prove(in, name).Works == talos.No {
+		if in.outside != nil && slices.Contains(working, n.name) && n.prove(in, name).Works == fact.No {
 			return "its path " + n.title + " has not returned"
 		}
 	}
@@ -79,7 +79,7 @@ func keptNeeds(in *Input, name string) []need {
 
 // PathsSurvived reports whether every need that a machine must keep is known to be met.
 func PathsSurvived(in *Input, name string) bool {
-	return !slices.ContainsFunc(keptNeeds(in, name), func(n need) bool { return n.prove(in, name).Works != talos.Yes })
+	return !slices.ContainsFunc(keptNeeds(in, name), func(n need) bool { return n.prove(in, name).Works != fact.Yes })
 }
 
 // pathProblems returns the needs that a machine has lost.
@@ -87,7 +87,7 @@ func pathProblems(in *Input, name string) (problems health.Problems) {
 	for _, n := range keptNeeds(in, name) {
 		path := n.prove(in, name)
 		repeated := slices.ContainsFunc(problems, func(p health.Problem) bool { return p.Message == path.Problem })
-		if path.Works == talos.No && !repeated {
+		if path.Works == fact.No && !repeated {
 			problems = append(problems, health.Problem{Component: pathPrefix + n.name, Message: path.Problem})
 		}
 	}
@@ -110,9 +110,9 @@ func LostCheck(in *Input, r *statefile.RolloutState) (why string, blame bool) {
 		}
 		path := n.prove(in, r.Machine)
 		switch {
-		case path.Works == talos.No:
+		case path.Works == fact.No:
 			return path.Problem, true
-		case path.Works == talos.Yes:
+		case path.Works == fact.Yes:
 		case path.Problem != "":
 			why = path.Problem
 		case InDoubt(in, r.Machine, n.name):

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"strings"
 
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
 )
 
 // A need that was unmet before a change is no concern of that change. A need whose probe could not
@@ -68,7 +68,7 @@ func DescribeUntested(in *Input, s *statefile.State, name string) string {
 		switch {
 		case healthy && MustKeep(in, name, n.name):
 			cause = n.prove(in, name).Doubt
-		case cause != "" && in.outside != nil && n.prove(in, name).Works == talos.Yes:
+		case cause != "" && in.outside != nil && n.prove(in, name).Works == fact.Yes:
 			cause = ""
 		}
 		if cause != "" {

@@ -1,12 +1,12 @@
 package core
 
 import (
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
 )
 
 // EtcdFails reports whether a machine that responds shows that its etcd member does not work.
-func EtcdFails(seen Seen) bool { return seen.Etcd.ServiceHealthy == talos.No || etcdStopped(seen) }
+func EtcdFails(seen Seen) bool { return seen.Etcd.ServiceHealthy == fact.No || etcdStopped(seen) }
 
 // quorumLost counts an unreachable member as working, because it may only be cut off from the agent.
 func quorumLost(in *Input, controlPlanes []string) bool {

@@ -1,14 +1,14 @@
 package core
 
 import (
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/talos"
 )
 
 // Unavailable reports whether a machine cannot run pods or, before a drain, take new ones.
 func Unavailable(in *Input, m *schema.TalosMachine, drain bool) bool {
 	seen, ok := in.Observed(m.Metadata.Name)
-	return !ok || !RunsReady(seen) || drain && seen.Unschedulable == talos.Yes
+	return !ok || !RunsReady(seen) || drain && seen.Unschedulable == fact.Yes
 }
 
 // AsideWorkers holds the totals of the workers that a forecast has set aside.
@@ -51,5 +51,5 @@ func TakesPods(in *Input, m *schema.TalosMachine) bool {
 		return false
 	}
 	seen, ok := in.Observed(m.Metadata.Name)
-	return ok && RunsReady(seen) && seen.NodeReady == talos.Yes && seen.Unschedulable == talos.No
+	return ok && RunsReady(seen) && seen.NodeReady == fact.Yes && seen.Unschedulable == fact.No
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/reconcile/internal/engine/converge"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/engine/decide"
@@ -94,7 +95,7 @@ func TestAClockThatIsSetForwardHasNothingDoneTooEarly(t *testing.T) {
 			},
 			spoil: func(s *ops.Situation) {
 				for _, name := range []string{"cp-1", "cp-2", "cp-3"} {
-					decidetest.ChangeSeen(*s, name, func(seen *core.Seen) { seen.Etcd = talos.EtcdObservation{Data: talos.No, Service: "Failed"} })
+					decidetest.ChangeSeen(*s, name, func(seen *core.Seen) { seen.Etcd = talos.EtcdObservation{Data: fact.No, Service: "Failed"} })
 				}
 			},
 			over: func(in *core.Input, s *statefile.State, etcd core.EtcdView) bool {
@@ -251,7 +252,7 @@ func TestACallOfAWriterWithAnotherClockIsSettledInTime(t *testing.T) {
 				decidetest.ChangeSeen(s, "cp-3", func(seen *core.Seen) { seen.Mode, seen.Fingerprint = talos.ModeMaintenance, "print" })
 			case core.ActBootstrap:
 				for _, name := range []string{"cp-1", "cp-2", "cp-3"} {
-					decidetest.ChangeSeen(s, name, func(seen *core.Seen) { seen.Etcd = talos.EtcdObservation{Data: talos.No, Service: "Failed"} })
+					decidetest.ChangeSeen(s, name, func(seen *core.Seen) { seen.Etcd = talos.EtcdObservation{Data: fact.No, Service: "Failed"} })
 				}
 			case core.ActReboot, core.ActResetMachine:
 				intent.Operation = "d1"

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/reconcile/internal/engine/converge"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
@@ -179,11 +180,11 @@ func (s *search) allowed(a core.Action, in core.Input) {
 	case core.ActBootstrap:
 		for _, m := range s.drive.Cluster.Machines {
 			seen := in.Seen[m.Metadata.Name]
-			require.NotEqual(s.t, talos.Yes, seen.Etcd.Data, "%s beside the data of %s: %v", a, m.Metadata.Name, s.events)
+			require.NotEqual(s.t, fact.Yes, seen.Etcd.Data, "%s beside the data of %s: %v", a, m.Metadata.Name, s.events)
 		}
-		require.Equal(s.t, talos.No, target.Etcd.Data, "%s where the data isn't known to be absent: %v", a, s.events)
+		require.Equal(s.t, fact.No, target.Etcd.Data, "%s where the data isn't known to be absent: %v", a, s.events)
 	case core.ActReset:
-		require.Equal(s.t, talos.Yes, target.Etcd.Data, "%s wipes what isn't known: %v", a, s.events)
+		require.Equal(s.t, fact.Yes, target.Etcd.Data, "%s wipes what isn't known: %v", a, s.events)
 		for _, e := range s.model.Etcds {
 			for _, member := range e.Members {
 				if s.model.Nodes[a.Machine].Etcd == e && member.ID == s.model.Nodes[a.Machine].Member {
@@ -192,7 +193,7 @@ func (s *search) allowed(a core.Action, in core.Input) {
 			}
 		}
 	case core.ActReboot:
-		require.Equal(s.t, talos.No, target.Etcd.Data, "%s: %v", a, s.events)
+		require.Equal(s.t, fact.No, target.Etcd.Data, "%s: %v", a, s.events)
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/internal/machineconfig/kernelsettings"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/engine/steps"
 	"ichor.maesh.dev/statefile"
@@ -38,7 +39,7 @@ func trackKernel(d *steps.Decision) {
 func kernelBaselineOf(seen core.Seen) *statefile.KernelBaseline {
 	b := &statefile.KernelBaseline{}
 	for _, name := range slices.Sorted(maps.Keys(seen.Kernel)) {
-		if seen.Kernel[name] != talos.Yes {
+		if seen.Kernel[name] != fact.Yes {
 			b.Failed = append(b.Failed, core.StoredSetting(name))
 		} else if kernelsettings.IsModule(name) {
 			b.Loaded = append(b.Loaded, core.StoredSetting(name))

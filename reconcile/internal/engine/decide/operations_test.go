@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc/codes"
 
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile/internal/engine/converge"
@@ -56,9 +57,9 @@ func TestADrainOfANodeThatCannotBeCordonedEnds(t *testing.T) {
 
 func TestAMachineOfWhichNobodyKnowsWhetherItTakesPodsIsNotTheOneThatTakesThem(t *testing.T) {
 	for what, change := range map[string]func(*core.Seen){
-		"whether it is cordoned is unknown":    func(seen *core.Seen) { seen.Unschedulable = talos.Unknown },
-		"whether its Node is Ready is unknown": func(seen *core.Seen) { seen.NodeReady = talos.Unknown },
-		"it is cordoned":                       func(seen *core.Seen) { seen.Unschedulable = talos.Yes },
+		"whether it is cordoned is unknown":    func(seen *core.Seen) { seen.Unschedulable = fact.Unknown },
+		"whether its Node is Ready is unknown": func(seen *core.Seen) { seen.NodeReady = fact.Unknown },
+		"it is cordoned":                       func(seen *core.Seen) { seen.Unschedulable = fact.Yes },
 		"it gives no answer":                   func(seen *core.Seen) { *seen = core.Seen{} },
 	} {
 		t.Run(what, func(t *testing.T) {
@@ -306,7 +307,7 @@ func TestAMachineWhoseNodeIsInDoubtIsNeitherTakenForEmptyNorForGone(t *testing.T
 		core.MatchNodes(s.In.Kubernetes, s.In, nodes)
 	}
 	var kept *statefile.Evacuation
-	stranger := kube.Node{Name: "cp-1", UID: "u", SystemUUID: "uuid of no machine here", Addresses: []string{"10.9.9.9"}, Ready: kube.Yes}
+	stranger := kube.Node{Name: "cp-1", UID: "u", SystemUUID: "uuid of no machine here", Addresses: []string{"10.9.9.9"}, Ready: fact.Yes}
 	look(stranger)
 	require.Contains(t, steps.Drain(s.In, "cp-1", "op-1", &kept).Stuck.String(), "cannot drain cp-1: Node cp-1 matches the name of cp-1")
 	require.Empty(t, kept.Undrained)
@@ -314,7 +315,7 @@ func TestAMachineWhoseNodeIsInDoubtIsNeitherTakenForEmptyNorForGone(t *testing.T
 
 	its := stranger
 	its.Addresses = []string{"10.0.0.11"}
-	look(its, kube.Node{Name: "other", UID: "o", Ready: kube.Yes}) // Without another node there is no drain.
+	look(its, kube.Node{Name: "other", UID: "o", Ready: fact.Yes}) // Without another node there is no drain.
 	kept = nil
 	require.Equal(t, core.ActCordon, steps.Drain(s.In, "cp-1", "op-1", &kept).Act.Kind)
 	require.Contains(t, s.Runs("cp-1").String(), "its Node is Ready")

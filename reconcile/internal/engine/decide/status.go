@@ -12,6 +12,7 @@ import (
 	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/internal/problem/remedy"
 	"ichor.maesh.dev/internal/rule/exclusion"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/internal/rule/health"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/reconcile/internal/engine/activity"
@@ -303,7 +304,7 @@ func machineStatus(d *steps.Decision, m *schema.TalosMachine) core.Verdict {
 			cmp.Or(seen.Problem, "no reason given"))
 	case seen.Ready && seen.Stage != "running":
 		return core.Verdictf("Booting", "%s is booting", name)
-	case seen.Ready && seen.NodeReady == talos.No:
+	case seen.Ready && seen.NodeReady == fact.No:
 		return core.Verdictf("NodeNotReady", "%s is not ready: %s", name, why).With(core.RegisterAgain(d.In, name), core.Inspect(d.In, name))
 	case !core.RunsReady(seen):
 		return core.Verdictf("NotReady", "%s is not ready: %s", name, why).With(core.RegisterAgain(d.In, name), core.Inspect(d.In, name))

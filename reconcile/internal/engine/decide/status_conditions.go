@@ -9,6 +9,7 @@ import (
 	"ichor.maesh.dev/internal/machineconfig/installation"
 	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/internal/problem/remedy"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/engine/effect"
 	"ichor.maesh.dev/reconcile/internal/engine/steps"
@@ -60,7 +61,7 @@ func updateConditions(d *steps.Decision, m *schema.TalosMachine, memory *statefi
 			With(remedy.Do("allow Ichor through the firewall to check /readyz"))
 	}
 	pendingArgs, ignoredArgs := upgrade.KernelArgsConditions(seen)
-	if pendingArgs != diag.None || seen.Installation.SDBoot == talos.Yes { // Those options configure only GRUB.
+	if pendingArgs != diag.None || seen.Installation.SDBoot == fact.Yes { // Those options configure only GRUB.
 		applied = slices.DeleteFunc(applied, func(field string) bool { return field == "machine.install" })
 	}
 	if seen.SystemDisk != nil && seen.Config.Wanted != "" && seen.Config.OtherDisk == "" { // Talos is where Git wants it.

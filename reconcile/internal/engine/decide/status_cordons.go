@@ -10,10 +10,10 @@ import (
 	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/internal/problem/remedy"
 	"ichor.maesh.dev/internal/rule/drain"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/engine/steps"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
 )
 
 // conditionCordoned marks a machine that keeps a cordon of Ichor although no work advances on it.
@@ -77,9 +77,9 @@ func reportCordons(d *steps.Decision) {
 	for name, memory := range d.Next.Machines {
 		c, has := held[name]
 		switch seen, _ := d.In.Observed(name); {
-		case has || memory.Removed || seen.Unschedulable == talos.No:
+		case has || memory.Removed || seen.Unschedulable == fact.No:
 			core.DropCondition(memory, core.ConditionUnschedulable)
-		case seen.Unschedulable == talos.Yes && seen.CordonedBy == "":
+		case seen.Unschedulable == fact.Yes && seen.CordonedBy == "":
 			core.RaiseCondition(d.In, memory, core.ConditionUnschedulable, diag.New("the Node is cordoned, but not by Ichor"))
 		}
 		if !has && !memory.Removed {
@@ -149,7 +149,7 @@ func uncordoned(d *steps.Decision, name string) bool {
 		return !node.Unschedulable
 	}
 	seen, _ := d.In.Observed(name)
-	return seen.Unschedulable == talos.No
+	return seen.Unschedulable == fact.No
 }
 
 // uncordonIsNext reports whether cordons are being removed, one in each pass, and that has not failed for the machine.

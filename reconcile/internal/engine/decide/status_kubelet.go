@@ -7,6 +7,7 @@ import (
 
 	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/internal/problem/remedy"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/internal/rule/health"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/talos"
@@ -47,7 +48,7 @@ func kubeletPathCondition(in *core.Input, name string, seen core.Seen) (message 
 		return diag.None, true
 	}
 	const effect = "so the logs of its pods cannot be read"
-	if seen.ServingCertificate == talos.No {
+	if seen.ServingCertificate == fact.No {
 		return diag.New("the kubelet has no serving certificate, "+effect).With(
 			remedy.Do("install an approver for kubelet serving certificates"), remedy.Run("kubectl get csr").When("to find its request").Then(remedy.Do("approve that"))), true
 	}
@@ -55,8 +56,8 @@ func kubeletPathCondition(in *core.Input, name string, seen core.Seen) (message 
 		return diag.None, false
 	}
 	path := in.Outside().Kubelets[name]
-	if path.Works != talos.No || path.New {
-		return diag.None, path.Works == talos.Yes
+	if path.Works != fact.No || path.New {
+		return diag.None, path.Works == fact.Yes
 	}
 	unreachable := diag.Newf("the API server cannot reach the kubelet (%s), %s", Stable(path.Problem), effect)
 	if !strings.Contains(path.Problem, "timed out") && !strings.Contains(path.Problem, "timeout") { // A firewall gives no reply.

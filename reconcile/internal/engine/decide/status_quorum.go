@@ -6,6 +6,7 @@ import (
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/internal/problem/remedy"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/reconcile/internal/engine/converge"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
@@ -77,7 +78,7 @@ func quorumFault(d *steps.Decision, planned core.Downtime) core.Verdict {
 		return v.With(configure)
 	}
 	wiped := xslices.Filter(members, func(name string) bool { return d.In.Seen[name].Mode == talos.ModeMaintenance })
-	empty := xslices.Filter(members, func(name string) bool { return slices.Contains(wiped, name) || d.In.Seen[name].Etcd.Data == talos.No })
+	empty := xslices.Filter(members, func(name string) bool { return slices.Contains(wiped, name) || d.In.Seen[name].Etcd.Data == fact.No })
 	booting := xslices.Filter(members, func(name string) bool { return core.Booting(d.In, d.Next, name) })
 	restore := steps.RestoreRemedy(d)
 	switch {
@@ -119,7 +120,7 @@ func answersInPart(d *steps.Decision, name string) bool {
 // reader that has not watched the machine.
 func justBooted(d *steps.Decision, name string) bool {
 	seen, _ := d.In.Observed(name)
-	if !core.Booting(d.In, d.Next, name) || seen.BootedAt.IsZero() || seen.Etcd.Data == talos.No {
+	if !core.Booting(d.In, d.Next, name) || seen.BootedAt.IsZero() || seen.Etcd.Data == fact.No {
 		return false
 	}
 	return core.EtcdLacks(seen) == "" && d.In.Now.Sub(seen.BootedAt) < 2*d.In.Timing.Patience

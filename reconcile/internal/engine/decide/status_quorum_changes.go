@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/internal/problem/remedy"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/engine/steps"
 	"ichor.maesh.dev/reconcile/internal/engine/trial"
@@ -33,7 +34,7 @@ func changeRemedies(d *steps.Decision, members, down []string) (remedies []remed
 func changeRemediesOf(d *steps.Decision, name string) []remedy.Remedy {
 	flight := core.FlightOf(d.Next, name)
 	seen, responds := d.In.Observed(name)
-	if seen.Mode == talos.ModeMaintenance || seen.Etcd.Data == talos.No {
+	if seen.Mode == talos.ModeMaintenance || seen.Etcd.Data == fact.No {
 		return nil
 	}
 	switch {

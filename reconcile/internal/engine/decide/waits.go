@@ -5,6 +5,7 @@ import (
 
 	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/internal/problem/reason"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/reconcile/internal/engine/activity"
 	"ichor.maesh.dev/reconcile/internal/engine/converge"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
@@ -62,7 +63,7 @@ func etcdNeedsPerson(d *steps.Decision) bool {
 	// There is no second bootstrap, so a cluster without etcd data needs a restore.
 	for _, name := range d.Wanted {
 		seen, responds := d.In.Observed(name)
-		empty := seen.Mode == talos.ModeConfigured && seen.Etcd.Data == talos.No
+		empty := seen.Mode == talos.ModeConfigured && seen.Etcd.Data == fact.No
 		staysWiped := seen.Mode == talos.ModeMaintenance && needsPerson(name)
 		if !responds || !empty && !staysWiped {
 			return false

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"ichor.maesh.dev/internal/testing/gittest"
-	"ichor.maesh.dev/reconcile/internal/revisions"
+	"ichor.maesh.dev/operation"
 )
 
 // SignedBranch is a repository whose commits are signed or not, and who may sign them.
@@ -15,7 +15,7 @@ type SignedBranch struct {
 	T       *testing.T
 	Repo    *gittest.Repository
 	Alice   *Signer
-	Signers revisions.CommitSigners
+	Signers operation.CommitSigners
 	// Unread is the error that Who returns.
 	Unread error
 
@@ -31,7 +31,7 @@ func NewSignedBranch(t *testing.T, options string) *SignedBranch {
 }
 
 // Who returns the allowed signers.
-func (b *SignedBranch) Who() (revisions.CommitSigners, error) {
+func (b *SignedBranch) Who() (operation.CommitSigners, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.Signers, b.Unread

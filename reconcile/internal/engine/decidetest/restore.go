@@ -3,6 +3,7 @@ package decidetest
 import (
 	"time"
 
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/engine/ops"
 	"ichor.maesh.dev/reconcile/internal/engine/steps"
@@ -32,7 +33,7 @@ func Restorable() ops.Situation {
 	}
 	for n, name := range []string{"cp-1", "cp-2", "cp-3"} {
 		seen := core.Seen{Observation: talos.Observation{Mode: talos.ModeConfigured, UUID: "uuid-" + name, Hostname: name, BootID: "boot", Stage: "running", Ready: true}, Config: core.ConfigView{Active: "d"}}
-		seen.Etcd = talos.EtcdObservation{Data: talos.Yes, Service: "Running", ServiceHealthy: talos.Yes, MemberID: uint64(n + 1), Leader: 2, Members: members}
+		seen.Etcd = talos.EtcdObservation{Data: fact.Yes, Service: "Running", ServiceHealthy: fact.Yes, MemberID: uint64(n + 1), Leader: 2, Members: members}
 		in.Seen[name] = seen
 	}
 	s := ops.Situation{Decision: &steps.Decision{In: in, Next: next, Verdicts: map[string]core.Verdict{}}, Op: &statefile.OperationState{Digest: "d1", ExpiresAt: in.Now.Add(24 * time.Hour)}, Spec: schema.OperationSpec{EtcdRestore: spec}}

@@ -7,6 +7,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/configpatcher"
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/talos"
 )
 
@@ -93,10 +94,10 @@ func TestClassify(t *testing.T) {
 func TestBreaksBoot(t *testing.T) {
 	plain, luks := patched(t, ""), patched(t, encrypted("old"))
 	require.Contains(t, BreaksBoot(plain, luks, talos.Installation{}), "EPHEMERAL")
-	require.Contains(t, BreaksBoot(luks, plain, talos.Installation{EphemeralEncrypted: talos.Yes}), "EPHEMERAL")
-	require.Empty(t, BreaksBoot(luks, patched(t, encrypted("new")), talos.Installation{EphemeralEncrypted: talos.Yes}))
+	require.Contains(t, BreaksBoot(luks, plain, talos.Installation{EphemeralEncrypted: fact.Yes}), "EPHEMERAL")
+	require.Empty(t, BreaksBoot(luks, patched(t, encrypted("new")), talos.Installation{EphemeralEncrypted: fact.Yes}))
 
 	// The machine has accepted encryption for a volume that is not encrypted.
-	require.NotEmpty(t, BreaksBoot(luks, luks, talos.Installation{EphemeralEncrypted: talos.No}))
-	require.Empty(t, BreaksBoot(luks, plain, talos.Installation{EphemeralEncrypted: talos.No}))
+	require.NotEmpty(t, BreaksBoot(luks, luks, talos.Installation{EphemeralEncrypted: fact.No}))
+	require.Empty(t, BreaksBoot(luks, plain, talos.Installation{EphemeralEncrypted: fact.No}))
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/types/block"
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/talos"
 )
 
@@ -40,7 +41,7 @@ func volumes(c config.Provider) map[string]volume {
 func BreaksBoot(active, desired config.Provider, on talos.Installation) string {
 	type systemVolume struct {
 		name      string
-		encrypted talos.Fact
+		encrypted fact.Fact
 	}
 	systems := []systemVolume{
 		{constants.StatePartitionLabel, on.StateEncrypted},
@@ -50,7 +51,7 @@ func BreaksBoot(active, desired config.Provider, on talos.Installation) string {
 		systems = append(systems, systemVolume{name: name})
 	}
 	for _, system := range systems {
-		is := system.encrypted == talos.Yes || system.encrypted == talos.Unknown && encrypts(active, system.name)
+		is := system.encrypted == fact.Yes || system.encrypted == fact.Unknown && encrypts(active, system.name)
 		if encrypts(desired, system.name) != is {
 			return fmt.Sprintf("encryption of the installed %s volume cannot be turned on or off without reinstalling the machine, and the next boot would fail", system.name)
 		}

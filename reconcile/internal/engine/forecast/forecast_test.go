@@ -8,12 +8,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/reconcile/internal/engine/converge"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/engine/decidetest"
 	"ichor.maesh.dev/reconcile/internal/engine/forecast"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
 )
 
 // foretold are the calls of a forecast, one a line.
@@ -245,7 +245,7 @@ func TestAForecastShowsWhoJoinsEtcd(t *testing.T) {
 
 func TestAForecastLiftsNoCordonOfOthersAndThoseOfItsOwn(t *testing.T) {
 	d := decidetest.UpWithKubernetes(t)
-	d.Overlay = map[string]func(*core.Seen){"w-1": func(seen *core.Seen) { seen.Unschedulable = talos.Yes }, "w-2": func(seen *core.Seen) { seen.Unschedulable = talos.Yes }}
+	d.Overlay = map[string]func(*core.Seen){"w-1": func(seen *core.Seen) { seen.Unschedulable = fact.Yes }, "w-2": func(seen *core.Seen) { seen.Unschedulable = fact.Yes }}
 	d.State = core.CloneState(d.State)
 	d.State.Cordons = []statefile.LeftCordon{{Machine: "w-2", Evacuation: statefile.Evacuation{Node: "w-2", NodeUID: "uid-w-2", Owner: converge.CordonForRollout, Cordoned: true}}}
 	steps := forecast.Foretell(d.Input()).Steps

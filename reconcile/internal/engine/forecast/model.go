@@ -7,6 +7,7 @@ import (
 	"net"
 	"slices"
 
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/engine/steps"
@@ -45,7 +46,7 @@ func newClusterModel(in *core.Input) *clusterModel {
 		w.seen = map[string]core.Seen{}
 	}
 	for name, s := range w.seen {
-		if s.Unschedulable == talos.Yes {
+		if s.Unschedulable == fact.Yes {
 			w.cordons[name] = cmp.Or(s.CordonedBy, cordonOfOthers)
 		}
 	}
@@ -100,7 +101,7 @@ func (w *clusterModel) kubernetes() *core.KubernetesView {
 			node.Taints = steps.DeclaredNode(w.in.Cluster, m).Taints
 		}
 		if core.RunsReady(s) {
-			node.Ready = kube.Yes
+			node.Ready = fact.Yes
 		}
 		view.Nodes[name] = node
 	}
@@ -157,7 +158,7 @@ func (w *clusterModel) apply(a core.Action) {
 	case core.ActRemoveMember:
 		w.members = slices.DeleteFunc(slices.Clone(w.members), func(m talos.EtcdMember) bool { return m.ID == a.Member })
 	case core.ActReset:
-		s.Etcd = talos.EtcdObservation{Data: talos.No}
+		s.Etcd = talos.EtcdObservation{Data: fact.No}
 		w.boot(&s)
 	case core.ActReboot:
 		s.FoundAt = ""
@@ -184,9 +185,9 @@ func (w *clusterModel) moveVIP(from, vip string) {
 // schedulable updates a machine's observation to match its cordon.
 func (w *clusterModel) schedulable(name string) {
 	s := w.seen[name]
-	s.Unschedulable, s.CordonedBy = talos.No, ""
+	s.Unschedulable, s.CordonedBy = fact.No, ""
 	if w.cordons[name] != "" {
-		s.Unschedulable = talos.Yes
+		s.Unschedulable = fact.Yes
 	}
 	w.seen[name] = s
 }
@@ -203,10 +204,10 @@ func (w *clusterModel) configure(s *core.Seen, a core.Action) {
 	}
 	s.TalosVersion = cmp.Or(s.Config.Installer.Version, s.TalosVersion, w.in.Cluster.Object.Spec.Target(m.Spec).Version)
 	s.Installation = talos.Installation{Known: true, Schematic: s.Config.Installer.Schematic}
-	s.EphemeralMounted = talos.Yes
+	s.EphemeralMounted = fact.Yes
 	s.Config.Persistent, s.Config.Owner = a.Digest, w.in.Mark
 	if core.IsControlPlane(m) {
-		s.Etcd = talos.EtcdObservation{Data: talos.No}
+		s.Etcd = talos.EtcdObservation{Data: fact.No}
 	}
 	if id, isMember := core.MemberKey(w.in.Record(a.Machine).MemberID); keepsData && isMember {
 		w.listRecordedMembers()
@@ -243,8 +244,8 @@ func (w *clusterModel) boot(s *core.Seen) {
 		c.Active = c.Persistent
 		arrive(c)
 	}
-	if s.MachineType != "worker" && s.Etcd.Data == talos.No {
-		s.Etcd.Service, s.Etcd.ServiceHealthy = "Preparing", talos.No
+	if s.MachineType != "worker" && s.Etcd.Data == fact.No {
+		s.Etcd.Service, s.Etcd.ServiceHealthy = "Preparing", fact.No
 	}
 }
 
@@ -290,7 +291,7 @@ func (w *clusterModel) live(f *Forecast) bool {
 		}
 		s := w.seen[name]
 		if m := w.in.Cluster.Machine(name); m != nil && core.IsControlPlane(m) {
-			if s.Etcd.Data == talos.No && s.Etcd.Service == "Preparing" && w.mayJoin() {
+			if s.Etcd.Data == fact.No && s.Etcd.Service == "Preparing" && w.mayJoin() {
 				member := w.member(name, s, true)
 				w.members = append(slices.Clone(w.members), member)
 				s.Etcd = running(member)
@@ -300,11 +301,11 @@ func (w *clusterModel) live(f *Forecast) bool {
 				changed = true
 				continue
 			}
-			if s.Etcd.Data != talos.Yes || s.Etcd.Learner || s.Etcd.ServiceHealthy != talos.Yes {
+			if s.Etcd.Data != fact.Yes || s.Etcd.Learner || s.Etcd.ServiceHealthy != fact.Yes {
 				continue
 			}
 		}
-		s.Stage, s.Ready, s.NodeReady = "running", true, talos.Yes
+		s.Stage, s.Ready, s.NodeReady = "running", true, fact.Yes
 		s.Services, s.StaticPods = nil, nil
 		w.seen[name] = s
 		w.schedulable(name)
@@ -337,7 +338,7 @@ func (w *clusterModel) promote() bool {
 		for n := range w.members {
 			if w.members[n].ID == s.Etcd.MemberID {
 				w.members[n].Learner = false
-				s.Etcd.Learner, s.Etcd.ServiceHealthy = false, talos.Yes
+				s.Etcd.Learner, s.Etcd.ServiceHealthy = false, fact.Yes
 				w.seen[name] = s
 				changed = true
 			}
@@ -366,17 +367,17 @@ func (w *clusterModel) member(name string, s core.Seen, learner bool) talos.Etcd
 
 // running returns the etcd observation of a new member.
 func running(m talos.EtcdMember) talos.EtcdObservation {
-	healthy := talos.Yes
+	healthy := fact.Yes
 	if m.Learner {
-		healthy = talos.No
+		healthy = fact.No
 	}
-	return talos.EtcdObservation{Data: talos.Yes, Service: "Running", ServiceHealthy: healthy, MemberID: m.ID, Learner: m.Learner}
+	return talos.EtcdObservation{Data: fact.Yes, Service: "Running", ServiceHealthy: healthy, MemberID: m.ID, Learner: m.Learner}
 }
 
 // spread copies the member list to every healthy voter.
 func (w *clusterModel) spread() {
 	for _, name := range w.etcds {
-		if s := w.seen[name]; s.Mode == talos.ModeConfigured && s.Etcd.MemberID != 0 && !s.Etcd.Learner && s.Etcd.ServiceHealthy == talos.Yes {
+		if s := w.seen[name]; s.Mode == talos.ModeConfigured && s.Etcd.MemberID != 0 && !s.Etcd.Learner && s.Etcd.ServiceHealthy == fact.Yes {
 			s.Etcd.Members = w.members
 			w.seen[name] = s
 		}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/internal/machineconfig/installation"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/engine/upgrade"
 	"ichor.maesh.dev/talos"
@@ -39,7 +40,7 @@ func (w *clusterModel) applyUpgrade(s *core.Seen, a core.Action) {
 				s.StaticPods = append(s.StaticPods, talos.StaticPod{Name: string(pod), Image: image, Started: time.Unix(1, 0), Current: true, Ready: true})
 			}
 		}
-		s.APIServer = talos.Readyz{Ready: talos.Yes, Version: talos.ReleaseOf(c.Images.APIServer)}
+		s.APIServer = talos.Readyz{Ready: fact.Yes, Version: talos.ReleaseOf(c.Images.APIServer)}
 		if a.Component == talos.Talos && c.OnlyInstaller {
 			c.Active, c.Persistent = c.Wanted, c.Wanted
 			arrive(c)

@@ -7,7 +7,7 @@ import (
 
 	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/internal/problem/remedy"
-	"ichor.maesh.dev/kube"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/reconcile/internal/engine/activity"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/engine/steps"
@@ -75,7 +75,7 @@ func (s Situation) checkRotatingMachines() diag.Message {
 		case signed.Authority == talos.AuthorityKubernetes && seen.APIServer.Blocked:
 			return diag.Newf("Ichor cannot connect to the API server on %s, so it could not verify the new CA", name).
 				With(remedy.Do("allow Ichor through the firewall"))
-		case mustBeHealthy && seen.ServingCertificate == talos.No:
+		case mustBeHealthy && seen.ServingCertificate == fact.No:
 			return unapproved(name)
 		case mustBeHealthy && !core.RunsReady(seen):
 			return diag.Newf("%s is not Ready: %s", name, core.Unhealthy(s.In, s.Next, name))
@@ -142,7 +142,7 @@ func leftBehind(d *steps.Decision) diag.Message {
 		names = slices.Clone(d.UnknownMembers)
 		if view := d.In.Kubernetes; view != nil {
 			for _, node := range view.Strangers {
-				if node.Ready == kube.Yes {
+				if node.Ready == fact.Yes {
 					names = append(names, "Node "+node.Name)
 				}
 			}

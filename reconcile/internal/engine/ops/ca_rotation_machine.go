@@ -7,6 +7,7 @@ import (
 
 	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/internal/problem/remedy"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/internal/secret/bundles"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/engine/steps"
@@ -103,7 +104,7 @@ func (s Situation) rotateMachine(r *statefile.CARotation, name string) steps.Pro
 			return steps.Progress{Wait: diag.New(why)}
 		}
 	}
-	if kubernetes && stage == talos.CADrop && seen.ServingCertificate == talos.No {
+	if kubernetes && stage == talos.CADrop && seen.ServingCertificate == fact.No {
 		s.restartPods(r.To) // A stored rotation may have got here without restarting the approver.
 		return steps.Progress{Wait: unapproved(name)}
 	}

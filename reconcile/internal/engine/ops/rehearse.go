@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/internal/problem/diag"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/engine/steps"
 	"ichor.maesh.dev/schema"
@@ -109,9 +110,9 @@ func (d *description) recordedInput() *core.Input {
 			continue
 		}
 		o := talos.Observation{Mode: talos.ModeConfigured, UUID: in.UUID(name), BootID: "recorded", Stage: "running", Ready: !d.failing(name),
-			NodeReady: talos.Yes, Unschedulable: talos.No}
+			NodeReady: fact.Yes, Unschedulable: fact.No}
 		if id, is := core.MemberKey(memory.MemberID); is && memory.Ready.Reason != "EtcdUnhealthy" {
-			o.Etcd = talos.EtcdObservation{MemberID: id, Members: members, ServiceHealthy: talos.Yes}
+			o.Etcd = talos.EtcdObservation{MemberID: id, Members: members, ServiceHealthy: fact.Yes}
 		}
 		in.Seen[name] = core.Seen{Observation: o, Config: core.ConfigView{Active: "recorded"}}
 	}

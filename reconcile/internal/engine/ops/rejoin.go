@@ -6,12 +6,12 @@ import (
 
 	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/internal/problem/remedy"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/reconcile/internal/engine/converge"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/engine/steps"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
 )
 
 const stepRejoin = "rejoin"
@@ -83,7 +83,7 @@ func (s Situation) rejoined(name string) diag.Message {
 // resolveRejoin uses the evidence of the automatic repair, and pauses where that would wait.
 func resolveRejoin(s Situation, intent statefile.Intent) steps.Outcome {
 	outcome := converge.ResolveRepair(s.Decision, intent)
-	if seen, _ := s.In.Observed(intent.Machine); outcome.Result != steps.ResolveWait && outcome.Result != steps.ResolveDone && seen.Etcd.Data != talos.No {
+	if seen, _ := s.In.Observed(intent.Machine); outcome.Result != steps.ResolveWait && outcome.Result != steps.ResolveDone && seen.Etcd.Data != fact.No {
 		outcome.Failure = diag.Newf("the wipe of %s is not confirmed: %s; this operation does not wipe it again; "+
 			"it completes if the machine joins", intent.Machine, outcome.Message).
 			With(remedy.Cancel.Then(remedy.Run("ichor etcd rejoin %s", intent.Machine).As("sign a new one")).When("if it does not"))

@@ -12,9 +12,9 @@ import (
 	"ichor.maesh.dev/internal/problem/remedy"
 	"ichor.maesh.dev/internal/rule/controlplanes"
 	"ichor.maesh.dev/internal/rule/exclusion"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/internal/rule/reuse"
 	"ichor.maesh.dev/internal/text/plural"
-	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/engine/steps"
 	"ichor.maesh.dev/schema"
@@ -88,7 +88,7 @@ func RefuseRemove(s Situation) (refuse, wait diag.Message) {
 	case node.EraseSystemDisk && r.seen.Installation.VolumeDisks != "":
 		return diag.Newf("%s also has system volumes on %s, which Talos would erase whole", r.name, r.seen.Installation.VolumeDisks).
 			With(remedy.Cancel.Then(remedy.Run("ichor node remove %s", r.name).As("remove the machine without --erase-system-disk"))), diag.None
-	case node.EraseSystemDisk && r.seen.Mode == talos.ModeMaintenance && r.seen.Preinstalled != talos.No:
+	case node.EraseSystemDisk && r.seen.Mode == talos.ModeMaintenance && r.seen.Preinstalled != fact.No:
 		return diag.Newf("%s is in maintenance mode, in which Talos cannot erase its system disk", r.name).
 			With(remedy.Cancel.Then(remedy.Do("erase or detach the disk, or remove the machine without --erase-system-disk"))), diag.None
 	case !node.Gone && r.seen.Mode == talos.ModeConfigured && r.seen.BootID == "":
@@ -247,7 +247,7 @@ func NextRemove(s Situation) move {
 			return m
 		}
 	}
-	if s.Spec.Node.EraseSystemDisk && wiped && r.seen.Preinstalled != talos.No {
+	if s.Spec.Node.EraseSystemDisk && wiped && r.seen.Preinstalled != fact.No {
 		return s.unerased(r)
 	}
 	return s.deleteNode(r)
@@ -255,7 +255,7 @@ func NextRemove(s Situation) move {
 
 // unerased handles a machine that is in maintenance mode, but has not shown that Talos is erased.
 func (s Situation) unerased(r removed) move {
-	if r.seen.Preinstalled == talos.Unknown {
+	if r.seen.Preinstalled == fact.Unknown {
 		m, _ := s.unwiped(r, "cannot read the disks of "+r.name)
 		return m
 	}
@@ -308,7 +308,7 @@ func checkRemoval(s Situation) (refuse, wait diag.Message) {
 // Runs returns a refusal if Kubernetes suggests that a machine declared gone is still running. While
 // etcd has an alarm, a Node keeps its last status and proves nothing.
 func (s Situation) Runs(name string) diag.Message {
-	if node, known := core.NodeOf(s.In, name); s.In.Kubernetes.Problem == "" && known && node.Ready == kube.Yes && !s.Etcd.ReadOnly() {
+	if node, known := core.NodeOf(s.In, name); s.In.Kubernetes.Problem == "" && known && node.Ready == fact.Yes && !s.Etcd.ReadOnly() {
 		return diag.Newf("%s still sends heartbeats to Kubernetes (its Node is Ready), so it cannot be removed as gone", name).
 			With(remedy.Do("power it off"), remedy.Run("ichor node remove %s", name).As("sign a removal without --gone"))
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/internal/problem/diag"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/engine/steps"
 	"ichor.maesh.dev/schema"
@@ -62,7 +63,7 @@ func (s Situation) readyAgain(name, id string) move {
 		missing = fmt.Sprintf("%s restarted; waiting %s before checking that the Node is Ready", id, s.In.Timing.ServiceQuiet)
 	case !ok:
 		missing = name + " is unreachable"
-	case service.State != "Running" || service.Healthy == talos.No:
+	case service.State != "Running" || service.Healthy == fact.No:
 		missing = fmt.Sprintf("%s is %s and not healthy", id, cmp.Or(service.State, "not listed"))
 	case why != "":
 		missing = fmt.Sprintf("%s is not Ready: %s", name, why)
@@ -83,7 +84,7 @@ func resolveRestartService(s Situation, intent statefile.Intent) steps.Outcome {
 	again := ok && service.State == "Running" && !service.Started.IsZero() && core.StartedFact(seen.Services, id) != intent.Facts["started"]
 	age := s.In.IntentAge(intent)
 	switch {
-	case again && service.Healthy != talos.No:
+	case again && service.Healthy != fact.No:
 		return steps.Done(diag.New(id + " restarted"))
 	case slices.Contains([]string{"Stopping", "Starting", "Waiting", "Preparing"}, service.State) && age < s.In.Timing.ComeBack:
 		// The restart can outlast its call.

@@ -12,6 +12,7 @@ import (
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/internal/problem/remedy"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/internal/rule/restorecheck"
 	"ichor.maesh.dev/reconcile/internal/engine/activity"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
@@ -211,7 +212,7 @@ func (s Situation) unsettled() diag.Message {
 		switch seen := s.In.Seen[name]; {
 		case seen.Mode == talos.ModeUnknown:
 			return s.Unobserved(s.In.Cluster.Machine(name)).Message
-		case seen.Mode == talos.ModeConfigured && seen.Etcd.Data == talos.Unknown:
+		case seen.Mode == talos.ModeConfigured && seen.Etcd.Data == fact.Unknown:
 			return diag.Newf("cannot tell whether %s has etcd data (%s)", name, cmp.Or(seen.Problem, "it is "+cmp.Or(seen.Stage, "booting")))
 		}
 	}
@@ -344,7 +345,7 @@ func (s Situation) canBeRestored(m *schema.TalosMachine, uuid string) diag.Messa
 		)
 	case why != diag.None:
 		return why
-	case seen.Etcd.Data == talos.Unknown:
+	case seen.Etcd.Data == fact.Unknown:
 		return diag.Newf("cannot tell whether %s has etcd data (%s)", name, cmp.Or(seen.Problem, "it is "+cmp.Or(seen.Stage, "booting"))).
 			With(remedy.Do("wait until it is running"))
 	}

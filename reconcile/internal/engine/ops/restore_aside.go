@@ -11,6 +11,7 @@ import (
 	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/internal/problem/remedy"
 	"ichor.maesh.dev/internal/rule/exclusion"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/reconcile/internal/engine/converge"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/engine/steps"
@@ -123,7 +124,7 @@ func (s Situation) aboutToJoin() string {
 		switch {
 		case !answers:
 			return fmt.Sprintf("%s is configured but unreachable, and may be about to join the old etcd", name)
-		case seen.Mode == talos.ModeConfigured && seen.Etcd.Data != talos.Yes:
+		case seen.Mode == talos.ModeConfigured && seen.Etcd.Data != fact.Yes:
 			return fmt.Sprintf("%s is configured and may be about to join the old etcd (%s)", name, cmp.Or(seen.Problem, "it is "+cmp.Or(seen.Stage, "booting")))
 		}
 	}
@@ -136,9 +137,9 @@ func (s Situation) mayHoldOldData(name string) string {
 	seen, answers := s.In.Observed(name)
 	member := s.In.Record(name).MemberID
 	switch {
-	case answers && (seen.Mode == talos.ModeMaintenance || seen.Etcd.Data == talos.No):
+	case answers && (seen.Mode == talos.ModeMaintenance || seen.Etcd.Data == fact.No):
 		return ""
-	case answers && seen.Etcd.Data == talos.Yes:
+	case answers && seen.Etcd.Data == fact.Yes:
 		return name + " has etcd data"
 	case answers:
 		return fmt.Sprintf("cannot tell whether %s has etcd data (%s)", name, cmp.Or(seen.Problem, "it is "+cmp.Or(seen.Stage, "booting")))

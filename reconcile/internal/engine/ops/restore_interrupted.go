@@ -5,8 +5,8 @@ import (
 
 	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/internal/problem/remedy"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
 )
 
 // stepOtherState records that the operator has been asked whose data an interrupted restore would erase.
@@ -25,7 +25,7 @@ func (s Situation) pauseIfOvertaken() move {
 	}
 	for _, name := range s.Wanted {
 		seen, _ := s.In.Observed(name)
-		if seen.Etcd.Data == talos.Yes && namesAnotherState(s.Decision, s.In.Cluster.Machine(name)) {
+		if seen.Etcd.Data == fact.Yes && namesAnotherState(s.Decision, s.In.Cluster.Machine(name)) {
 			why := diag.Newf("this restore was interrupted, and %s names another Ichor instance (state ID %s), which may have changed its etcd data since",
 				name, seen.Config.Owner)
 			return move{Step: stepOtherState, Pause: why.With(

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/internal/problem/diag"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/engine/decidetest"
 	"ichor.maesh.dev/reconcile/internal/engine/ops"
@@ -35,7 +36,7 @@ func TestARestoreThatMustNotBeginSaysWhyAndThatNothingWasChanged(t *testing.T) {
 			spec.Without = map[string]string{"cp-3": "uuid-cp-3"}
 		}, "declares cp-3 permanently down, but it responds"},
 		"one may hold data or not": {func(s ops.Situation, _ *schema.RestoreOperation) {
-			decidetest.ChangeSeen(s, "cp-3", func(seen *core.Seen) { seen.Etcd.Data = talos.Unknown })
+			decidetest.ChangeSeen(s, "cp-3", func(seen *core.Seen) { seen.Etcd.Data = fact.Unknown })
 		}, "cannot tell whether cp-3 has etcd data"},
 		"one is somebody else's": {func(s ops.Situation, _ *schema.RestoreOperation) { s.Next.Machines["cp-3"].Managed = false }, "cp-3 is not managed by this Ichor instance"},
 		"pods may run on control planes": {func(s ops.Situation, _ *schema.RestoreOperation) {
@@ -93,7 +94,7 @@ func configured(s ops.Situation, name string) {
 	}
 	s.In.State.Machines[name] = &statefile.MachineState{Managed: true}
 	seen := s.In.Seen["cp-3"]
-	seen.UUID, seen.Hostname, seen.Stage, seen.Etcd = m.Spec.UUID, name, "running", talos.EtcdObservation{Data: talos.No}
+	seen.UUID, seen.Hostname, seen.Stage, seen.Etcd = m.Spec.UUID, name, "running", talos.EtcdObservation{Data: fact.No}
 	s.In.Seen[name] = seen
 }
 
@@ -107,7 +108,7 @@ func TestOneLookNeitherRefusesARestoreNorHasAllWiped(t *testing.T) {
 	}{
 		"one doesn't answer": {func(s ops.Situation) { decidetest.SilenceMachine(s, "cp-3") }, "cp-3 (10.0.0.13) is unreachable", "if it is permanently down, cancel this operation, then sign a restore with --without"},
 		"one may hold data or not": {func(s ops.Situation) {
-			decidetest.ChangeSeen(s, "cp-3", func(seen *core.Seen) { seen.Etcd.Data = talos.Unknown })
+			decidetest.ChangeSeen(s, "cp-3", func(seen *core.Seen) { seen.Etcd.Data = fact.Unknown })
 		},
 			"cannot tell whether cp-3 has etcd data", "cannot tell whether cp-3 has etcd data"},
 		"etcd gives no list": {func(s ops.Situation) {
@@ -116,7 +117,7 @@ func TestOneLookNeitherRefusesARestoreNorHasAllWiped(t *testing.T) {
 			}
 		}, "etcd is not healthy (no control plane returned a member list within 10s)", ""},
 		"a member is not healthy": {func(s ops.Situation) {
-			decidetest.ChangeSeen(s, "cp-2", func(seen *core.Seen) { seen.Etcd.ServiceHealthy = talos.No })
+			decidetest.ChangeSeen(s, "cp-2", func(seen *core.Seen) { seen.Etcd.ServiceHealthy = fact.No })
 		},
 			"etcd is not healthy (cp-2 is an unhealthy member)", ""},
 		"one that got its config and is approved no more boots": {func(s ops.Situation) { configured(s, "cp-4"); delete(s.In.Seen, "cp-4") },
@@ -163,7 +164,7 @@ func TestOneLookNeitherRefusesARestoreNorHasAllWiped(t *testing.T) {
 		require.Contains(t, ops.NextRestore(s).Pause.String(), "a restore must set confirm: prod")
 		s = decidetest.Restorable()
 		s.Spec.EtcdRestore.ControlPlanes["cp-3"] = "other"
-		decidetest.ChangeSeen(s, "cp-2", func(seen *core.Seen) { seen.Etcd.ServiceHealthy = talos.No })
+		decidetest.ChangeSeen(s, "cp-2", func(seen *core.Seen) { seen.Etcd.ServiceHealthy = fact.No })
 		require.Contains(t, ops.NextRestore(s).Pause.String(), "Git declares uuid-cp-3")
 	})
 }
@@ -178,7 +179,7 @@ func TestWhoIsWipedAndWhoRecovers(t *testing.T) {
 		"the agent runs on a follower":         {func(s ops.Situation, _ *schema.RestoreOperation) { s.In.NodeName = "cp-3" }, "cp-3", "cp-2", 3},
 		"the agent runs on the leader":         {func(s ops.Situation, _ *schema.RestoreOperation) { s.In.LocalAddresses = []string{"10.0.0.12"} }, "cp-2", "cp-1", 3},
 		"one is a learner: all are wiped": {func(s ops.Situation, _ *schema.RestoreOperation) {
-			decidetest.ChangeSeen(s, "cp-3", func(seen *core.Seen) { seen.Etcd.Learner = true; seen.Etcd.ServiceHealthy = talos.No })
+			decidetest.ChangeSeen(s, "cp-3", func(seen *core.Seen) { seen.Etcd.Learner = true; seen.Etcd.ServiceHealthy = fact.No })
 		}, "cp-1", "", 3},
 		"one is off for good: the others are wiped": {func(s ops.Situation, spec *schema.RestoreOperation) {
 			decidetest.SilenceMachine(s, "cp-3")
@@ -296,7 +297,7 @@ func shrunk() ops.Situation {
 		name := m.Metadata.Name
 		s.In.State.Machines[name] = &statefile.MachineState{Managed: true, MemberID: "00000000000000a" + name[3:]}
 		s.Next.Machines[name] = s.In.State.Machines[name]
-		decidetest.ChangeSeen(s, name, func(seen *core.Seen) { seen.Etcd = talos.EtcdObservation{Data: talos.Yes, Service: "Running"} })
+		decidetest.ChangeSeen(s, name, func(seen *core.Seen) { seen.Etcd = talos.EtcdObservation{Data: fact.Yes, Service: "Running"} })
 	}
 	return s
 }
@@ -326,10 +327,10 @@ func TestARestoreLeavesNoControlPlaneBehindWithTheOldEtcdsData(t *testing.T) {
 			decidetest.ChangeSeen(s, "cp-5", func(seen *core.Seen) { seen.Mode, seen.Etcd = talos.ModeMaintenance, talos.EtcdObservation{} })
 		}, "", 4, false},
 		"one that is held has no data": {func(s ops.Situation, _ *schema.RestoreOperation) {
-			decidetest.ChangeSeen(s, "cp-5", func(seen *core.Seen) { seen.Etcd.Data = talos.No })
+			decidetest.ChangeSeen(s, "cp-5", func(seen *core.Seen) { seen.Etcd.Data = fact.No })
 		}, "", 4, false},
 		"one that is held may have data or not": {func(s ops.Situation, _ *schema.RestoreOperation) {
-			decidetest.ChangeSeen(s, "cp-5", func(seen *core.Seen) { seen.Etcd.Data = talos.Unknown })
+			decidetest.ChangeSeen(s, "cp-5", func(seen *core.Seen) { seen.Etcd.Data = fact.Unknown })
 		}, "cannot tell whether cp-5 has etcd data", 0, false},
 		"of one that is held nothing but its UUID was read": {func(s ops.Situation, _ *schema.RestoreOperation) {
 			decidetest.ChangeSeen(s, "cp-5", func(seen *core.Seen) { seen.Mode, seen.Etcd = talos.ModeUnknown, talos.EtcdObservation{} })
@@ -394,7 +395,7 @@ func TestARestoreLeavesNoControlPlaneBehindWithTheOldEtcdsData(t *testing.T) {
 		}, "finish or cancel its removal (out)", 0, false},
 		"a removal that is not over has nothing left": {func(s ops.Situation, _ *schema.RestoreOperation) {
 			s.In.State.Operations = []*statefile.OperationState{{Name: "out", Target: "cp-5", Action: schema.ActionRemove, Left: true, Phase: statefile.OperationPaused}}
-			decidetest.ChangeSeen(s, "cp-5", func(seen *core.Seen) { seen.Etcd.Data = talos.No })
+			decidetest.ChangeSeen(s, "cp-5", func(seen *core.Seen) { seen.Etcd.Data = fact.No })
 		}, "out is removing cp-5, which this operation names; let it finish or cancel it, then cancel this operation, then sign a new operation", 0, true},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -452,7 +453,7 @@ func TestAHeldControlPlaneIsRestoredWithTheOthersAndRemovedAfterwards(t *testing
 	}
 	for _, member := range members {
 		decidetest.ChangeSeen(s, member.Name, func(seen *core.Seen) {
-			seen.Etcd = talos.EtcdObservation{Data: talos.Yes, Service: "Running", ServiceHealthy: talos.Yes, MemberID: member.ID, Leader: 1, Members: members}
+			seen.Etcd = talos.EtcdObservation{Data: fact.Yes, Service: "Running", ServiceHealthy: fact.Yes, MemberID: member.ID, Leader: 1, Members: members}
 		})
 	}
 	s.In.Cluster.Object.Spec.ControlPlane.Count = 3
@@ -480,7 +481,7 @@ func TestRestore_SignedTarget(t *testing.T) {
 			s := decidetest.Restorable()
 			s.Spec.EtcdRestore.Target, s.In.NodeName = test.target, test.own
 			if test.unhealthy {
-				decidetest.ChangeSeen(s, "cp-2", func(seen *core.Seen) { seen.Etcd.ServiceHealthy = talos.No })
+				decidetest.ChangeSeen(s, "cp-2", func(seen *core.Seen) { seen.Etcd.ServiceHealthy = fact.No })
 			}
 			if test.refusal != "" {
 				require.Contains(t, s.RefuseRestore().String(), test.refusal)

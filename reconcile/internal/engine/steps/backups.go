@@ -9,9 +9,9 @@ import (
 	"ichor.maesh.dev/backup/keeper"
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/rule/exclusion"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
 )
 
 // FirstBackupPatience is how long the first snapshot waits for all etcd members to join.
@@ -76,7 +76,7 @@ func Survivors(d *Decision) []string {
 func withEtcdData(d *Decision) []string {
 	all := xslices.Filter(d.Wanted, func(name string) bool {
 		seen, responds := d.In.Observed(name)
-		return responds && seen.Etcd.Data == talos.Yes
+		return responds && seen.Etcd.Data == fact.Yes
 	})
 	current := xslices.Filter(all, func(name string) bool { return !core.SignedOut(d.In, name) })
 	if len(current) == 0 && core.Restoring(d.Next) != nil {

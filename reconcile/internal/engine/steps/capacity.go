@@ -3,6 +3,7 @@ package steps
 import (
 	"slices"
 
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/schema"
@@ -63,7 +64,7 @@ func PodsCanMoveAsDeclared(c core.Cluster, state *statefile.State, machine strin
 
 // DeclaredNode returns a Ready Node with the taints that Git declares for a machine.
 func DeclaredNode(c core.Cluster, m *schema.TalosMachine) kube.Node {
-	node := kube.Node{Ready: kube.Yes, Taints: m.Spec.Taints}
+	node := kube.Node{Ready: fact.Yes, Taints: m.Spec.Taints}
 	if core.IsControlPlane(m) && !c.Object.Spec.ControlPlanesSchedulable() {
 		node.Taints = append(slices.Clone(node.Taints), "node-role.kubernetes.io/control-plane:NoSchedule")
 	}

@@ -7,6 +7,7 @@ import (
 	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/internal/problem/remedy"
 	"ichor.maesh.dev/internal/rule/drain"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/internal/rule/health"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/schema"
@@ -58,7 +59,7 @@ func cannotDrain(in *core.Input, m *schema.TalosMachine, seen core.Seen) string 
 	switch {
 	case problems.Has(health.Kubelet) || !listed && problems.Has(health.Boot):
 		return "it was not drained, because its kubelet was not healthy"
-	case seen.NodeReady == talos.No && core.NeedsRepair(in, in.State, m.Metadata.Name):
+	case seen.NodeReady == fact.No && core.NeedsRepair(in, in.State, m.Metadata.Name):
 		return "it was not drained, because its Node was not Ready"
 	case core.IsControlPlane(m) && len(problems) > 0 && in.Kubernetes != nil && in.Kubernetes.Problem != "":
 		return "it was not drained, because the Kubernetes API is down"

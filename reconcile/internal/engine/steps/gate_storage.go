@@ -1,10 +1,10 @@
 package steps
 
 import (
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/healthgate"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/talos"
 )
 
 // gatesFor returns the gates of a disruption, and the spec that configures them.
@@ -27,7 +27,7 @@ func (d *Decision) gatesFor(machine string, r GateRequest) (schema.RolloutSpec, 
 // Nobody can search for storage then, so a wait for the search might never end.
 func (d *Decision) mayRepairKubernetes(machine string, r GateRequest) bool {
 	for _, seen := range d.In.Seen {
-		if seen.APIServer.Ready == talos.Yes || seen.APIServer.Blocked {
+		if seen.APIServer.Ready == fact.Yes || seen.APIServer.Blocked {
 			return false
 		}
 	}

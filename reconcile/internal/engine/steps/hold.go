@@ -9,10 +9,10 @@ import (
 
 	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/internal/problem/remedy"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
 )
 
 // claimant competes for one of the count+1 control plane slots.
@@ -92,7 +92,7 @@ func isMember(in *core.Input, etcd core.EtcdView, name string) bool {
 		return false // Its data is stale.
 	}
 	seen, ok := in.Observed(name)
-	return ok && seen.Etcd.Data == talos.Yes || in.Record(name).MemberID != ""
+	return ok && seen.Etcd.Data == fact.Yes || in.Record(name).MemberID != ""
 }
 
 // UnknownMembers returns the members without a machine in Git, by recorded name or else member ID.

@@ -7,7 +7,7 @@ import (
 
 	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/internal/problem/remedy"
-	"ichor.maesh.dev/kube"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -66,7 +66,7 @@ func awaitNode(in *core.Input, name string) string {
 		return fmt.Sprintf("%s is up but has no Node in Kubernetes", name)
 	case node.BootID != seen.BootID:
 		return fmt.Sprintf("the kubelet on %s has not reported since the reboot", name)
-	case node.Ready != kube.Yes:
+	case node.Ready != fact.Yes:
 		return fmt.Sprintf("the Node of %s is not Ready: %s", name, cmp.Or(node.ReadyReason, "no reason given"))
 	}
 	return ""

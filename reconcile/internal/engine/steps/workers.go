@@ -6,10 +6,10 @@ import (
 	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/internal/problem/remedy"
 	"ichor.maesh.dev/internal/rule/drain"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/internal/rule/health"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
 )
 
 // WorkerCount has the number of approved workers, and the names of those that are unavailable.
@@ -95,7 +95,7 @@ func AcceptsPods(in *core.Input, name string) bool {
 	seen, ok := in.Observed(name)
 	problems := core.Problems(seen)
 	runs := !problems.Has(health.Boot) && !problems.Has(health.Kubelet) && !problems.Has(health.Node)
-	return ok && runs && seen.Unschedulable != talos.Yes
+	return ok && runs && seen.Unschedulable != fact.Yes
 }
 
 // WorkerDown reports whether a machine is a worker that is unreachable or needs repair.

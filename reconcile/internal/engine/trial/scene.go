@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/internal/helper/xslices"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/internal/rule/workload"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
@@ -130,7 +131,7 @@ func placesOf(d *steps.Decision, t *statefile.Trial) map[string]regression.Place
 	places := make(map[string]regression.Place, len(d.In.Kubernetes.Nodes))
 	for _, node := range d.In.Kubernetes.Strangers {
 		place := regression.Place{Node: node, Standing: regression.Down}
-		if node.Ready == kube.Yes {
+		if node.Ready == fact.Yes {
 			place.Standing = regression.Unchanged
 		}
 		places[node.Name] = place
@@ -170,7 +171,7 @@ func standingOf(d *steps.Decision, t *statefile.Trial, name string) regression.S
 func runsPods(d *steps.Decision, name string) bool {
 	seen, _ := d.In.Observed(name)
 	node, _ := core.NodeOf(d.In, name)
-	return seen.Stage == "running" && node.Ready == kube.Yes
+	return seen.Stage == "running" && node.Ready == fact.Yes
 }
 
 // lostRoom reports whether a Node that Ichor is not changing now has stopped taking pods since the baseline.
@@ -191,7 +192,7 @@ func lostRoom(t *statefile.Trial, places map[string]regression.Place) bool {
 	return lost
 }
 
-func absent(node kube.Node) bool { return node.Ready != kube.Yes || node.Unschedulable }
+func absent(node kube.Node) bool { return node.Ready != fact.Yes || node.Unschedulable }
 
 // placementOf covers only the labels and taints that Git sets. Those of a feature discovery
 // disappear with a device, and must not excuse its DaemonSet.

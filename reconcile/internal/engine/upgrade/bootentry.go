@@ -5,10 +5,10 @@ import (
 
 	"golang.org/x/mod/semver"
 
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/engine/steps"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
 )
 
 // This file keeps the record on which core.BootEntryInDoubt relies if the boot entries cannot be read.
@@ -23,9 +23,9 @@ func trackBootEntry(d *steps.Decision, name string, seen core.Seen) {
 	memory, n := d.Next.Machines[name], core.FlightOf(d.Next, name).Node
 	switch read := seen.RunsDefaultEntry(); {
 	case seen.BootID == "", seen.BootID == memory.InstalledOn: // The record says how the install of this boot has ended.
-	case read == talos.Yes:
+	case read == fact.Yes:
 		memory.DefaultEntry = nil
-	case read == talos.No:
+	case read == fact.No:
 		if memory.DefaultEntry == nil { // A later read that fails must not end the doubt.
 			memory.DefaultEntry = &statefile.BootEntry{}
 		}

@@ -10,7 +10,7 @@ import (
 
 	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/internal/problem/remedy"
-	"ichor.maesh.dev/kube"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/reconcile/internal/engine/activity"
 	"ichor.maesh.dev/reconcile/internal/engine/canary"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
@@ -22,7 +22,7 @@ import (
 
 // apiServerServes reports whether the machine's API server serves with an image.
 func apiServerServes(seen core.Seen, image string) bool {
-	if seen.APIServer.Ready == talos.No && !seen.APIServer.Blocked {
+	if seen.APIServer.Ready == fact.No && !seen.APIServer.Blocked {
 		return false // Its pod's status can be Ready just before each crash.
 	}
 	release := talos.ReleaseOf(image)
@@ -36,7 +36,7 @@ func apiServerServes(seen core.Seen, image string) bool {
 // because Talos would restart the API server again for it.
 func dueChanges(c *statefile.ComponentUpgrade, seen core.Seen) []core.ImageChange {
 	// A pod's status can be Ready just before its first crash.
-	answers := seen.APIServer.Ready == talos.Yes && semver.Compare(seen.APIServer.Version, talos.ReleaseOf(c.To)) == 0 || seen.APIServer.Blocked && apiServerServes(seen, c.To)
+	answers := seen.APIServer.Ready == fact.Yes && semver.Compare(seen.APIServer.Version, talos.ReleaseOf(c.To)) == 0 || seen.APIServer.Blocked && apiServerServes(seen, c.To)
 	barrier := c.Component == string(talos.APIServer) && minor(talos.ReleaseOf(c.To)) > minor(talos.ReleaseOf(c.From)) && !answers
 	return slices.DeleteFunc(core.ImageChanges(c), func(i core.ImageChange) bool {
 		return seen.Config.Images.Of(i.Component) == i.To || barrier && i.Component != talos.APIServer && i.Component != talos.Scheduler
@@ -226,7 +226,7 @@ func awaitImage(d *steps.Decision, name string, i core.ImageChange, seen core.Se
 		return fmt.Sprintf("it does not run the %s image yet", i.Component)
 	case i.Component == talos.APIServer && !seen.APIServer.Blocked && semver.Compare(seen.APIServer.Version, release) != 0:
 		return "its /version reports " + cmp.Or(seen.APIServer.Version, "nothing")
-	case i.Component == talos.Kubelet && (semver.Compare(node.KubeletVersion, release) != 0 || node.Ready != kube.Yes):
+	case i.Component == talos.Kubelet && (semver.Compare(node.KubeletVersion, release) != 0 || node.Ready != fact.Yes):
 		return "its Node is not Ready with that version"
 	}
 	return ""

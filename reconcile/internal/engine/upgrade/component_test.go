@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/talos"
 )
@@ -17,9 +18,9 @@ func TestAPIServerServes_PrefersTheProbeToThePod(t *testing.T) {
 		probe talos.Readyz
 		want  bool
 	}{
-		"answers":           {talos.Readyz{Ready: talos.Yes}, true},
-		"is about to crash": {talos.Readyz{Ready: talos.No}, false},
-		"is firewalled":     {talos.Readyz{Ready: talos.No, Blocked: true}, true},
+		"answers":           {talos.Readyz{Ready: fact.Yes}, true},
+		"is about to crash": {talos.Readyz{Ready: fact.No}, false},
+		"is firewalled":     {talos.Readyz{Ready: fact.No, Blocked: true}, true},
 		"was not asked":     {talos.Readyz{}, true},
 	} {
 		var seen core.Seen

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/engine/steps"
 	"ichor.maesh.dev/schema"
@@ -71,7 +72,7 @@ func followFirstVersion(record statefile.BootstrapRecord, cluster *schema.TalosC
 // runsAPIServer relies on the pod if the agent has no route to the server.
 func runsAPIServer(o talos.Observation) bool {
 	if !o.APIServer.Blocked {
-		return o.APIServer.Ready == talos.Yes
+		return o.APIServer.Ready == fact.Yes
 	}
 	return slices.ContainsFunc(o.StaticPods, func(pod talos.StaticPod) bool { return pod.Name == string(talos.APIServer) && pod.Ready })
 }

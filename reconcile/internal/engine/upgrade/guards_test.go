@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/internal/machineconfig/talosrelease"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/engine/steps"
 	"ichor.maesh.dev/schema"
@@ -32,14 +33,14 @@ func TestObjection_KeepsExtensionsAndSecureBoot(t *testing.T) {
 	d, m := decisionWith("v1.14.2")
 	for _, c := range []struct {
 		image      string
-		secureBoot talos.Fact
+		secureBoot fact.Fact
 		want       string
 	}{
-		{"", talos.No, "WouldLoseExtensions"},
-		{schema.LegacyInstaller, talos.No, "WouldLoseExtensions"},
-		{schema.FactoryInstaller + "/" + schema.EmptySchematic, talos.No, ""},
-		{schema.FactoryInstaller + "/" + own, talos.Yes, "WouldLoseSecureBoot"},
-		{schema.FactoryInstaller + "-secureboot/" + own, talos.Yes, ""},
+		{"", fact.No, "WouldLoseExtensions"},
+		{schema.LegacyInstaller, fact.No, "WouldLoseExtensions"},
+		{schema.FactoryInstaller + "/" + schema.EmptySchematic, fact.No, ""},
+		{schema.FactoryInstaller + "/" + own, fact.Yes, "WouldLoseSecureBoot"},
+		{schema.FactoryInstaller + "-secureboot/" + own, fact.Yes, ""},
 	} {
 		d.In.Cluster.Object.Spec.Install.Image = c.image
 		target, seen := d.In.Cluster.Object.Spec.Target(m.Spec), d.In.Seen["cp-1"]
@@ -65,15 +66,15 @@ func TestKubernetesObjection(t *testing.T) {
 func TestCheckJoin(t *testing.T) {
 	for _, c := range []struct {
 		booted, target, needs string
-		diskImage             talos.Fact
+		diskImage             fact.Fact
 		want                  string
 	}{
-		{"v1.12.6", "v1.14.1", "v1.12", talos.No, "^$"},
-		{"v1.11.6", "v1.14.1", "v1.12", talos.No, "documents that need v1.12; boot it from a Talos v1.14.1 image"},
-		{"v1.14.0", "v1.14.1", "v1.12", talos.Yes, "^$"},
-		{"v1.14.1", "v1.13.6", "v1.12", talos.Yes, "newer than Git"},
-		{"v1.12.6", "v1.14.1", "v1.12", talos.Yes, "more than one minor"},
-		{"v1.13.6", "v1.14.1", "v1.12", talos.Yes, "cannot read storage version v3.7"},
+		{"v1.12.6", "v1.14.1", "v1.12", fact.No, "^$"},
+		{"v1.11.6", "v1.14.1", "v1.12", fact.No, "documents that need v1.12; boot it from a Talos v1.14.1 image"},
+		{"v1.14.0", "v1.14.1", "v1.12", fact.Yes, "^$"},
+		{"v1.14.1", "v1.13.6", "v1.12", fact.Yes, "newer than Git"},
+		{"v1.12.6", "v1.14.1", "v1.12", fact.Yes, "more than one minor"},
+		{"v1.13.6", "v1.14.1", "v1.12", fact.Yes, "cannot read storage version v3.7"},
 	} {
 		d, m := decisionWith(c.target)
 		seen := core.Seen{Observation: talos.Observation{TalosVersion: c.booted, Preinstalled: c.diskImage}}
@@ -85,13 +86,13 @@ func TestCheckJoin(t *testing.T) {
 func TestCheckJoin_BootedTalosValidatesKubernetes(t *testing.T) {
 	for _, c := range []struct {
 		booted    string
-		diskImage talos.Fact
+		diskImage fact.Fact
 		want      string
 	}{
-		{"v1.13.6", talos.No, "^$"},
-		{"v1.12.6", talos.No, "does not support Kubernetes v1.36.2"},
-		{"v1.10.9", talos.No, "^$"},
-		{"v1.10.9", talos.Yes, "does not support Kubernetes v1.36.2"},
+		{"v1.13.6", fact.No, "^$"},
+		{"v1.12.6", fact.No, "does not support Kubernetes v1.36.2"},
+		{"v1.10.9", fact.No, "^$"},
+		{"v1.10.9", fact.Yes, "does not support Kubernetes v1.36.2"},
 	} {
 		d, m := decisionWith("v1.14.1")
 		seen := core.Seen{Observation: talos.Observation{TalosVersion: c.booted, Preinstalled: c.diskImage}}

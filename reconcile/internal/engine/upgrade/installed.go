@@ -3,6 +3,7 @@ package upgrade
 import (
 	"fmt"
 
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/reconcile/internal/engine/admit"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/engine/steps"
@@ -60,7 +61,7 @@ func resumeInstalled(d *steps.Decision) steps.Result {
 		n := &statefile.NodeUpgrade{Machine: name, Image: entry.Image, Version: entry.Version, Schematic: entry.Schematic,
 			Phase: core.UpgradeInstalled, Since: d.In.Timestamp(), BootID: memory.InstalledOn, Installs: 1, Config: memory.StagedDigest}
 		if n.Config != "" {
-			n.NeedsConfig = talos.Installer{Schematic: n.Schematic}.SameSchematic(seen.Installation) != talos.Yes || len(refusedFlags(seen, n.Version)) > 0
+			n.NeedsConfig = talos.Installer{Schematic: n.Schematic}.SameSchematic(seen.Installation) != fact.Yes || len(refusedFlags(seen, n.Version)) > 0
 		}
 		setNode(d.Next, name, n)
 		enterStage(d.Next.Upgrade, stageTalos, 1)

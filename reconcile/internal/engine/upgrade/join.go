@@ -8,6 +8,7 @@ import (
 	"ichor.maesh.dev/internal/machineconfig/installdisk"
 	"ichor.maesh.dev/internal/machineconfig/talosrelease"
 	"ichor.maesh.dev/internal/problem/remedy"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/engine/steps"
 	"ichor.maesh.dev/schema"
@@ -27,7 +28,7 @@ func JoinVersions(observed map[string]talos.Observation) (v Versions) {
 		}
 	}
 	for _, o := range observed {
-		if o.Etcd.Data == talos.Yes {
+		if o.Etcd.Data == fact.Yes {
 			lower(&v.Talos, o.TalosVersion)
 			lower(&v.Kubernetes, talos.ReleaseOf(talos.ImagesOf(o.Active).APIServer))
 		}
@@ -52,7 +53,7 @@ func (v Versions) Pin(cluster *schema.TalosCluster, m *schema.TalosMachine, o ta
 	}
 	order := semver.Compare(v.Talos, cluster.Spec.Target(m.Spec).Version)
 	// A worker has no etcd to match, so it keeps its own version, and is never installed with a canary's.
-	installsNewer := order > 0 && o.Preinstalled != talos.Yes
+	installsNewer := order > 0 && o.Preinstalled != fact.Yes
 	keepsTarget := !core.IsControlPlane(m) && (m.Spec.TalosVersion != "" || installsNewer)
 	if order != 0 && !keepsTarget {
 		pin.Installer = v.Talos
@@ -83,9 +84,9 @@ func CheckJoin(d *steps.Decision, m *schema.TalosMachine, seen core.Seen) core.V
 	case booted == "" || target == "" || minor(booted) == minor(target):
 	case TooOldForConfig(seen):
 		return wrong("and its config has documents that need %s", seen.Config.NeedsTalos)
-	case unsupported != "" && (seen.Preinstalled == talos.Yes || talosrelease.ValidatesKubernetes(booted)):
+	case unsupported != "" && (seen.Preinstalled == fact.Yes || talosrelease.ValidatesKubernetes(booted)):
 		return wrong("which does not support Kubernetes %s", unsupported)
-	case seen.Preinstalled != talos.Yes: // The declared installer runs.
+	case seen.Preinstalled != fact.Yes: // The declared installer runs.
 	case minor(booted) > minor(target) && minor(booted) > minor(d.In.Cluster.Object.Spec.Target(m.Spec).Version):
 		return wrong("which is newer than Git declares")
 	case minor(booted) < minor(target)-1:

@@ -3,13 +3,14 @@ package upgrade
 import (
 	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/internal/problem/remedy"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/talos"
 )
 
 // lacksKernelArgs reports whether an install would add arguments to the kernel's command line.
 func lacksKernelArgs(seen core.Seen) bool {
-	return seen.Installation.SDBoot != talos.Yes && talos.ReliesOnKernelArgs(seen.Active) && seen.HasKernelArgs() == talos.No
+	return seen.Installation.SDBoot != fact.Yes && talos.ReliesOnKernelArgs(seen.Active) && seen.HasKernelArgs() == fact.No
 }
 
 // KernelArgsConditions returns the message for extraKernelArgs that the running kernel lacks:
@@ -19,7 +20,7 @@ func KernelArgsConditions(seen core.Seen) (pending, ignored diag.Message) {
 	case lacksKernelArgs(seen):
 		return diag.New("the kernel lacks some of machine.install.extraKernelArgs; they take effect at the next upgrade").
 			With(remedy.Run("ichor node upgrade MACHINE")), diag.None
-	case seen.Installation.SDBoot == talos.Yes && len(seen.ExtraKernelArgs()) > 0 && seen.HasKernelArgs() != talos.Yes:
+	case seen.Installation.SDBoot == fact.Yes && len(seen.ExtraKernelArgs()) > 0 && seen.HasKernelArgs() != fact.Yes:
 		return diag.None, diag.New("machine.install.extraKernelArgs has no effect with systemd-boot").
 			With(remedy.Edit("remove it, and set customization.extraKernelArgs in spec.install.schematic or in your own image"))
 	}

@@ -5,6 +5,7 @@ import (
 
 	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/internal/problem/remedy"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/engine/steps"
 	"ichor.maesh.dev/statefile"
@@ -42,7 +43,7 @@ func (n node) install() steps.Result {
 	if r := n.stageConfig(); !r.None() {
 		return r
 	}
-	n.ReplacesDefault = seen.RunsDefaultEntry() == talos.No
+	n.ReplacesDefault = seen.RunsDefaultEntry() == fact.No
 	n.PreviousTitle = seen.RunningEntryTitle(n.Version)
 	install := n.call(core.ActInstall, "installing Talos %s on %s", withDigest(n.Version, name), n.Machine)
 	if seen.NeedsLegacyUpgrade() {
@@ -101,11 +102,11 @@ func rebootsBeforeInstall(s *statefile.State, name string) bool {
 // arrived reports whether the machine runs the new installation.
 func (n node) arrived() bool {
 	seen := n.seen()
-	if args := seen.HasKernelArgs(); n.AddsKernelArgs && args != talos.Unknown {
-		return args == talos.Yes
+	if args := seen.HasKernelArgs(); n.AddsKernelArgs && args != fact.Unknown {
+		return args == fact.Yes
 	}
 	if n.Reinstall { // Both systems look alike, so only the installer's result and the boot entries tell them apart.
-		bypassed := n.booted() && seen.RunsDefaultEntry() == talos.No
+		bypassed := n.booted() && seen.RunsDefaultEntry() == fact.No
 		if !n.Confirmed || bypassed {
 			return false
 		}

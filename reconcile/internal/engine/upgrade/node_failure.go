@@ -5,9 +5,9 @@ import (
 
 	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/internal/problem/remedy"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/engine/steps"
-	"ichor.maesh.dev/talos"
 )
 
 // failure reports a stopped upgrade. The record has the cause. What the machine runs and which entry
@@ -28,7 +28,7 @@ func (n node) withWaysOut(cause string) diag.Message {
 	seen := n.seen()
 	doubt := core.BootEntryDoubt(n.In, n.Machine, n.Next.Machines[n.Machine], seen)
 	correct := remedy.Correct
-	if seen.RunsDefaultEntry() == talos.No && !core.InstallKeepsRunning(n.Next.Machines[n.Machine], seen) {
+	if seen.RunsDefaultEntry() == fact.No && !core.InstallKeepsRunning(n.Next.Machines[n.Machine], seen) {
 		correct = core.MakeRunningDefault(n.Machine, seen).Then(correct)
 	}
 	message := diag.Join(diag.New(cause).With(remedy.Revert, correct), diag.New(doubt.Cause()))
@@ -40,7 +40,7 @@ func (n node) withWaysOut(cause string) diag.Message {
 		return diag.Newf("%s, and Ichor does not reboot it for the rollback", message).With(doubt.Remedies()...)
 	case core.InstallKeepsRunning(n.Next.Machines[n.Machine], seen):
 		return message.With(retry.When("to try again"))
-	case seen.RunsDefaultEntry() == talos.No:
+	case seen.RunsDefaultEntry() == fact.No:
 		return message.With(core.MakeRunningDefault(n.Machine, seen).Then(retry).When("to try again"))
 	}
 	return message.With(doubt.Remedies()...) // These end with an install.

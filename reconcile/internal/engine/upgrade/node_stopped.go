@@ -5,10 +5,10 @@ import (
 
 	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/internal/problem/remedy"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/engine/steps"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
 )
 
 // stop ends the rollout at this machine.
@@ -25,7 +25,7 @@ func (n node) stopForRetry(v core.Verdict) steps.Result {
 
 func (n node) stopRolledBack() steps.Result {
 	memory := n.Next.Machines[n.Machine]
-	if n.seen().RunsDefaultEntry() != talos.Yes {
+	if n.seen().RunsDefaultEntry() != fact.Yes {
 		memory.DefaultEntry = cmp.Or(memory.DefaultEntry, entryOf(n.NodeUpgrade))
 	}
 	if n.SettingsFrom != "" { // The machine has worked with these on the image that it runs, so their revert is a return.

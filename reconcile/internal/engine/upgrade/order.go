@@ -7,6 +7,7 @@ import (
 	"golang.org/x/mod/semver"
 
 	"ichor.maesh.dev/internal/helper/xslices"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/reconcile/internal/engine/canary"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/engine/handover"
@@ -95,7 +96,7 @@ func turnOf(d *steps.Decision, m *schema.TalosMachine, seen core.Seen) int {
 		return failingWorkerTurn
 	case isCanary:
 		return canaryWorkerTurn
-	case seen.Unschedulable == talos.Yes:
+	case seen.Unschedulable == fact.Yes:
 		return cordonedTurn
 	case agent:
 		return agentWorkerTurn

@@ -6,6 +6,7 @@ import (
 
 	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/internal/problem/remedy"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/reconcile/internal/engine/admit"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/engine/steps"
@@ -49,7 +50,7 @@ func signedObjection(d *steps.Decision, m *schema.TalosMachine, spec *schema.Nod
 			return why
 		}
 	}
-	if spec.BootEntryChecked && seen.RunsDefaultEntry() == talos.Unknown { // What Ichor has read outranks the operator's word.
+	if spec.BootEntryChecked && seen.RunsDefaultEntry() == fact.Unknown { // What Ichor has read outranks the operator's word.
 		return objection(d, m, seen).Message
 	}
 	return cmp.Or(objection(d, m, seen), bootEntryObjection(d, name, seen)).Message

@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"ichor.maesh.dev/internal/problem/remedy"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/engine/steps"
 	"ichor.maesh.dev/talos"
@@ -75,7 +76,7 @@ func outsideSkewObjection(d *steps.Decision, next change) core.Verdict {
 	}
 	for _, node := range core.NodesOutsideGit(d.In, d.In.ListedNodes()) {
 		running := minor(node.KubeletVersion)
-		if node.Ready == talos.Yes && running != 0 && minor(to) > running+maxLag[talos.Kubelet] {
+		if node.Ready == fact.Yes && running != 0 && minor(to) > running+maxLag[talos.Kubelet] {
 			return core.Verdictf("VersionGap", "the Node %s is not in Git, and its kubelet %s is too old for Kubernetes %s", node.Name, node.KubeletVersion, to).
 				With(remedy.Do("upgrade or replace it first"))
 		}

@@ -8,6 +8,7 @@ import (
 	"golang.org/x/mod/semver"
 
 	"ichor.maesh.dev/internal/machineconfig/talosrelease"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -25,7 +26,7 @@ func NeedsInstall(seen core.Seen, request *statefile.UpgradeRequest) bool {
 	switch {
 	case target.Image == "" || seen.TalosVersion == "" || core.TalosAhead(seen):
 		return false
-	case seen.TalosVersion != target.Version || target.SameSchematic(seen.Installation) == talos.No:
+	case seen.TalosVersion != target.Version || target.SameSchematic(seen.Installation) == fact.No:
 		return true
 	}
 	return target.Schematic == "" && request != nil && request.From != "" && talos.WithRelease(request.From, target.Version) != target.Image

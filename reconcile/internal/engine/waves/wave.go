@@ -9,6 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"ichor.maesh.dev/internal/rule/drain"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile/internal/engine/canary"
@@ -146,7 +147,7 @@ func leavesRoom(in *core.Input, wave []*schema.TalosMachine, zone string) bool {
 // justUncordoned reports a healthy worker whose uncordon the API server shows, but Talos does not yet.
 func justUncordoned(in *core.Input, m *schema.TalosMachine) bool {
 	node, known := core.NodeOf(in, m.Metadata.Name)
-	return known && !node.Unschedulable && node.Ready == kube.Yes && !core.IsControlPlane(m) && !core.Unavailable(in, m, false)
+	return known && !node.Unschedulable && node.Ready == fact.Yes && !core.IsControlPlane(m) && !core.Unavailable(in, m, false)
 }
 
 // waveSize returns how many workers may start. One more than have finished doubles a wave each time.

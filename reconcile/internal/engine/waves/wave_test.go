@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/engine/steps"
@@ -22,7 +23,7 @@ func TestWaveSize_PrefersTheNodesCordon(t *testing.T) {
 	worker.Metadata.Name, worker.Spec.UUID, worker.Spec.Role, worker.Spec.Approved = "a", "uuid", schema.RoleWorker, true
 	in.Cluster.Machines = []*schema.TalosMachine{worker}
 	in.Seen["a"] = core.Seen{Observation: talos.Observation{UUID: "uuid", Mode: talos.ModeConfigured, Stage: "running", Ready: true,
-		NodeReady: talos.Yes, Unschedulable: talos.Yes}}
+		NodeReady: fact.Yes, Unschedulable: fact.Yes}}
 	size := func(nodes map[string]kube.Node) int {
 		in.Kubernetes.Nodes = nodes
 		return waveSize(&steps.Decision{In: in, Next: in.State}, "config:a", Wave{Drains: true})

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -24,7 +25,7 @@ func TestDetails(t *testing.T) {
 	require.Nil(t, DetailsOf(in, core.Waits{}).Etcd, "no machine has responded")
 	for _, m := range members[:2] {
 		in.Seen[m.Name] = core.Seen{Observation: talos.Observation{
-			UUID: m.Name, Etcd: talos.EtcdObservation{MemberID: m.ID, Leader: 1, Members: members, ServiceHealthy: talos.Yes},
+			UUID: m.Name, Etcd: talos.EtcdObservation{MemberID: m.ID, Leader: 1, Members: members, ServiceHealthy: fact.Yes},
 		}}
 	}
 	status := StatusOf(in.State, nil)

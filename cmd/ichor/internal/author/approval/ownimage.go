@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"ichor.maesh.dev/cmd/ichor/internal/author/scaffold"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )
@@ -20,7 +21,7 @@ func OwnImage(fleet *schema.Fleet, document scaffold.Machine, seen talos.Observa
 		return seen.Installation.FactoryImage()
 	}
 	customized := cmp.Or(install.On.Schematic, schema.EmptySchematic) != schema.EmptySchematic || install.On.Extensions != ""
-	if customized && install.Installer.SameSchematic(install.On) != talos.Yes {
+	if customized && install.Installer.SameSchematic(install.On) != fact.Yes {
 		return seen.Installation.FactoryImage()
 	}
 	if len(install.Losses()) > 0 {

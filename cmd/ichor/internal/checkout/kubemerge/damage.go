@@ -34,7 +34,7 @@ func damageOf(text []byte) string {
 	return fmt.Sprintf("line %d: %s", starts[n].line, causeOf(starts[n].load()))
 }
 
-func rootsOf(text []byte) (roots []*yaml.Node, failed *userfile.Error) {
+func rootsOf(text []byte) (roots []*yaml.Node, failed *yamllimit.Error) {
 	_, failed = userfile.Read(text, &yamllimit.Usage{}, func(document *yaml.Node) { roots = append(roots, document.Content...) })
 	return roots, failed
 }

@@ -10,6 +10,7 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/backup/drill"
+	"ichor.maesh.dev/backup/keyspace"
 	"ichor.maesh.dev/backup/revision"
 	"ichor.maesh.dev/internal/problem/failure"
 )
@@ -30,7 +31,7 @@ func (r *Reader) plainSize() int64 {
 // Drill restores the snapshot into a temporary etcd. A corrupt snapshot is a result, not an error.
 func (r *Reader) Drill(ctx context.Context, spool *backup.Spool, now func() time.Time) (backup.DrillResult, error) {
 	plain, err := r.Decrypt()
-	var counts drill.Counts
+	var counts keyspace.Counts
 	if err == nil {
 		counts, err = drill.Run(ctx, plain, r.plainSize(), spool)
 	}

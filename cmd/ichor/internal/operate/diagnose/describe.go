@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/internal/network/nodeproxy"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/internal/rule/health"
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/kube"
@@ -146,7 +147,7 @@ func (n *Node) describe(ctx context.Context, seen talos.Observation) (*Descripti
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
 	d := &Description{Name: n.target.Name, Cluster: n.cluster.object.Metadata.Name, Address: n.target.Address(), Mode: string(seen.Mode),
-		Stage: seen.Stage, TalosVersion: seen.TalosVersion, Hostname: seen.Hostname, UUID: seen.UUID, Cordoned: seen.Unschedulable == talos.Yes}
+		Stage: seen.Stage, TalosVersion: seen.TalosVersion, Hostname: seen.Hostname, UUID: seen.UUID, Cordoned: seen.Unschedulable == fact.Yes}
 	if seen.Problem != "" {
 		d.Unavailable = []string{seen.Problem}
 	}
@@ -192,7 +193,7 @@ func (n *Node) addProblems(d *Description, seen talos.Observation) {
 }
 
 func (d *Description) addComponents(seen talos.Observation) {
-	healthOf := map[talos.Fact]string{talos.Yes: "healthy", talos.No: "unhealthy", talos.Unknown: "unknown"}
+	healthOf := map[fact.Fact]string{fact.Yes: "healthy", fact.No: "unhealthy", fact.Unknown: "unknown"}
 	for _, s := range seen.Services {
 		d.Services = append(d.Services, Service{s.ID, s.State, healthOf[s.Healthy], s.Changed, s.Message})
 	}
@@ -241,7 +242,7 @@ func (n *Node) addConditions(ctx context.Context, d *Description, seen talos.Obs
 		return
 	}
 	d.note(fmt.Errorf("Node conditions: %w", err)) //nolint:staticcheck // Node is a Kubernetes kind.
-	if status := map[talos.Fact]string{talos.Yes: "True", talos.No: "False"}[seen.NodeReady]; status != "" {
+	if status := map[fact.Fact]string{fact.Yes: "True", fact.No: "False"}[seen.NodeReady]; status != "" {
 		d.Conditions = []Condition{{Type: "Ready", Status: status, Message: "as Talos last saw it; may be out of date"}}
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/snapshots"
 	"ichor.maesh.dev/internal/problem/failure"
 	"ichor.maesh.dev/internal/problem/remedy"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/internal/secret/cainfo"
 	"ichor.maesh.dev/internal/snapshot/survivor"
 	"ichor.maesh.dev/reconcile"
@@ -47,7 +48,7 @@ func (r *Recovery) copyReplaced(ctx context.Context, machines []recovery.Machine
 	machines = slices.DeleteFunc(slices.Clone(machines), func(m recovery.Machine) bool { return !slices.Contains(wipe, m.Name) })
 	seen := recovery.LookAt(ctx, r.nodes, machines, nil)
 	machines = slices.DeleteFunc(machines, func(m recovery.Machine) bool {
-		return seen[m.Name].Mode == talos.ModeMaintenance || seen[m.Name].Etcd.Data == talos.No
+		return seen[m.Name].Mode == talos.ModeMaintenance || seen[m.Name].Etcd.Data == fact.No
 	})
 	if len(machines) == 0 {
 		return Replaced{}, nil

@@ -16,6 +16,7 @@ import (
 	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/internal/problem/failure"
 	"ichor.maesh.dev/internal/problem/remedy"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/internal/rule/restorecheck"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/recovery"
@@ -201,7 +202,7 @@ func earlierData(m *schema.TalosMachine) string {
 }
 
 func firstInstallLosses(cluster *schema.TalosCluster, m *schema.TalosMachine, seen talos.Observation, installer talos.Installer) []installation.Loss {
-	if seen.Preinstalled == talos.Yes {
+	if seen.Preinstalled == fact.Yes {
 		return nil // No installer runs.
 	}
 	return installation.Next(cluster, m, seen, installer).Losses()

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/snapshots"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/internal/rule/storage"
 	"ichor.maesh.dev/internal/rule/storage/live"
 	"ichor.maesh.dev/recovery"
@@ -43,7 +44,7 @@ func (r *Recovery) wipes(seen map[string]recovery.Seen, names []string) (wipes [
 			wipe.Hostname = cmp.Or(wipe.Hostname, m.Spec.Hostname)
 		}
 		wipe.Hostname = cmp.Or(wipe.Hostname, name)
-		empty := o.Mode == talos.ModeMaintenance || o.Etcd.Data == talos.No
+		empty := o.Mode == talos.ModeMaintenance || o.Etcd.Data == fact.No
 		switch {
 		case slices.Contains(r.Without, name), empty && wipe.Extent != storage.EtcdOnly:
 			wipe.Extent = storage.Gone
@@ -57,7 +58,7 @@ func (r *Recovery) wipes(seen map[string]recovery.Seen, names []string) (wipes [
 
 // inventory reads the cluster. The result is unknown unless an API server still works.
 func (r *Recovery) inventory(ctx context.Context, machines []recovery.Machine, seen map[string]recovery.Seen) storage.Inventory {
-	serves := func(m recovery.Machine) bool { return seen[m.Name].Observation.APIServer.Ready == talos.Yes }
+	serves := func(m recovery.Machine) bool { return seen[m.Name].Observation.APIServer.Ready == fact.Yes }
 	if !slices.ContainsFunc(machines, serves) {
 		return storage.Inventory{}
 	}

@@ -5,13 +5,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/internal/rule/storage"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/talos"
 )
 
 func TestWipes_CountsLostMachinesAsGone(t *testing.T) {
-	configured := func(data talos.Fact, dedicated string) recovery.Seen {
+	configured := func(data fact.Fact, dedicated string) recovery.Seen {
 		return recovery.Seen{Observation: talos.Observation{
 			Mode: talos.ModeConfigured, Etcd: talos.EtcdObservation{Data: data}, Installation: talos.Installation{Dedicated: dedicated},
 		}}
@@ -19,8 +20,8 @@ func TestWipes_CountsLostMachinesAsGone(t *testing.T) {
 	r := &Recovery{Options: Options{Without: []string{"off"}}}
 	extents := map[string]storage.Extent{}
 	for _, wipe := range r.wipes(map[string]recovery.Seen{
-		"survivor": configured(talos.Yes, ""), "partition": configured(talos.Yes, "ETCD"), "unnamed": configured(talos.Yes, ""),
-		"empty": configured(talos.No, ""), "new": {Observation: talos.Observation{Mode: talos.ModeMaintenance}},
+		"survivor": configured(fact.Yes, ""), "partition": configured(fact.Yes, "ETCD"), "unnamed": configured(fact.Yes, ""),
+		"empty": configured(fact.No, ""), "new": {Observation: talos.Observation{Mode: talos.ModeMaintenance}},
 	}, []string{"survivor", "partition", "empty"}) {
 		extents[wipe.Hostname] = wipe.Extent
 	}

@@ -14,6 +14,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/snapshots"
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/problem/failure"
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/internal/secret/bundles"
 	"ichor.maesh.dev/internal/secret/cainfo"
 	"ichor.maesh.dev/internal/secret/sealed"
@@ -92,7 +93,7 @@ func (p *preparer) promisesCopy() bool {
 		if seen.Etcd.Members != nil {
 			return false
 		}
-		survives = survives || seen.Etcd.Data == talos.Yes
+		survives = survives || seen.Etcd.Data == fact.Yes
 	}
 	return survives
 }

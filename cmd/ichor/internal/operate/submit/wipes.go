@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/internal/rule/storage"
 	"ichor.maesh.dev/internal/rule/storage/live"
 	"ichor.maesh.dev/reconcile"
@@ -37,7 +38,7 @@ func (p *preparer) prepareRestoreWipes(ctx context.Context) {
 			continue
 		}
 		seen := p.known.Seen[name].Observation
-		serves = serves || seen.APIServer.Ready == talos.Yes || seen.APIServer.Blocked
+		serves = serves || seen.APIServer.Ready == fact.Yes || seen.APIServer.Blocked
 		wipe := p.withHostname(live.EtcdWipe(name, seen))
 		if slices.Contains(p.request.Restore.Without, name) {
 			wipe.Extent = storage.Gone

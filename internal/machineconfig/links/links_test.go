@@ -10,7 +10,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/resources/network"
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/talos/internal/links"
+	"ichor.maesh.dev/internal/machineconfig/links"
 )
 
 func machine() *links.Inventory {
