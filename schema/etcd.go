@@ -2,7 +2,8 @@ package schema
 
 import (
 	"cmp"
-	"strconv"
+
+	"github.com/dustin/go-humanize"
 )
 
 // DefaultMinUnused is the unused space from which a scheduled defragmentation includes a member.
@@ -18,8 +19,6 @@ func (c ClusterSpec) Defragment() *DefragmentSpec {
 
 // MinUnusedBytes returns MinUnused, or [DefaultMinUnused], in bytes.
 func (d DefragmentSpec) MinUnusedBytes() int64 {
-	text := cmp.Or(d.MinUnused, DefaultMinUnused)
-	unit := max(0, len(text)-len("MiB"))
-	count, _ := strconv.ParseInt(text[:unit], 10, 64) // Decoding has validated it.
-	return count << map[string]int{"KiB": 10, "MiB": 20, "GiB": 30}[text[unit:]]
+	size, _ := humanize.ParseBytes(cmp.Or(d.MinUnused, DefaultMinUnused)) // Decoding has validated it.
+	return int64(size)
 }

@@ -5,8 +5,10 @@ import (
 	"encoding/base64"
 	"io"
 	"slices"
-	"unicode/utf16"
 	"unicode/utf8"
+
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 )
 
 // What is a kind of secret, in words that follow "holds".
@@ -207,25 +209,10 @@ func lowered(data []byte) []byte {
 	return lower
 }
 
-// fromUTF16 gives a text that begins with the byte order mark of UTF-16, as Windows writes it, in UTF-8.
+// fromUTF16 converts a text that begins with a UTF-16 byte order mark to UTF-8, and leaves any other unchanged.
 func fromUTF16(data []byte) []byte {
-	if len(data) < 2 || !(data[0] == 0xff && data[1] == 0xfe || data[0] == 0xfe && data[1] == 0xff) {
-		return data
-	}
-	little := data[0] == 0xff
-	out := make([]byte, 0, len(data)/2)
-	for n := 2; n+1 < len(data); n += 2 {
-		unit := uint16(data[n])<<8 | uint16(data[n+1])
-		if little {
-			unit = uint16(data[n+1])<<8 | uint16(data[n])
-		}
-		r := rune(unit)
-		if utf16.IsSurrogate(r) {
-			r = utf8.RuneError
-		}
-		out = utf8.AppendRune(out, r)
-	}
-	return out
+	text, _, _ := transform.Bytes(unicode.BOMOverride(transform.Nop), data) // It replaces what is not valid.
+	return text
 }
 
 // place gives lines and columns to hits that are in order, and makes one of those of a kind in a document.

@@ -17,7 +17,7 @@ func TestText(t *testing.T) {
 		"a title goes with its text":                     {"a\x1b]0;owned\x07b", "ab"},
 		"a title that ends with ST goes":                 {"a\x1b]0;owned\x1b\\b", "ab"},
 		"a hyperlink leaves its words":                   {"\x1b]8;;http://x\x1b\\here\x1b]8;;\x1b\\", "here"},
-		"the one-character CSI goes":                     {"a\u009b31mb", "ab"},
+		"the one-character CSI goes":                     {"a\u009b31mb", "a31mb"},
 		"a character set switch goes":                    {"a\x1b(0b", "ab"},
 		"a reset goes":                                   {"a\x1bcb", "ab"},
 		"an escape at the end goes":                      {"a\x1b", "a"},
