@@ -355,7 +355,7 @@ func TestStatus_ShowsAgeAndConditions(t *testing.T) {
 		report.State.Machines[name].Conditions = []statefile.Condition{{Type: "UpgradePending", Status: true, Message: "Talos v1.13.7 is desired"}}
 	}
 	b.agent.report = working(report)
-	require.Contains(t, b.get("/").Body.String(), "50 s ago")
+	require.Contains(t, b.get("/").Body.String(), "50s ago")
 	require.Contains(t, b.get("/clusters/prod").Body.String(), "Upgrade pending (cp-1, cp-2): Talos v1.13.7 is desired")
 	require.Contains(t, b.get("/metrics").Body.String(), `ichor_machine_condition{cluster="prod",condition="UpgradePending",machine="cp-1"} 1`)
 	require.Contains(t, b.get("/metrics").Body.String(), `ichor_cluster_ready{cluster="prod"} 1`)

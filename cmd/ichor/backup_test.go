@@ -9,11 +9,9 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"testing"
 	"time"
 
 	"github.com/rogpeppe/go-internal/testscript"
-
 	testclock "k8s.io/utils/clock/testing"
 
 	"ichor.maesh.dev/backup"
@@ -155,15 +153,4 @@ func flipBit(path string, offset int64) error {
 	one[0] ^= 1
 	_, err = file.WriteAt(one[:], offset)
 	return err
-}
-
-func TestAgesReadWell(t *testing.T) {
-	for want, got := range map[string]string{
-		"59s": shortAge(59 * time.Second), "5m": shortAge(5*time.Minute + 30*time.Second), "47h05m": shortAge(47*time.Hour + 5*time.Minute),
-		"3d2h": shortAge(74 * time.Hour), "in the future": shortAge(-time.Second),
-	} {
-		if got != want {
-			t.Errorf("got %q, want %q", got, want)
-		}
-	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/internal/text/bytesize"
+	"ichor.maesh.dev/internal/text/duration"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/reconcile"
 )
@@ -169,7 +170,7 @@ func (a *app) printBackups(answer backupList) error {
 		if s.Revision > 0 {
 			size, revision = bytesize.Text(s.Size), fmt.Sprint(s.Revision)
 		}
-		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", s.Name, shortAge(time.Duration(s.AgeSeconds)*time.Second), size, revision,
+		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", s.Name, duration.Age(time.Duration(s.AgeSeconds)*time.Second), size, revision,
 			cmp.Or(a.clean(s.TalosVersion), "-"), cmp.Or(a.clean(s.KubernetesVersion), "-"), drilledText(s.Drill), s.State+snapshotLabel(s.PreRestore, s.PreUpgrade, s.Requested))
 	}
 	if err := table.Flush(); err != nil {
@@ -201,19 +202,4 @@ func drilledText(d *backup.DrillResult) string {
 		return "FAILED " + d.At.UTC().Format(time.DateOnly)
 	}
 	return d.At.UTC().Format(time.DateOnly)
-}
-
-// shortAge is an age as kubectl shows it: its two largest units.
-func shortAge(age time.Duration) string {
-	switch {
-	case age < 0:
-		return "in the future"
-	case age < time.Minute:
-		return fmt.Sprintf("%ds", int(age.Seconds()))
-	case age < time.Hour:
-		return fmt.Sprintf("%dm", int(age.Minutes()))
-	case age < 48*time.Hour:
-		return fmt.Sprintf("%dh%02dm", int(age.Hours()), int(age.Minutes())%60)
-	}
-	return fmt.Sprintf("%dd%dh", int(age.Hours())/24, int(age.Hours())%24)
 }

@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"os"
 	"regexp"
-	"strings"
 	"time"
 
 	"ichor.maesh.dev/internal/problem/reason"
+	"ichor.maesh.dev/internal/text/duration"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/schema"
 )
@@ -82,12 +82,7 @@ func untilThen(d time.Duration) string {
 	case d < time.Minute:
 		return "in less than a minute"
 	}
-	text := d.Round(time.Minute).String() // as in 24h0m0s
-	text = strings.TrimSuffix(text, "0s")
-	if strings.HasSuffix(text, "h0m") {
-		text = strings.TrimSuffix(text, "0m")
-	}
-	return "in " + text
+	return "in " + duration.Format(d.Round(time.Minute))
 }
 
 // refusedError is a refusal as an error with its way out.

@@ -11,6 +11,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/snapshots"
 	"ichor.maesh.dev/cmd/ichor/internal/operate/disaster"
 	"ichor.maesh.dev/internal/rule/storage"
+	"ichor.maesh.dev/internal/text/duration"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/recovery"
 )
@@ -86,7 +87,7 @@ func (r *recoveryReport) lostChanges(p *disaster.Proposal) []string {
 	if !r.FromSurvivor {
 		line := "all Kubernetes changes since the snapshot"
 		if at, ok := backup.ParseName(p.Snapshot.Name); ok {
-			line += ", which was taken " + shortAge(r.Clock.Since(at)) + " ago"
+			line += ", which was taken " + duration.Age(r.Clock.Since(at)) + " ago"
 		}
 		lost = append(lost, line)
 	}

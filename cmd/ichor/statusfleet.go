@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/internal/helper/xslices"
+	"ichor.maesh.dev/internal/text/duration"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/reconcile"
 )
@@ -61,19 +62,7 @@ func (a *app) describeLastBackup(c reconcile.ClusterStatus) string {
 	if last.IsZero() {
 		return "none"
 	}
-	return describeSince(max(0, a.clock.Since(last))) + " ago"
-}
-
-// describeSince rounds a duration down to one unit.
-func describeSince(d time.Duration) string {
-	const day = 24 * time.Hour
-	switch {
-	case d >= 2*day:
-		return fmt.Sprintf("%dd", d/day)
-	case d >= 2*time.Hour:
-		return fmt.Sprintf("%dh", d/time.Hour)
-	}
-	return fmt.Sprintf("%dm", d/time.Minute)
+	return duration.Age(a.clock.Since(last)) + " ago"
 }
 
 // noteOf names what a person has declared to hold the cluster back.

@@ -126,7 +126,7 @@ func TestValidate_KnowsWhatReleasesChange(t *testing.T) {
 		"role change":              {oneNode{}, oneNode{role: "worker"}, []string{"error: role-immutable", "error: control-plane-count"}},
 		"times":                    {oneNode{}, oneNode{spec: "  rollout: {reboots: window, windows: [{schedule: '0 2 * * SAT', duration: 1d}], freezes: [{from: 2130-12-20 00:00Z, to: 2131-01-04T08:00+01:00}]}"}, nil},
 		"wrong times": {oneNode{}, oneNode{spec: "  rollout: {reboots: window, windows: [{schedule: 'CRON_TZ=CET 0 2 * * SAT', duration: 1 day}], freezes: [{from: 2130-12-20, to: 2131-02-30T08:00Z}]}"},
-			[]string{"the field timezone", "its units must be", "not only a date", "no such day"}},
+			[]string{"the field timezone", "a duration with a unit", "not only a date", "no such day"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if c.before.talos == "" && c.after.talos == "v1.14.1" { // None of these configs names a time server.

@@ -17,7 +17,7 @@ func TestOperation_Interrupted(t *testing.T) {
 	f := newFixture(c)
 	page := f.get(t, "/clusters/prod/operations/backup-2")
 	require.Contains(t, page.text(), "The operation was interrupted Nothing is running it. To continue, run 'ichor apply'.")
-	require.NotContains(t, page.text(), "12 s")
+	require.NotContains(t, page.text(), "12s")
 	require.NotContains(t, page.values("class"), "busy")
 	overview := f.get(t, "/clusters/prod").text()
 	require.Contains(t, overview, "4 of 7 machines Nothing is running it")

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"time"
 	"unicode/utf8"
+
+	"ichor.maesh.dev/internal/text/duration"
 )
 
 // instant is a time formatted for display. The zero value means never.
@@ -33,22 +35,9 @@ func age(d time.Duration) string {
 		return "just now"
 	}
 	if d < 0 {
-		return "in " + duration(-d)
+		return "in " + duration.Age(-d)
 	}
-	return duration(d) + " ago"
-}
-
-// duration formats d in the largest unit of which it has at least two.
-func duration(d time.Duration) string {
-	switch {
-	case d < 2*time.Minute:
-		return fmt.Sprintf("%d s", int(max(d, 0).Seconds()))
-	case d < 2*time.Hour:
-		return fmt.Sprintf("%d min", int(d.Minutes()))
-	case d < 48*time.Hour:
-		return fmt.Sprintf("%d h", int(d.Hours()))
-	}
-	return fmt.Sprintf("%d days", int(d.Hours()/24))
+	return duration.Age(d) + " ago"
 }
 
 // clip shortens text to about limit bytes. Templates call it, so it runs after redaction and cannot

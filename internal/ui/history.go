@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"ichor.maesh.dev/internal/text/duration"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile"
 )
@@ -73,7 +74,7 @@ func newChangeRow(e statefile.HistoryEntry, now time.Time) changeRow {
 		row.LandedAt = new(instantOf(landed, now))
 	}
 	if !end.IsZero() {
-		row.Duration = duration(end.Sub(e.StartedAt))
+		row.Duration = duration.Age(end.Sub(e.StartedAt))
 	}
 	return row
 }

@@ -69,5 +69,5 @@ func TestPages_NameTheCommitThatChangedTheCluster(t *testing.T) {
 		StartedAt: noon.Add(-3 * time.Hour), LandedAt: noon.Add(-2 * time.Hour),
 		Changes: &statefile.Changes{Machines: "w-1", Settings: []string{"machine.sysctls.vm.max_map_count: 1024"}},
 	}}
-	require.Contains(t, f.get(t, "/clusters/edge/history").text(), "machines: w-1 machine.sysctls.vm.max_map_count: 1024 Landed 711570397f71 Alice 3 h ago 2 h ago")
+	require.Contains(t, f.get(t, "/clusters/edge/history").text(), "machines: w-1 machine.sysctls.vm.max_map_count: 1024 Landed 711570397f71 Alice 3h00m ago 2h00m ago")
 }

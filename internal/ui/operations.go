@@ -11,6 +11,7 @@ import (
 	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/internal/problem/reason"
 	"ichor.maesh.dev/internal/problem/remedy"
+	"ichor.maesh.dev/internal/text/duration"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -143,7 +144,7 @@ func newOperationRow(c *reconcile.ClusterStatus, op reconcile.OperationStatus, n
 		row.Detail = cmp.Or(op.Message, op.FailureReason)
 	}
 	if op.StartedAt != "" && (op.FinishedAt != "" || unattended(c) == "") {
-		row.Duration = duration(cmp.Or(parseTime(op.FinishedAt), now).Sub(parseTime(op.StartedAt)))
+		row.Duration = duration.Age(cmp.Or(parseTime(op.FinishedAt), now).Sub(parseTime(op.StartedAt)))
 	}
 	return row
 }

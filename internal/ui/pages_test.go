@@ -21,7 +21,7 @@ func TestPages_Content(t *testing.T) {
 	for url, wanted := range map[string][]string{
 		"/": {
 			"3 clusters need attention", "The status of 1 cluster is stale", "Unreachable Commit refused Operation paused", "Degraded Failed", "Approval pending",
-			"prod ok Healthy Synced 5 / 5 v1.13.6 v1.36.2 20 min ago just now", "v1.13.6 – v1.13.7",
+			"prod ok Healthy Synced 5 / 5 v1.13.6 v1.36.2 20m ago just now", "v1.13.6 – v1.13.7",
 		},
 		"/clusters/prod":                           {"cp-2 etcd leader Ready", "3 of 3 healthy, quorum 2", "cp-2 Leader Healthy 96.0 MiB of 2.0 GiB, 52.0 MiB in use", "Health Healthy 5 of 5 machines are healthy Sync Synced Commit 7d1e5ca0c0ff", "Actions on the whole cluster Restore from backup", "Talos: 2036-03-02"},
 		"/clusters/keys":                           {"Talos CA rotation Issue certificates from the new CA on cp-2 1 of 4 machines", "Rotate the Talos CA"},
@@ -34,27 +34,27 @@ func TestPages_Content(t *testing.T) {
 		"/clusters/prod/actions/remove?target=w-1": {"After the wipe Power off Reboot into maintenance mode"},
 		"/clusters/prod/history": {
 			"Health Healthy Sync Synced", "Add a control plane controlPlane.count must be odd Refused b4dc0de5a1b2 Bob",
-			"Upgrade to Talos v1.13.6 Requested by “Upgrade Talos” Succeeded 0a1b2c3d4e5f Alice 26 h ago 25 h ago 21 min",
+			"Upgrade to Talos v1.13.6 Requested by “Upgrade Talos” Succeeded 0a1b2c3d4e5f Alice 26h00m ago 25h00m ago 21m",
 		},
 		"/clusters/staging": {"Talos upgrade w-2 to v1.13.7 4 of 7 machines"},
-		"/clusters/lab":     {"This status is stale An agent last confirmed it 60 min ago : no agent is running", "The leader is not known"},
+		"/clusters/lab":     {"This status is stale An agent last confirmed it 1h00m ago : no agent is running", "The leader is not known"},
 		"/clusters/edge": {
-			"to finish the replacement Verdict fault Health Degraded Sync Failed", "cp-3 is unreachable (Unreachable, 3 h ago )", "What to do: check its power", "Held approvals cp-5 is held", "Refused: commit b4dc0de5a1b2 Add a control plane by Bob", "The cluster stays on 7d1e5ca0c0ff Add two workers by Alice", "count must be odd",
+			"to finish the replacement Verdict fault Health Degraded Sync Failed", "cp-3 is unreachable (Unreachable, 3h00m ago )", "What to do: check its power", "Held approvals cp-5 is held", "Refused: commit b4dc0de5a1b2 Add a control plane by Bob", "The cluster stays on 7d1e5ca0c0ff Add two workers by Alice", "count must be odd",
 			"Config rollout stopped at w-2 Stopped: w-2 did not become Ready", "2 of 3 healthy", "Upgrade pending (w-1): Talos v1.13.7 is desired",
 		},
 		"/clusters/edge/machines/w-1": {
 			"Upgrade pending Talos v1.13.7 is desired", "Reboot w-1 cannot drain w-1", "Ready u-data on /dev/nvme0n1 500.0 GiB", "Not ready u-fast : no disks matched",
 		},
 		"/clusters/prod/backups": {
-			"s3://talos-backups/prod", "Hourly at :00 0 * * * *", "Next snapshot in 40 min", "Last 24, daily for 7 days", "Last success 2026-11-30 12:00:00 UTC",
-			"Last request Completed 5 h ago by ops@example.com", "Pending request None", "Back up now", "Snapshot size 60.0 MiB", "1–10 of 24",
+			"s3://talos-backups/prod", "Hourly at :00 0 * * * *", "Next snapshot in 40m", "Last 24, daily for 7 days", "Last success 2026-11-30 12:00:00 UTC",
+			"Last request Completed 5h00m ago by ops@example.com", "Pending request None", "Back up now", "Snapshot size 60.0 MiB", "1–10 of 24",
 			"v1.13.6 v1.36.2 Not drilled Pre-upgrade", "Drill passed Requested",
 		},
 		"/clusters/edge/backups":                   {"Last error access denied", "Pending request Running", "Pre-restore", "Drill failed", "Unavailable"},
 		"/clusters/prod/operations/restore-1":      {"Restore prod from backup Completed", "Snapshot taken 2026-11-27 10:20:00 UTC", "Signed by ops@example.com SHA256:"},
 		"/clusters/edge/operations/reboot-2":       {"The operation is paused cannot drain w-1", "Cordon and drain"},
 		"/clusters/edge/operations/remove-1":       {"The agent refused the operation (Key unknown) the key is not in"},
-		"/clusters/staging/operations/backup-2":    {"Take a snapshot 12 s taking a snapshot"},
+		"/clusters/staging/operations/backup-2":    {"Take a snapshot 12s taking a snapshot"},
 		"/clusters/edge/actions/etcd-restore":      {"--snapshot etcd-20261130T110000Z.snapshot.age", "Restore without cp-3", "Pre-restore", "51.0 MiB", "Talos v1.13.6 · Kubernetes v1.36.2 Not drilled Pre-upgrade"},
 		"/clusters/prod/actions/reboot?target=w-1": {"ichor node reboot w-1 --cluster prod Copy", "This page is read-only"},
 	} {
@@ -184,7 +184,7 @@ func TestPages_TextStaysText(t *testing.T) {
 }
 
 func TestFormat(t *testing.T) {
-	for d, want := range map[time.Duration]string{4 * time.Second: "just now", 70 * time.Second: "70 s ago", 26 * time.Hour: "26 h ago", 72 * time.Hour: "3 days ago", -time.Hour: "in 60 min"} {
+	for d, want := range map[time.Duration]string{4 * time.Second: "just now", 70 * time.Second: "1m ago", 26 * time.Hour: "26h00m ago", 72 * time.Hour: "3d0h ago", -time.Hour: "in 1h00m"} {
 		require.Equal(t, want, age(d))
 	}
 	for schedule, want := range map[string]string{
@@ -223,6 +223,6 @@ func TestPages_UnappliedCommitWithoutAgent(t *testing.T) {
 	f := newFixture(c)
 	require.Regexp(t, "is not applied to prod.*Out of sync.*No agent", f.get(t, "/").text())
 	text := f.get(t, "/clusters/prod").text()
-	require.Regexp(t, "Out of sync.*is not applied to prod.*ichor apply.*Agent None Last run 60 min ago", text)
+	require.Regexp(t, "Out of sync.*is not applied to prod.*ichor apply.*Agent None Last run 1h00m ago", text)
 	require.NotRegexp(t, "Synced|in sync with Git|Heartbeat", text)
 }

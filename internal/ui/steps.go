@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"ichor.maesh.dev/internal/text/duration"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"
 )
@@ -58,7 +59,7 @@ func stepRows(op reconcile.OperationStatus, interrupted bool, now time.Time) (ro
 			row.Tone = toneWarn
 			row.Message = "The operation paused before this step had finished, and was resumed."
 		case !last:
-			row.Duration = duration(parseTime(op.Steps[n+1].At).Sub(at))
+			row.Duration = duration.Age(parseTime(op.Steps[n+1].At).Sub(at))
 		case interrupted:
 			row.Tone = toneWarn
 			row.Message = "Interrupted during this step."
@@ -67,7 +68,7 @@ func stepRows(op reconcile.OperationStatus, interrupted bool, now time.Time) (ro
 			row.Message = "Paused during this step."
 		default:
 			row.Tone = phaseBadge(op.Phase).Tone
-			row.Duration = duration(cmp.Or(parseTime(op.FinishedAt), now).Sub(at))
+			row.Duration = duration.Age(cmp.Or(parseTime(op.FinishedAt), now).Sub(at))
 			if !ended(op) {
 				row.Message = op.Message
 			}

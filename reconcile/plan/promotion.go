@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"ichor.maesh.dev/internal/secret/bundles"
+	"ichor.maesh.dev/internal/text/duration"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/reconcile"
-	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/engine/upgrade"
 	"ichor.maesh.dev/reconcile/internal/report/status"
 	"ichor.maesh.dev/reconcile/internal/revisions"
@@ -89,7 +89,7 @@ func (c *clusterPlan) promotionNotes(in reconcile.Input) {
 	}
 	raises := slices.ContainsFunc(in.Cluster.Machines, func(m *schema.TalosMachine) bool { return upgrade.RaisesVersion(in.Seen[m.Metadata.Name]) })
 	if raises {
-		c.note("each new Talos or Kubernetes version waits until %s has run it for %s", after.Cluster, core.FormatDuration(time.Duration(after.Soak)))
+		c.note("each new Talos or Kubernetes version waits until %s has run it for %s", after.Cluster, duration.Format(time.Duration(after.Soak)))
 	}
 	if raises && c.upstreamBlocks != "" {
 		c.note("no version is taken from %s now: %s", after.Cluster, c.clean(c.upstreamBlocks))

@@ -1,9 +1,9 @@
-// Package duration parses durations as Go writes them, and also days and weeks.
+// Package duration parses and prints durations.
 package duration
 
 import (
 	"errors"
-	"math"
+	"fmt"
 	"regexp"
 	"strconv"
 	"strings"
@@ -11,34 +11,40 @@ import (
 )
 
 var (
-	longUnits = map[byte]time.Duration{'d': 24 * time.Hour, 'w': 7 * 24 * time.Hour}
-	longPart  = regexp.MustCompile(`[0-9.]+[dw]`)
-	number    = regexp.MustCompile(`^[-+]?[0-9.]+$`)
-	anyUnits  = regexp.MustCompile(`^[-+]?([0-9]+(\.[0-9]+)? *\pL+ *)+$`)
-	ourUnits  = regexp.MustCompile(`^[-+]?([0-9]+(\.[0-9]+)?(ns|us|µs|ms|s|m|h|d|w))+$`)
+	hoursIn  = map[byte]float64{'d': 24, 'w': 7 * 24}
+	longPart = regexp.MustCompile(`[0-9.]+[dw]`)
+	zeroEnd  = strings.NewReplacer("h0m0s", "h", "m0s", "m")
 )
 
-// Parse reads a duration. A day has 24 hours. An error completes "<field> is <value>; ".
+// Parse reads a duration as Go writes it, and also days of 24 hours and weeks. An error completes
+// "<field> is <value>; ".
 func Parse(text string) (time.Duration, error) {
-	inHours := longPart.ReplaceAllStringFunc(text, func(part string) string {
+	parsed, err := time.ParseDuration(longPart.ReplaceAllStringFunc(text, func(part string) string {
 		count, err := strconv.ParseFloat(part[:len(part)-1], 64)
-		if err != nil || math.IsInf(count, 0) {
+		if err != nil {
 			return part
 		}
-		return strconv.FormatFloat(count*longUnits[part[len(part)-1]].Hours(), 'f', -1, 64) + "h"
-	})
-	parsed, err := time.ParseDuration(inHours)
-	switch {
-	case err == nil:
-		return parsed, nil
-	case number.MatchString(text):
-		return 0, errors.New("it must be a duration with a unit, such as 10m or 4h")
-	case ourUnits.MatchString(text):
-		return 0, errors.New("it is too long")
-	case ourUnits.MatchString(strings.ReplaceAll(text, " ", "")):
-		return 0, errors.New("it must have no spaces, as in 1h30m")
-	case anyUnits.MatchString(text):
-		return 0, errors.New("its units must be s, m, h, d or w, as in 90s, 1h30m or 3d")
+		return strconv.FormatFloat(count*hoursIn[part[len(part)-1]], 'f', -1, 64) + "h"
+	}))
+	if err != nil {
+		return 0, errors.New("it must be a duration with a unit (s, m, h, d or w), such as 90s, 1h30m or 3d")
 	}
-	return 0, errors.New("it must be a duration, such as 10m, 4h or 3d")
+	return parsed, nil
+}
+
+// Format prints a setting or a limit exactly, without trailing zero units: 10m instead of 10m0s.
+func Format(d time.Duration) string { return zeroEnd.Replace(d.String()) }
+
+// Age prints elapsed time, rounded down to at most two units. A negative age is 0s.
+func Age(d time.Duration) string {
+	hours, minutes := int(d.Hours()), int(d.Minutes())
+	switch {
+	case d < time.Minute:
+		return fmt.Sprintf("%ds", int(max(d, 0).Seconds()))
+	case hours < 1:
+		return fmt.Sprintf("%dm", minutes)
+	case hours < 48:
+		return fmt.Sprintf("%dh%02dm", hours, minutes%60)
+	}
+	return fmt.Sprintf("%dd%dh", hours/24, hours%24)
 }

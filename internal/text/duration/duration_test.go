@@ -13,11 +13,25 @@ func TestParse(t *testing.T) {
 		require.NoError(t, err, text)
 		require.Equal(t, want, got, text)
 	}
-	for text, cause := range map[string]string{
-		"30": "with a unit", "1h 30m": "no spaces", "3 days": "its units", "1y": "its units", "2H": "its units", "999999w": "too long", "soon": "such as", "1.2.3d": "such as",
-	} {
+	for _, text := range []string{"30", "1h 30m", "3 days", "1y", "2H", "999999w", "soon", "1.2.3d"} {
 		_, err := Parse(text)
-		require.ErrorContains(t, err, cause, text)
+		require.ErrorContains(t, err, "it must be a duration with a unit", text)
+	}
+}
+
+func TestFormat(t *testing.T) {
+	for _, text := range []string{"0s", "10s", "10m", "1m30s", "10h", "1h10m", "1h0m5s", "500ms"} {
+		d, err := Parse(text)
+		require.NoError(t, err)
+		require.Equal(t, text, Format(d))
+	}
+}
+
+func TestAge(t *testing.T) {
+	for want, d := range map[string]time.Duration{
+		"0s": -time.Second, "59s": 59 * time.Second, "5m": 330 * time.Second, "47h05m": 47*time.Hour + 5*time.Minute, "3d2h": 74 * time.Hour,
+	} {
+		require.Equal(t, want, Age(d))
 	}
 }
 

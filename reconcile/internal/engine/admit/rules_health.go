@@ -9,6 +9,7 @@ import (
 	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/internal/problem/remedy"
 	"ichor.maesh.dev/internal/rule/fact"
+	"ichor.maesh.dev/internal/text/duration"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/engine/handover"
 	"ichor.maesh.dev/reconcile/internal/engine/steps"
@@ -153,7 +154,7 @@ func checkRequestedReboot(d *steps.Decision, m *schema.TalosMachine, skipDrain b
 		return verdictOf(d.CheckReboot(m, skipDrain))
 	case !core.NeedsRepair(d.In, d.Next, name):
 		return waitf("%s is not Ready and may still be starting; it is rebooted once it is Ready or has failed for %s",
-			name, core.FormatDuration(d.In.Timing.Patience))
+			name, duration.Format(d.In.Timing.Patience))
 	case !core.IsControlPlane(m) && steps.AcceptsPods(d.In, name):
 		return verdictOf(d.CheckCapacity(name, schema.ActionReboot, skipDrain), diag.None)
 	}

@@ -10,6 +10,7 @@ import (
 	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/internal/problem/remedy"
 	"ichor.maesh.dev/internal/rule/fact"
+	"ichor.maesh.dev/internal/text/duration"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/engine/steps"
 	"ichor.maesh.dev/schema"
@@ -103,7 +104,7 @@ func bootstrapStatus(in *core.Input, record *statefile.BootstrapRecord) core.Ver
 	if in.AwaitStep(name, wait.Since, limit).Running() {
 		return core.Verdictf("Bootstrapping", "etcd has not started on %s, because %s", name, cause)
 	}
-	return core.Verdictf(reasonBootstrapFailed, "etcd has not started on %s within %s, because %s", name, core.FormatDuration(limit), cause).
+	return core.Verdictf(reasonBootstrapFailed, "etcd has not started on %s within %s, because %s", name, duration.Format(limit), cause).
 		With(stallRemedies(name, cause)...)
 }
 

@@ -3,23 +3,10 @@ package core
 import (
 	"cmp"
 	"fmt"
-	"strings"
 	"time"
 
 	"ichor.maesh.dev/talos"
 )
-
-// FormatDuration omits trailing zero units: 10m instead of 10m0s.
-func FormatDuration(d time.Duration) string {
-	text := d.String()
-	if strings.HasSuffix(text, "m0s") {
-		text = strings.TrimSuffix(text, "0s")
-	}
-	if strings.HasSuffix(text, "h0m") {
-		text = strings.TrimSuffix(text, "0m")
-	}
-	return text
-}
 
 func Short(digest string) string {
 	if len(digest) > 12 {

@@ -11,6 +11,7 @@ import (
 	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/internal/problem/remedy"
 	"ichor.maesh.dev/internal/rule/workload"
+	"ichor.maesh.dev/internal/text/duration"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/engine/steps"
 	"ichor.maesh.dev/statefile"
@@ -115,7 +116,7 @@ func stopMessage(d *steps.Decision, h *statefile.Handover, l lease) diag.Message
 		cause = fmt.Sprintf("the lease of the controller manager cannot be read (%s)", l.problem)
 		remedies = []remedy.Remedy{remedy.Do("repair the Kubernetes API")}
 	case h.Phase == statefile.HandoverTimedOut:
-		cause = "no changed controller manager has led within " + core.FormatDuration(d.In.Timing.ComeBack)
+		cause = "no changed controller manager has led within " + duration.Format(d.In.Timing.ComeBack)
 		remedies = []remedy.Remedy{remedy.Do("repair the other control planes"), remedy.Revert, remedy.Correct}
 	case h.Lost > 0:
 		cause = "the changed controller manager stops whenever it leads"

@@ -9,6 +9,7 @@ import (
 	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/internal/problem/remedy"
 	"ichor.maesh.dev/internal/secret/bundles"
+	"ichor.maesh.dev/internal/text/duration"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/engine/steps"
@@ -119,7 +120,7 @@ func (s Situation) rotateMachines(r *statefile.CARotation) move {
 	}
 	p := s.rotateMachine(r, r.Machine)
 	if limit := s.In.Timing.ComeBack; !p.Done() && s.rotationTimedOut(r, limit) && !s.In.Stabilizing(r.Machine) {
-		return s.pauseRotation(diag.Newf("%s has not finished %s within %s: %s", r.Machine, phaseGoal(r), core.FormatDuration(limit),
+		return s.pauseRotation(diag.Newf("%s has not finished %s within %s: %s", r.Machine, phaseGoal(r), duration.Format(limit),
 			cmp.Or(p.Wait, diag.New("its config does not keep the change"))))
 	}
 	return s.turnMove(r, p)

@@ -9,6 +9,7 @@ import (
 
 	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/internal/problem/remedy"
+	"ichor.maesh.dev/internal/text/duration"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/engine/steps"
 	"ichor.maesh.dev/reconcile/internal/healthgate"
@@ -48,7 +49,7 @@ func describeClusterShutdown(d *description) {
 	}
 	if b := steps.ActiveBackup(d.cluster); b != nil {
 		d.step("the backup %s takes a snapshot; if that fails or takes over %s, the shutdown continues without one",
-			b.Metadata.Name, core.FormatDuration(snapshotLimit(timing)))
+			b.Metadata.Name, duration.Format(snapshotLimit(timing)))
 	} else {
 		d.warn("the cluster has no active backup, so no snapshot is taken first")
 	}
@@ -74,7 +75,7 @@ func describeClusterShutdown(d *description) {
 	}
 	d.shutdownDuration(timing, shutdownSize{workers: len(workers), controlPlanes: len(controlPlanes), storage: storage, agent: own != ""})
 	d.step("the operation rests in ShutDown; rollouts, repairs and other changes wait")
-	d.step("you power the machines on in any order; it ends when they are Ready, or %s after the first has restarted", core.FormatDuration(timing.Return))
+	d.step("you power the machines on in any order; it ends when they are Ready, or %s after the first has restarted", duration.Format(timing.Return))
 	d.warn("every pod stops, without a drain and regardless of PodDisruptionBudgets and health gates")
 	d.warn("Ichor cannot power machines on")
 	if d.state != nil && d.state.Rotation != nil {
@@ -129,9 +130,9 @@ func (d *description) shutdownDuration(t core.Timing, size shutdownSize) {
 	longest, limit := size.durations(t)
 	d.step("this takes at most %s, after any install or config change in progress; a machine that does not return from its reboot adds %s; "+
 		"if a machine needs over %s to power off, it can take %s or pause",
-		core.FormatDuration(longest), core.FormatDuration(t.Return), core.FormatDuration(powerOffTime), core.FormatDuration(limit))
+		duration.Format(longest), duration.Format(t.Return), duration.Format(powerOffTime), duration.Format(limit))
 	if life := d.spec.ExpiresAt.Sub(d.spec.CreatedAt); life < t.Inbox+snapshotLimit(t)+t.Silent {
-		d.warn("it ends if it has stopped no machine within %s; an unreachable machine delays the first by %s", core.FormatDuration(life), core.FormatDuration(t.Silent))
+		d.warn("it ends if it has stopped no machine within %s; an unreachable machine delays the first by %s", duration.Format(life), duration.Format(t.Silent))
 	}
 }
 

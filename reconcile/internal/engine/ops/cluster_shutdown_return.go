@@ -8,6 +8,7 @@ import (
 
 	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/internal/problem/remedy"
+	"ichor.maesh.dev/internal/text/duration"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/engine/steps"
@@ -95,9 +96,9 @@ func (c clusterShutdown) awaitRest(progress diag.Message) move {
 		return move{Step: statefile.ShutdownReturning, rest: progress.With(remedy.Run("ichor operation cancel %s", c.Op.Name).When("to stop waiting"))}
 	}
 	if !c.Etcd.Known {
-		return move{Done: diag.Newf("etcd is not back after %s: %s", core.FormatDuration(limit), progress), cancelled: true}
+		return move{Done: diag.Newf("etcd is not back after %s: %s", duration.Format(limit), progress), cancelled: true}
 	}
-	return move{Done: diag.Newf("etcd is back, and the wait ended after %s: %s", core.FormatDuration(limit), progress)}
+	return move{Done: diag.Newf("etcd is back, and the wait ended after %s: %s", duration.Format(limit), progress)}
 }
 
 // ReportReturn updates the status of a cluster shutdown whose machines have restarted while no agent runs.

@@ -7,6 +7,7 @@ import (
 
 	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/internal/problem/remedy"
+	"ichor.maesh.dev/internal/text/duration"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/engine/steps"
 	"ichor.maesh.dev/reconcile/internal/healthgate"
@@ -211,7 +212,7 @@ func (c clusterShutdown) stopGroup(group stopGroup, left []*statefile.ShutdownMa
 				if c.In.Seen[m.Name].Unwitnessed {
 					return move{Pause: diag.Newf("cannot confirm that %s is off: %s", m.Name, unwitnessedSilence)}
 				}
-				return move{Pause: diag.Newf("%s is not off after %s", m.Name, core.FormatDuration(c.In.Timing.Return)).
+				return move{Pause: diag.Newf("%s is not off after %s", m.Name, duration.Format(c.In.Timing.Return)).
 					With(remedy.Do("check its console, and wait until it is off").Then(remedy.Resume))}
 			}
 			continue
@@ -228,7 +229,7 @@ func (c clusterShutdown) stopGroup(group stopGroup, left []*statefile.ShutdownMa
 		calls = append(calls, call)
 	}
 	if len(calls) == 0 {
-		return move{Step: step, Wait: diag.Newf("waiting for %s of silence from %s", core.FormatDuration(c.In.Timing.Silent), someOf(names))}
+		return move{Step: step, Wait: diag.Newf("waiting for %s of silence from %s", duration.Format(c.In.Timing.Silent), someOf(names))}
 	}
 	return move{Step: step, act: &calls[0], more: calls[1:min(len(calls), stopBatch)]}
 }

@@ -9,6 +9,7 @@ import (
 
 	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/internal/problem/remedy"
+	"ichor.maesh.dev/internal/text/duration"
 	"ichor.maesh.dev/internal/text/stepname"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile/internal/engine/activity"
@@ -198,7 +199,7 @@ func (d *description) blockedBy(other *statefile.OperationState) {
 			With(core.Resume(other).As("resume it"), core.Cancel(other).As("cancel it")))
 	case statefile.OperationShutDown:
 		if other.Step == statefile.ShutdownReturning {
-			d.refuse(diag.Newf("operation %s waits up to %s for every machine to be Ready again", other.Name, core.FormatDuration(core.DefaultTiming().Return)).
+			d.refuse(diag.Newf("operation %s waits up to %s for every machine to be Ready again", other.Name, duration.Format(core.DefaultTiming().Return)).
 				With(core.Cancel(other).As("first cancel it").When("to repair one")))
 		} else {
 			d.refuse(diag.Newf("the cluster is shut down by %s", other.Name).
@@ -322,7 +323,7 @@ func (d *description) endpoint(node schema.NodeOperation) {
 func (d *description) drains(name string) {
 	d.plan.Drains = name
 	d.step("%s is cordoned and drained within %s, respecting PodDisruptionBudgets; the drain waits for volumes to detach", name,
-		core.FormatDuration(d.cluster.Object.Spec.Rollout.Drain.Limit()))
+		duration.Format(d.cluster.Object.Spec.Rollout.Drain.Limit()))
 	if d.cluster.Object.Spec.Rollout.Drain.Force {
 		d.warn("pods on %s that have no controller are permanently deleted (spec.rollout.drain.force)", name)
 	} else {

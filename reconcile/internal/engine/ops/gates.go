@@ -1,7 +1,7 @@
 package ops
 
 import (
-	"ichor.maesh.dev/reconcile/internal/engine/core"
+	"ichor.maesh.dev/internal/text/duration"
 	"ichor.maesh.dev/reconcile/internal/engine/steps"
 	"ichor.maesh.dev/reconcile/internal/engine/trial"
 	"ichor.maesh.dev/reconcile/internal/healthgate"
@@ -51,9 +51,9 @@ func (d *description) gates(name string) {
 	}
 	d.step("it waits for the health gates (%s), and pauses if one times out", names)
 	if healthgate.Evicts(spec, removal) {
-		d.step("Longhorn moves its replicas off %s, within %s", name, core.FormatDuration(spec.Storage.Limit()))
+		d.step("Longhorn moves its replicas off %s, within %s", name, duration.Format(spec.Storage.Limit()))
 	} else if d.spec.Node.Action == schema.ActionEtcdRejoin && healthgate.Evicts(spec, true) {
-		d.step("if the wipe would erase a volume's last replica, Longhorn first moves it off %s, within %s", name, core.FormatDuration(spec.Storage.Limit()))
+		d.step("if the wipe would erase a volume's last replica, Longhorn first moves it off %s, within %s", name, duration.Format(spec.Storage.Limit()))
 	}
 	if removal && spec.Storage != nil && spec.Storage.RookCeph != nil {
 		d.warn("the removal pauses if %s has Ceph OSDs; remove them with Rook first", name)

@@ -14,6 +14,7 @@ import (
 	"ichor.maesh.dev/internal/problem/remedy"
 	"ichor.maesh.dev/internal/rule/restorecheck"
 	"ichor.maesh.dev/internal/text/bytesize"
+	"ichor.maesh.dev/internal/text/duration"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/recovery"
@@ -169,7 +170,7 @@ func (d *description) restores(restore schema.RestoreOperation) {
 		return
 	}
 	at, _ := backup.ParseName(restore.Snapshot.Name)
-	line := fmt.Sprintf("%s: taken %s, %s ago", restore.Snapshot.Name, at.Format(time.RFC3339), inDays(known.Now.Sub(at)))
+	line := fmt.Sprintf("%s: taken %s, %s ago", restore.Snapshot.Name, at.Format(time.RFC3339), duration.Age(known.Now.Sub(at)))
 	if d.state != nil && at.Before(d.state.RebuiltAt()) {
 		d.warn("the snapshot is of the previous cluster: an empty etcd was bootstrapped at %s", d.state.RebuiltAt().UTC().Format(time.RFC3339))
 	}
@@ -209,7 +210,7 @@ func (d *description) restores(restore schema.RestoreOperation) {
 		say("it is not the newest: %s newer (see 'ichor backup list')", IsOrAre(known.Newer, "listed snapshot"))
 	}
 	if p := known.Proved; p != nil && p.Name != restore.Snapshot.Name {
-		say("the newest snapshot that passed a drill is %s, taken %s ago", p.Name, inDays(known.Now.Sub(p.Time)))
+		say("the newest snapshot that passed a drill is %s, taken %s ago", p.Name, duration.Age(known.Now.Sub(p.Time)))
 	}
 	if known.Opened == nil {
 		say("its contents were not checked (%s)", cmp.Or(known.NotOpened, "it was not downloaded"))
@@ -330,7 +331,7 @@ func rebootedMachines(restore schema.RestoreOperation, forecast *restoreForecast
 
 func (d *description) describeReboots(machines string) string {
 	return fmt.Sprintf("%s rebooted to join etcd, after a drain of up to %s that does not wait for PodDisruptionBudgets",
-		machines, core.FormatDuration(d.cluster.Object.Spec.Rollout.Drain.Limit()))
+		machines, duration.Format(d.cluster.Object.Spec.Rollout.Drain.Limit()))
 }
 
 // restoreMinutes estimates a restore's duration from the number of boots and joins.
@@ -357,7 +358,7 @@ func (d *description) restoreLoses(restore schema.RestoreOperation, forecast *re
 	if at, ok := backup.ParseName(restore.Snapshot.Name); ok {
 		since = "since " + at.Format(time.RFC3339)
 		if d.known != nil {
-			since += " (" + inDays(d.known.Now.Sub(at)) + ")"
+			since += " (" + duration.Age(d.known.Now.Sub(at)) + ")"
 		}
 	}
 	say("everything written to the Kubernetes API of %s %s; objects deleted since then reappear", d.cluster.Name(), since)
@@ -446,20 +447,6 @@ func isOrAreList(names []string) string {
 
 func IsOrAre(n int, what string) string {
 	return plural.Of(n, what+" is", what+"s are")
-}
-
-// inDays formats a duration with at most two units.
-func inDays(d time.Duration) string {
-	hours, minutes := int(d.Hours()), int(d.Minutes())
-	switch {
-	case d < time.Minute:
-		return fmt.Sprintf("%ds", int(max(d, 0).Seconds()))
-	case hours < 1:
-		return fmt.Sprintf("%dm", minutes)
-	case hours < 48:
-		return fmt.Sprintf("%dh%02dm", hours, minutes%60)
-	}
-	return fmt.Sprintf("%dd%dh", hours/24, hours%24)
 }
 
 // backupFlags returns the flags that select the restore's backup in a fleet of any size.

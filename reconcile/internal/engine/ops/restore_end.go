@@ -9,6 +9,7 @@ import (
 	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/internal/problem/remedy"
 	"ichor.maesh.dev/internal/rule/restorecheck"
+	"ichor.maesh.dev/internal/text/duration"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/engine/steps"
@@ -81,7 +82,7 @@ func (s Situation) snapshotAfter(view *core.RestoreView) (note diag.Message, pen
 		why = "the backup is suspended or no longer in Git"
 	case why != "":
 	case s.Op.Step == stepRequested && s.timedOut(s.In.Timing.ComeBack):
-		why = "it did not finish within " + core.FormatDuration(s.In.Timing.ComeBack)
+		why = "it did not finish within " + duration.Format(s.In.Timing.ComeBack)
 	default:
 		return diag.None, true
 	}

@@ -8,6 +8,7 @@ import (
 	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/internal/problem/remedy"
 	"ichor.maesh.dev/internal/rule/drain"
+	"ichor.maesh.dev/internal/text/duration"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/statefile"
 )
@@ -133,7 +134,7 @@ func DrainNode(in *core.Input, machine, owner string, kept **statefile.Evacuatio
 			return Progress{Stuck: diag.Newf("could not drain %s within %s: no round of evictions finished", machine, limit)}
 		}
 		return Progress{Stuck: diag.Newf("could not drain %s in %s (the limit is %s): %s",
-			machine, core.FormatDuration(since.Round(time.Second)), core.FormatDuration(limit), drain.Remaining(last)).With(adviceRemedies(last.Advice())...)}
+			machine, duration.Format(since.Round(time.Second)), duration.Format(limit), drain.Remaining(last)).With(adviceRemedies(last.Advice())...)}
 	}
 	return Progress{Act: &core.Action{Kind: core.ActEvict, Machine: machine, Node: e.Node, NodeUID: e.NodeUID, Owner: e.Owner, Drain: core.DrainKey(machine, e),
 		LastRound: last, Force: in.Cluster.Object.Spec.Rollout.Drain.Force, Why: fmt.Sprintf("draining %s: %s", machine, drain.Remaining(last))}}

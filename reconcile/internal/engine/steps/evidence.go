@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/internal/problem/diag"
+	"ichor.maesh.dev/internal/text/duration"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -24,7 +25,7 @@ func ResolveWithEvidence(d *Decision, intent statefile.Intent, resolve Resolver)
 	if arrives, untouched := leftNoTrace(d.In, intent); untouched && intent.Outcome == "" && memory != nil && !repeated {
 		if !Elapsed(d.In, d.Next, intent, arrives) {
 			return Waiting(diag.Newf("%s shows no sign of the %s call, whose result was lost; it is sent again unless it starts within %s",
-				intent.Machine, kind, core.FormatDuration(arrives)))
+				intent.Machine, kind, duration.Format(arrives)))
 		}
 		return resolve(d, NeverStarted(d, intent))
 	}

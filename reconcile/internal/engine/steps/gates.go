@@ -9,6 +9,7 @@ import (
 
 	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/internal/problem/remedy"
+	"ichor.maesh.dev/internal/text/duration"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/healthgate"
@@ -172,7 +173,7 @@ func (w gateWait) track(gate healthgate.Gate, result healthgate.Result, exits []
 			g.Blocked = false
 			return g
 		}
-		state, result.Message = "is open", "it must stay open for "+core.FormatDuration(gate.Hold)
+		state, result.Message = "is open", "it must stay open for "+duration.Format(gate.Hold)
 	case result.Error:
 		state, g.OpenSince = "cannot be evaluated", time.Time{}
 	default:
@@ -187,7 +188,7 @@ func (w gateWait) track(gate healthgate.Gate, result healthgate.Result, exits []
 		g.Blocked = w.In.Await(core.Wait{Kind: core.ForGate, Machine: w.Machine, Message: closed, Since: g.Since, Limit: gate.Timeout}).Expired()
 	}
 	if g.Blocked {
-		state = "has not passed within " + core.FormatDuration(gate.Timeout)
+		state = "has not passed within " + duration.Format(gate.Timeout)
 	}
 	w.Plan.Busy = w.Plan.Busy || result.Open || !g.Blocked
 	g.Message = fmt.Sprintf("gate %s %s: %s", gate.Name, state, result.Message)

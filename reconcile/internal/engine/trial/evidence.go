@@ -8,6 +8,7 @@ import (
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/internal/rule/workload"
+	"ichor.maesh.dev/internal/text/duration"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/engine/regression"
 	"ichor.maesh.dev/reconcile/internal/engine/steps"
@@ -34,7 +35,7 @@ func unobserved(d *steps.Decision, t *statefile.Trial, scene regression.Scene) (
 			}
 		case place.Standing != regression.Changed:
 		case podsHaveLeft(d, t, scene, place, f):
-			f.Message = fmt.Sprintf("%s %s failed on %s, and none of its pods has run there for %s since", f.Kind, f.Name, f.Machine, core.FormatDuration(settlingTime(d)))
+			f.Message = fmt.Sprintf("%s %s failed on %s, and none of its pods has run there for %s since", f.Kind, f.Name, f.Machine, duration.Format(settlingTime(d)))
 		default:
 			continue
 		}

@@ -9,6 +9,7 @@ import (
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/internal/problem/remedy"
+	"ichor.maesh.dev/internal/text/duration"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/engine/steps"
 	"ichor.maesh.dev/statefile"
@@ -179,5 +180,5 @@ func SettlingVerdict(d *steps.Decision) core.Verdict {
 	if t.Phase == statefile.TrialWaiting {
 		return core.Verdict{}
 	}
-	return core.Verdictf(core.ReasonCheckingWorkloads, "watching the workloads for %s after the last change", core.FormatDuration(settlingTime(d)))
+	return core.Verdictf(core.ReasonCheckingWorkloads, "watching the workloads for %s after the last change", duration.Format(settlingTime(d)))
 }

@@ -5,6 +5,7 @@ import (
 
 	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/internal/problem/remedy"
+	"ichor.maesh.dev/internal/text/duration"
 	"ichor.maesh.dev/reconcile/internal/engine/canary"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/engine/steps"
@@ -234,7 +235,7 @@ func resolveSetImage(d *steps.Decision, intent statefile.Intent) steps.Outcome {
 			if c.Failures >= maxFailures {
 				c.Since = d.In.Timestamp()
 				c.SetStopped(diag.Newf("%s did not accept the %s image in %d attempts (%s); Ichor retries every %s",
-					intent.Machine, component, maxFailures, cmp.Or(intent.Message, "no response"), core.FormatDuration(d.In.Timing.ComeBack)).
+					intent.Machine, component, maxFailures, cmp.Or(intent.Message, "no response"), duration.Format(d.In.Timing.ComeBack)).
 					With(remedy.Revert, core.RepairMachine))
 			}
 		}

@@ -11,6 +11,7 @@ import (
 
 	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/internal/problem/remedy"
+	"ichor.maesh.dev/internal/text/duration"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/engine/steps"
 	"ichor.maesh.dev/schema"
@@ -76,7 +77,7 @@ func soakWait(d *steps.Decision, stage, version, machine string) diag.Message {
 		return diag.None
 	}
 	return diag.Newf("%s %s waits until %s has run it for %s (%s)",
-		stage, version, after.Cluster, core.FormatDuration(time.Duration(after.Soak)), why).
+		stage, version, after.Cluster, duration.Format(time.Duration(after.Soak)), why).
 		With(remedy.Run("ichor node upgrade %s --skip-gates", machine).When("to skip the wait"))
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/internal/secret/sealed"
+	"ichor.maesh.dev/internal/text/duration"
 	"ichor.maesh.dev/schema"
 )
 
@@ -38,7 +39,7 @@ func textOf(v reflect.Value) string {
 	case time.Time:
 		return value.Format(time.RFC3339)
 	case schema.Duration:
-		return strings.NewReplacer("h0m0s", "h", "m0s", "m").Replace(time.Duration(value).String())
+		return duration.Format(time.Duration(value))
 	default:
 		return fmt.Sprint(value)
 	}
