@@ -78,17 +78,17 @@ func TestWhatAnInterruptedFetchLeftIsSwept(t *testing.T) {
 	mustPoll(t, s)
 	require.NoError(t, s.Close())
 	packs := filepath.Join(cache, "clone.git", "objects", "pack")
-	for _, name := range []string{"tmp_pack_123", ".new-456", "pack-0123456789012345678901234567890123456789.pack"} {
+	for _, name := range []string{"tmp_pack_123", ".ichor-456", "pack-0123456789012345678901234567890123456789.pack"} {
 		require.NoError(t, os.WriteFile(filepath.Join(packs, name), []byte("half"), 0o600))
 	}
 	require.NoError(t, os.MkdirAll(filepath.Join(cache, "clone.new", "objects"), 0o700))
-	require.NoError(t, os.WriteFile(filepath.Join(cache, ".new-789"), []byte("half"), 0o600))
+	require.NoError(t, os.WriteFile(filepath.Join(cache, ".ichor-789"), []byte("half"), 0o600))
 
 	s = openSource(t, Config{URL: r.URL(), Cache: cache})
 	entries, err := os.ReadDir(packs)
 	require.NoError(t, err)
 	require.Len(t, entries, 2)
-	for _, name := range []string{"clone.new", ".new-789"} {
+	for _, name := range []string{"clone.new", ".ichor-789"} {
 		require.NoFileExists(t, filepath.Join(cache, name))
 		require.NoDirExists(t, filepath.Join(cache, name))
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/gofrs/flock"
 	"k8s.io/utils/clock"
 
+	"ichor.maesh.dev/internal/file/wholefile"
 	"ichor.maesh.dev/internal/git/gitlocation"
 	"ichor.maesh.dev/internal/text/printable"
 )
@@ -115,7 +116,7 @@ func Open(config Config, clk clock.Clock) (*Source, error) {
 // sweep removes what an earlier process left half done.
 func (s *Source) sweep() {
 	_ = os.RemoveAll(s.newClonePath())
-	torn, _ := filepath.Glob(filepath.Join(s.config.Cache, ".new-*"))
+	torn, _ := filepath.Glob(filepath.Join(s.config.Cache, wholefile.Prefix+"*"))
 	for _, file := range torn {
 		_ = os.Remove(file)
 	}

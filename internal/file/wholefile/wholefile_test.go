@@ -1,6 +1,7 @@
 package wholefile
 
 import (
+	"io"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -30,6 +31,26 @@ func TestWhatCannotBePutInItsPlaceLeavesNothing(t *testing.T) {
 	require.Error(t, Write(name, []byte("new")))
 	alone(t, name)
 	require.ErrorIs(t, Write(filepath.Join(folder, "no such folder", "record.json"), []byte("new")), os.ErrNotExist)
+}
+
+func TestSaveStream(t *testing.T) {
+	name := filepath.Join(t.TempDir(), "file")
+	for _, mode := range []os.FileMode{0o644, 0o600} {
+		require.NoError(t, SaveStream(name, mode, true, func(w io.Writer) error {
+			if info, err := w.(*os.File).Stat(); runtime.GOOS != "windows" {
+				require.NoError(t, err)
+				require.Equal(t, mode, info.Mode().Perm(), "the mode is set before the first byte")
+			}
+			_, err := io.WriteString(w, "whole")
+			return err
+		}))
+	}
+	require.ErrorIs(t, Save(name, []byte("other"), 0o600, false), os.ErrExist)
+	require.ErrorIs(t, SaveStream(name, 0o600, true, func(io.Writer) error { return io.ErrUnexpectedEOF }), io.ErrUnexpectedEOF)
+	content, err := os.ReadFile(name)
+	require.NoError(t, err)
+	require.Equal(t, "whole", string(content))
+	alone(t, name)
 }
 
 // alone holds that nothing stands beside a file.

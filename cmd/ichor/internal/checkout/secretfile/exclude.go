@@ -37,7 +37,7 @@ func Exclude(name string) error {
 		return refuse("Git cannot ignore a name with a line break")
 	}
 	// A killed process leaves its temporary file, which holds the secret too.
-	appendErr := appendPatterns(checkout.ExcludeFile(), wholefile.TemporaryPattern, "/"+patternEscaper.Replace(relative))
+	appendErr := appendPatterns(checkout.ExcludeFile(), wholefile.Prefix+"[0-9]*", "/"+patternEscaper.Replace(relative))
 	ignored, err := checkout.LeftOut([]string{relative})
 	switch {
 	case err != nil:

@@ -14,6 +14,7 @@ import (
 	"ichor.maesh.dev/backup/drill"
 	"ichor.maesh.dev/backup/revision"
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/snapshots"
+	"ichor.maesh.dev/internal/file/wholefile"
 	"ichor.maesh.dev/internal/problem/failure"
 	"ichor.maesh.dev/internal/problem/remedy"
 	"ichor.maesh.dev/internal/rule/fact"
@@ -169,16 +170,10 @@ func (r *Recovery) saveInWorkDir(name string, content io.Reader) error {
 	if err := os.MkdirAll(r.WorkDir, 0o700); err != nil {
 		return err
 	}
-	file, err := os.CreateTemp(r.WorkDir, ".copy-")
-	if err != nil {
+	return wholefile.SaveStream(filepath.Join(r.WorkDir, name), 0o600, true, func(w io.Writer) error {
+		_, err := io.Copy(w, content)
 		return err
-	}
-	defer func() { _ = os.Remove(file.Name()) }()
-	_, err = io.Copy(file, content)
-	if err := errors.Join(err, file.Sync(), file.Close()); err != nil {
-		return err
-	}
-	return os.Rename(file.Name(), filepath.Join(r.WorkDir, name))
+	})
 }
 
 // resumesSurvivor fails unless the recovery in progress is the one that --from-survivor began here.
