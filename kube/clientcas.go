@@ -12,6 +12,8 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"ichor.maesh.dev/internal/helper/retry"
 )
 
 // authenticationConfigMap has the client CAs of the controller manager, the scheduler and
@@ -64,18 +66,12 @@ func fingerprints(bundle string) (all []string) {
 
 // poll calls try until it succeeds. If ctx ends first, it returns the last error that ctx did not cause.
 func poll(ctx context.Context, maxDelay time.Duration, try func() error) (last error) {
-	for delay := workloadPoll; ; delay = min(2*delay, maxDelay) {
+	_ = retry.Do(ctx, 0, retry.Doubling(workloadPoll, maxDelay), func(error) bool { return true }, func() error {
 		err := try()
-		if err == nil {
-			return nil
-		}
-		if last == nil || ctx.Err() == nil {
+		if err == nil || last == nil || ctx.Err() == nil {
 			last = err
 		}
-		select {
-		case <-ctx.Done():
-			return last
-		case <-time.After(delay):
-		}
-	}
+		return err
+	})
+	return last
 }

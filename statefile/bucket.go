@@ -225,21 +225,20 @@ func (b *Bucket) attempt(ctx context.Context, key string, timeout time.Duration,
 	if _, err := b.s3.creds.get(ctx); err != nil {
 		return b.s3.wrap("uploading", key, err)
 	}
-	for attempt := 1; ; attempt++ {
+	err := retryOn(ctx, uploadAttempts, func() error {
 		var connected atomic.Bool
 		limited, cancel, late := oneCall(httptrace.WithClientTrace(ctx,
 			&httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }}), timeout)
-		err := late(retryThrottled(limited, call))
-		cancel()
-		if err == nil {
-			return nil
+		defer cancel()
+		if err := late(retryThrottled(limited, call)); err != nil {
+			return classifyWrite(err, connected.Load())
 		}
-		err = classifyWrite(err, connected.Load())
-		passing := errors.Is(err, ErrUnavailable) || errors.Is(err, ErrUnacknowledged)
-		if !passing || attempt == uploadAttempts || !wait(ctx, time.Duration(attempt)*readBackoff) {
-			return b.s3.wrap("uploading", key, err)
-		}
+		return nil
+	}, ErrUnavailable, ErrUnacknowledged)
+	if err != nil {
+		return b.s3.wrap("uploading", key, err)
 	}
+	return nil
 }
 
 // Remove deletes an object if it exists. If Object Lock protects it, the error wraps [ErrLocked]

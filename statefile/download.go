@@ -42,8 +42,6 @@ type download struct {
 	body    io.ReadCloser
 	cancel  context.CancelFunc
 	stalled *time.Timer
-	// barren counts the requests in a row that brought nothing.
-	barren int
 }
 
 // open makes the request for what is still to come.
@@ -89,29 +87,19 @@ func (d *download) stop() {
 	}
 }
 
-// Read reads on, over as many requests as it takes.
-func (d *download) Read(p []byte) (int, error) {
-	for {
-		if d.offset >= d.stat.Size {
-			return 0, io.EOF
-		}
-		if err := d.ctx.Err(); err != nil {
-			return 0, d.wrap(err)
-		}
-		n, err := d.some(p)
-		if n > 0 {
-			d.barren = 0
-			return n, nil
-		}
-		if err == nil {
-			continue
-		}
-		d.barren++
-		passing := errors.Is(err, ErrUnavailable) || errors.Is(err, io.ErrUnexpectedEOF)
-		if !passing || d.barren >= downloadAttempts || !wait(d.ctx, time.Duration(d.barren)*readBackoff) {
-			return 0, err
-		}
+// Read continues the download, with a new request if the last one has failed.
+func (d *download) Read(p []byte) (n int, err error) {
+	if d.offset >= d.stat.Size {
+		return 0, io.EOF
 	}
+	if err := d.ctx.Err(); err != nil {
+		return 0, d.wrap(err)
+	}
+	err = retryOn(d.ctx, downloadAttempts, func() (err error) {
+		n, err = d.some(p)
+		return err
+	}, ErrUnavailable, io.ErrUnexpectedEOF)
+	return n, err
 }
 
 // some reads from the request that is open, or opens one.

@@ -410,20 +410,15 @@ func (s *folderStore) lockForWrite(ctx context.Context) (release func(), err err
 		s.mu.Unlock()
 		return nil, fmt.Errorf("locking the directory %s for a write: %w", s.path, plain(err))
 	}
-	for {
-		locked, err := file.TryLock()
-		if locked {
-			return func() {
-				_ = file.Close()
-				s.mu.Unlock()
-			}, nil
-		}
-		if err != nil || !wait(ctx, lockRetry) {
-			_ = file.Close()
-			s.mu.Unlock()
-			return nil, fmt.Errorf("nothing was written: %w: the write lock of %s is held: %w", ErrUnavailable, s.path, errors.Join(err, ctx.Err()))
-		}
+	release = func() {
+		_ = file.Close()
+		s.mu.Unlock()
 	}
+	if _, err := file.TryLockContext(ctx, lockRetry); err != nil {
+		release()
+		return nil, fmt.Errorf("nothing was written: %w: the write lock of %s is held: %w", ErrUnavailable, s.path, err)
+	}
+	return release, nil
 }
 
 func (s *folderStore) name(key string) string { return filepath.Join(s.path, filepath.FromSlash(key)) }

@@ -18,9 +18,8 @@ import (
 	"time"
 
 	"github.com/minio/minio-go/v7"
-	"k8s.io/utils/clock"
 
-	"ichor.maesh.dev/internal/helper/sleep"
+	"ichor.maesh.dev/internal/helper/retry"
 	"ichor.maesh.dev/internal/network/s3server"
 	"ichor.maesh.dev/statefile/internal/s3http"
 )
@@ -291,16 +290,18 @@ func (s *s3Store) read(ctx context.Context, verb, key string, call func(context.
 	}
 	ctx, cancel, late := oneCall(ctx, s.timeout)
 	defer cancel()
-	for attempt := 1; ; attempt++ {
-		err := call(ctx)
-		if err == nil {
-			return nil
-		}
-		err = classifyRead(late(err))
-		if !errors.Is(err, ErrUnavailable) || attempt == readAttempts || !wait(ctx, time.Duration(attempt)*readBackoff) {
-			return s.wrap(verb, key, err)
-		}
+	err := retryOn(ctx, readAttempts, func() error { return classifyRead(late(call(ctx))) }, ErrUnavailable)
+	if err != nil {
+		return s.wrap(verb, key, err)
 	}
+	return nil
+}
+
+// retryOn repeats a request while it fails with one of the given errors.
+func retryOn(ctx context.Context, attempts uint, try func() error, passing ...error) error {
+	return retry.Do(ctx, attempts, retry.Doubling(readBackoff, 3*readBackoff), func(err error) bool {
+		return slices.ContainsFunc(passing, func(kind error) bool { return errors.Is(err, kind) })
+	}, try)
 }
 
 // checkPrefix checks a key, or for a listing what a key may start with.
@@ -312,10 +313,6 @@ func checkPrefix(key string, prefix bool) error {
 		}
 	}
 	return CheckKey(key)
-}
-
-func wait(ctx context.Context, d time.Duration) bool {
-	return sleep.For(ctx, clock.RealClock{}, d) == nil
 }
 
 // name is an object for people.

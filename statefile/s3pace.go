@@ -7,6 +7,10 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"k8s.io/utils/clock"
+
+	"ichor.maesh.dev/internal/helper/sleep"
 )
 
 // defaultWriteGap separates the writes of one key on a store without conditions. Backblaze B2 may apply
@@ -56,7 +60,7 @@ type pacedStore interface {
 
 func (s *s3Store) awaitGap(ctx context.Context, key string) error {
 	s.pacer.needed.Store(true)
-	if left := s.pacer.remaining(key); left > 0 && !wait(ctx, left) {
+	if left := s.pacer.remaining(key); left > 0 && sleep.For(ctx, clock.RealClock{}, left) != nil {
 		return fmt.Errorf("did not start writing %s while waiting for its previous write: %w: %w", s.name(key), ErrUnavailable, ctx.Err())
 	}
 	return nil

@@ -9,7 +9,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/cenkalti/backoff/v5"
 	"github.com/minio/minio-go/v7/pkg/signer"
+
+	"ichor.maesh.dev/internal/helper/retry"
 )
 
 // Context keys through which a call reaches its quirkTransport.
@@ -71,17 +74,12 @@ const throttledAttempts = 4
 
 // retryThrottled repeats a request that got 429, which means that it had no effect.
 func retryThrottled(ctx context.Context, call func(context.Context) error) error {
-	var delay time.Duration
-	ctx = context.WithValue(ctx, retryAfterKey{}, &delay)
-	for attempt := 1; ; attempt++ {
-		err := call(ctx)
-		if !hasStatus(err, http.StatusTooManyRequests) || attempt == throttledAttempts {
-			return err
-		}
-		if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) <= delay || !wait(ctx, delay) {
-			return err
-		}
-	}
+	var delay backoff.ConstantBackOff
+	ctx = context.WithValue(ctx, retryAfterKey{}, &delay.Interval)
+	return retry.Do(ctx, throttledAttempts, &delay, func(err error) bool {
+		deadline, limited := ctx.Deadline()
+		return hasStatus(err, http.StatusTooManyRequests) && (!limited || time.Until(deadline) > delay.Interval)
+	}, func() error { return call(ctx) })
 }
 
 func hasStatus(err error, status int) bool {

@@ -8,11 +8,12 @@ import (
 	"strings"
 	"time"
 
+	"github.com/cenkalti/backoff/v5"
 	"github.com/spf13/pflag"
 
 	"ichor.maesh.dev/cmd/ichor/internal/agent/forge"
 	"ichor.maesh.dev/gitsource"
-	"ichor.maesh.dev/internal/helper/sleep"
+	"ichor.maesh.dev/internal/helper/retry"
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/reconcile/plan"
 )
@@ -94,18 +95,22 @@ func (a *app) postPlan(ctx context.Context, client *forge.Client, number int, ma
 	if err := report.WriteMarkdown(&body); err != nil {
 		return cannot(err, "")
 	}
-	for attempt := 1; ; attempt++ {
-		done, err := client.Comment(ctx, number, marker, strings.Replace(body.String(), plan.Marker, marker, 1))
+	var delay backoff.ConstantBackOff
+	err := retry.Do(ctx, 3, &delay, func(err error) bool {
 		wait, again := forge.Retry(err)
-		switch {
-		case err == nil:
+		delay.Interval = max(wait, time.Second)
+		return again && wait <= time.Minute
+	}, func() error {
+		done, err := client.Comment(ctx, number, marker, strings.Replace(body.String(), plan.Marker, marker, 1))
+		if err == nil {
 			fmt.Fprintf(a.err, "comment on pull request %d: %s\n", number, done)
-			return nil
-		case forge.Forbidden(err): // The token of a fork's job is read-only.
-			fmt.Fprintln(a.err, "warning: the plan was not posted: "+a.clean(err.Error()))
-			return nil
-		case !again || attempt == 3 || wait > time.Minute || sleep.For(ctx, a.clock, max(wait, time.Duration(attempt)*time.Second)) != nil:
-			return cannot(fmt.Errorf("cannot comment on pull request %d: %w", number, err), "")
 		}
+		return err
+	})
+	if forge.Forbidden(err) { // The token of a fork's job is read-only.
+		fmt.Fprintln(a.err, "warning: the plan was not posted: "+a.clean(err.Error()))
+	} else if err != nil {
+		return cannot(fmt.Errorf("cannot comment on pull request %d: %w", number, err), "")
 	}
+	return nil
 }
