@@ -14,7 +14,6 @@ import (
 	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/internal/problem/remedy"
 	"ichor.maesh.dev/internal/secret/scrub"
-	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -153,35 +152,6 @@ func walkFields(v reflect.Value, field string, visit func(field string, v reflec
 			walkFields(v.Field(n), v.Type().Name()+"."+v.Type().Field(n).Name, visit)
 		}
 	}
-}
-
-// sharedFields returns the pointers, slices and maps that two states have in common.
-func sharedFields(a, b *statefile.State) (fields []string) {
-	seen := map[uintptr]bool{}
-	for _, s := range []*statefile.State{a, b} {
-		walkFields(reflect.ValueOf(*s), "", func(field string, v reflect.Value) {
-			if k := v.Kind(); k != reflect.Pointer && k != reflect.Slice && k != reflect.Map {
-				return
-			}
-			if s == a {
-				seen[v.Pointer()] = true
-			} else if seen[v.Pointer()] {
-				fields = append(fields, field)
-			}
-		})
-	}
-	return fields
-}
-
-func TestCloneState_CopiesEveryField(t *testing.T) {
-	s := filledState(t)
-	clone := core.CloneState(s)
-	require.Equal(t, s, clone)
-	audit := []string{"AuditHead.Pending", "PendingEvent.Content"}
-	require.Equal(t, audit, sharedFields(s, clone), "copy the new field in core.CloneState")
-
-	clone.Operations[0].Shutdown.Machines = s.Operations[0].Shutdown.Machines
-	require.Contains(t, sharedFields(s, clone), "ClusterShutdown.Machines", "the test must notice a shallow copy")
 }
 
 // fieldsWithSecret returns the fields that contain the secret anywhere in the state.

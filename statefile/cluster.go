@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"sync"
 	"sync/atomic"
 
 	"k8s.io/utils/clock"
@@ -73,8 +74,17 @@ type Cluster struct {
 }
 
 type shown struct {
-	copyState  func() (*State, error)
+	// decode returns the stored content, which it decodes at most once. Callers must not change it.
+	decode     func() (*State, error)
 	generation uint64
+}
+
+func (s *shown) copyState() (*State, error) {
+	state, err := s.decode()
+	if err != nil {
+		return nil, err
+	}
+	return state.Clone(), nil
 }
 
 // OpenCluster returns a handle to a cluster's state without reading from the store.
@@ -225,7 +235,11 @@ func (c *Cluster) forget() {
 func (c *Cluster) know(record *Record, state *State, content []byte, etag string) {
 	c.etag, c.record, c.state, c.content = etag, record, state, content
 	c.everKnown = true
-	c.shown.Store(&shown{copyState: stateCopier(content), generation: record.Generation})
+	decode := sync.OnceValues(func() (*State, error) {
+		var stored State
+		return &stored, json.Unmarshal(content, &stored)
+	})
+	c.shown.Store(&shown{decode: decode, generation: record.Generation})
 }
 
 // adopt takes a record that was read as what is known, and finds out whether this process is the writer still.

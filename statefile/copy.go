@@ -1,64 +1,81 @@
 package statefile
 
 import (
-	"encoding/json"
 	"reflect"
 	"sync"
 )
 
-// stateCopier returns a function that makes independent copies of an encoded state. An agent asks
-// for many copies of each generation, so the content is decoded at most once.
-func stateCopier(content []byte) func() (*State, error) {
-	decode := sync.OnceValues(func() (*State, error) {
-		var state State
-		return &state, json.Unmarshal(content, &state)
-	})
-	return func() (*State, error) {
-		state, err := decode()
-		if err != nil {
-			return nil, err
-		}
-		unshare(reflect.ValueOf(&state).Elem())
-		return state, nil
-	}
+// Clone returns a copy that shares nothing mutable with s.
+func (s *State) Clone() *State {
+	copied := *s
+	unshare(reflect.ValueOf(&copied).Elem())
+	return &copied
 }
 
-// unshare replaces every pointer, slice and map in a decoded value with a copy. It leaves
-// unexported fields alone: only time.Time and diag.Message have them, and both are immutable.
+// unshare replaces every pointer, slice and map in a value with a copy.
 func unshare(v reflect.Value) {
+	if v.Kind() == reflect.Struct {
+		for _, i := range referringFields(v.Type()) {
+			unshare(v.Field(i))
+		}
+		return
+	}
+	if !refers(v.Type()) || v.IsNil() {
+		return
+	}
 	switch v.Kind() {
-	case reflect.Struct:
-		for i := range v.NumField() {
-			if field := v.Field(i); field.CanSet() {
-				unshare(field)
-			}
-		}
 	case reflect.Pointer:
-		if !v.IsNil() {
-			copied := reflect.New(v.Type().Elem())
-			copied.Elem().Set(v.Elem())
-			unshare(copied.Elem())
-			v.Set(copied)
-		}
+		copied := reflect.New(v.Type().Elem())
+		copied.Elem().Set(v.Elem())
+		unshare(copied.Elem())
+		v.Set(copied)
 	case reflect.Slice:
-		if !v.IsNil() {
-			copied := reflect.MakeSlice(v.Type(), v.Len(), v.Len())
-			reflect.Copy(copied, v)
+		copied := reflect.MakeSlice(v.Type(), v.Len(), v.Len())
+		reflect.Copy(copied, v)
+		if refers(v.Type().Elem()) {
 			for i := range copied.Len() {
 				unshare(copied.Index(i))
 			}
-			v.Set(copied)
 		}
+		v.Set(copied)
 	case reflect.Map:
-		if !v.IsNil() {
-			copied := reflect.MakeMapWithSize(v.Type(), v.Len())
-			value := reflect.New(v.Type().Elem()).Elem()
-			for entry := v.MapRange(); entry.Next(); {
-				value.SetIterValue(entry)
-				unshare(value)
-				copied.SetMapIndex(entry.Key(), value)
-			}
-			v.Set(copied)
+		copied := reflect.MakeMapWithSize(v.Type(), v.Len())
+		key, value := reflect.New(v.Type().Key()).Elem(), reflect.New(v.Type().Elem()).Elem()
+		for entry := v.MapRange(); entry.Next(); {
+			key.SetIterKey(entry)
+			value.SetIterValue(entry)
+			unshare(value)
+			copied.SetMapIndex(key, value)
+		}
+		v.Set(copied)
+	}
+}
+
+// refers reports whether an assignment of the type leaves memory shared.
+func refers(t reflect.Type) bool {
+	switch t.Kind() {
+	case reflect.Pointer, reflect.Slice, reflect.Map:
+		return true
+	case reflect.Struct:
+		return len(referringFields(t)) > 0
+	}
+	return false
+}
+
+// fieldsByType caches referringFields, because every decision copies the state.
+var fieldsByType sync.Map
+
+// referringFields returns the indexes of the fields that need a copy. It skips unexported fields:
+// only time.Time and diag.Message have them, and both are immutable.
+func referringFields(t reflect.Type) (indexes []int) {
+	if known, ok := fieldsByType.Load(t); ok {
+		return known.([]int)
+	}
+	for i := range t.NumField() {
+		if field := t.Field(i); field.IsExported() && refers(field.Type) {
+			indexes = append(indexes, i)
 		}
 	}
+	fieldsByType.Store(t, indexes)
+	return indexes
 }

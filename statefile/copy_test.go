@@ -57,18 +57,13 @@ func setAll(t *testing.T, v reflect.Value, n int) {
 	}
 }
 
-func TestStateCopier_CopiesShareNothing(t *testing.T) {
-	var full State
-	setAll(t, reflect.ValueOf(&full), 1)
-	content, err := json.Marshal(&full)
-	require.NoError(t, err)
-	copier := stateCopier(content)
+func TestClone_SharesNothing(t *testing.T) {
+	var original, want State
+	setAll(t, reflect.ValueOf(&original), 1)
+	setAll(t, reflect.ValueOf(&want), 1)
 
-	first, err := copier()
-	require.NoError(t, err)
-	require.Equal(t, &full, first)
-	setAll(t, reflect.ValueOf(first), 2)
-	second, err := copier()
-	require.NoError(t, err)
-	require.Equal(t, &full, second)
+	clone := original.Clone()
+	require.Equal(t, &want, clone)
+	setAll(t, reflect.ValueOf(clone), 2)
+	require.Equal(t, want, original, "a change of the clone has reached the original")
 }

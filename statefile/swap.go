@@ -34,10 +34,7 @@ func (c *Cluster) Create(ctx context.Context, state *State, events ...Event) err
 	if err != nil {
 		return err
 	}
-	next, err := cloneState(state)
-	if err != nil {
-		return err
-	}
+	next := state.Clone()
 	now := c.opts.Clock.Now().UTC()
 	next.SchemaVersion = SchemaVersion
 	next.Writer = Writer{ID: c.opts.WriterID, Epoch: 1, Since: now}
@@ -270,16 +267,4 @@ func (c *Cluster) resolve(ctx context.Context, next *State, generation uint64, n
 		return err
 	}
 	return errLostRace
-}
-
-func cloneState(state *State) (*State, error) {
-	data, err := json.Marshal(state)
-	if err != nil {
-		return nil, fmt.Errorf("encoding a state: %w", err)
-	}
-	var out State
-	if err := json.Unmarshal(data, &out); err != nil {
-		return nil, fmt.Errorf("copying a state: %w", err)
-	}
-	return &out, nil
 }

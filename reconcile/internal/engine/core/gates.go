@@ -1,11 +1,8 @@
 package core
 
 import (
-	"slices"
-
 	"ichor.maesh.dev/reconcile/internal/healthgate"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
 )
 
 // Gates is the health gates' part of an Input.
@@ -21,13 +18,4 @@ type Gates struct {
 // GatedRollout returns the cluster's spec.rollout, with the gates of the detected storage added.
 func (in *Input) GatedRollout() schema.RolloutSpec {
 	return in.Gates.Storage.Request(in.Cluster.Object).Spec
-}
-
-func cloneGateWaits(waits []*statefile.GateWait) (clones []*statefile.GateWait) {
-	for _, w := range waits {
-		clone := *w
-		clone.Gates = slices.Clone(w.Gates)
-		clones = append(clones, &clone)
-	}
-	return clones
 }

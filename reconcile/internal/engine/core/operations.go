@@ -2,7 +2,6 @@ package core
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -93,24 +92,6 @@ func AcceptedOperation(s *statefile.State, digest string) *statefile.OperationSt
 	return FindOperation(s, func(op *statefile.OperationState) bool {
 		return op.Digest == digest && !op.AcceptedAt.IsZero()
 	})
-}
-
-// cloneOperations returns a deep copy of the records.
-func cloneOperations(list []*statefile.OperationState) []*statefile.OperationState {
-	if list == nil {
-		return nil
-	}
-	copied := make([]*statefile.OperationState, len(list))
-	for n, op := range list {
-		one := *op
-		one.Evacuation = clonePointer(op.Evacuation)
-		one.Shutdown = cloneShutdown(op.Shutdown)
-		one.Steps = append([]statefile.OperationStep(nil), op.Steps...)
-		one.Sent = maps.Clone(op.Sent)
-		one.QueuedBoots = maps.Clone(op.QueuedBoots)
-		copied[n] = &one
-	}
-	return copied
 }
 
 // OperatedOn reports whether a running or paused operation still needs the machine's record.

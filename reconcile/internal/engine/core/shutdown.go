@@ -1,8 +1,6 @@
 package core
 
 import (
-	"slices"
-
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
@@ -51,11 +49,4 @@ func ShutdownMachines(c Cluster, s *statefile.State) map[string]string {
 		}
 	}
 	return machines
-}
-
-func cloneShutdown(c *statefile.ClusterShutdown) *statefile.ClusterShutdown {
-	if c = clonePointer(c); c != nil {
-		c.Machines = slices.Clone(c.Machines)
-	}
-	return c
 }

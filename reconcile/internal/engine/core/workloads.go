@@ -1,7 +1,6 @@
 package core
 
 import (
-	"maps"
 	"slices"
 
 	"ichor.maesh.dev/internal/rule/workload"
@@ -63,60 +62,4 @@ func SeenOn(f statefile.Finding, name string) bool {
 		return !f.Unobserved && slices.Contains(f.On, name)
 	}
 	return f.Machine == name
-}
-
-func cloneTrial(t *statefile.Trial) *statefile.Trial {
-	if t == nil {
-		return nil
-	}
-	c := *t
-	c.Baseline = slices.Clone(t.Baseline)
-	c.Absent = slices.Clone(t.Absent)
-	c.Present = slices.Clone(t.Present)
-	c.Pulled = slices.Clone(t.Pulled)
-	c.Probed = slices.Clone(t.Probed)
-	c.Unread = clonePointer(t.Unread)
-	c.Stranding = clonePointer(t.Stranding)
-	if c.Stranding != nil {
-		c.Stranding.Machines = slices.Clone(t.Stranding.Machines)
-	}
-	c.Sent = slices.Clone(t.Sent)
-	for n, sent := range t.Sent {
-		c.Sent[n].Awaiting = maps.Clone(sent.Awaiting)
-		for part, names := range sent.Awaiting {
-			c.Sent[n].Awaiting[part] = slices.Clone(names)
-		}
-	}
-	c.Findings = slices.Clone(t.Findings)
-	for n, f := range t.Findings {
-		c.Findings[n].Pods = slices.Clone(f.Pods)
-		c.Findings[n].On = slices.Clone(f.On)
-		c.Findings[n].Kernel = maps.Clone(f.Kernel)
-		c.Findings[n].Parts = slices.Clone(f.Parts)
-	}
-	c.Machines = cloneMap(t.Machines, func(m *statefile.TrialMachine) *statefile.TrialMachine {
-		clone := *m
-		clone.Parts = slices.Clone(m.Parts)
-		clone.Before = slices.Clone(m.Before)
-		clone.Pulls = slices.Clone(m.Pulls)
-		clone.Probe = clonePointer(m.Probe)
-		clone.Missed = maps.Clone(m.Missed)
-		for kind, commits := range m.Missed {
-			clone.Missed[kind] = slices.Clone(commits)
-		}
-		return &clone
-	})
-	c.Suspects = cloneMap(t.Suspects, func(s *statefile.Suspect) *statefile.Suspect {
-		return &statefile.Suspect{Declared: maps.Clone(s.Declared), Corrections: slices.Clone(s.Corrections)}
-	})
-	return &c
-}
-
-func cloneWorkloads(checks []*statefile.WorkloadCheck) (clones []*statefile.WorkloadCheck) {
-	for _, c := range checks {
-		clone := *c
-		clone.Before = slices.Clone(c.Before)
-		clones = append(clones, &clone)
-	}
-	return clones
 }
