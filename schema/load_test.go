@@ -282,8 +282,8 @@ func TestWhatStandsBeforeASyntaxErrorIsRead(t *testing.T) {
 
 func TestSyntaxErrorsAreSaidWithTheirPlace(t *testing.T) {
 	for text, want := range map[string]string{
-		"a:\n\tb: c\n":            "2:1: [] invalid YAML: found character that cannot start any token, while scanning for the next token; indent with spaces, not tabs",
-		"x: y\n\ta: b\n":          "2:1: [] invalid YAML: found a tab character that violates indentation, while scanning a plain scalar that starts on line 1; indent with spaces, not tabs",
+		"a:\n\tb: c\n":            "2:1: [] invalid YAML: found character that cannot start any token, while scanning for the next token",
+		"x: y\n\ta: b\n":          "2:1: [] invalid YAML: found a tab character that violates indentation, while scanning a plain scalar that starts on line 1",
 		"x: 1\na: [1, 2\nb: c":    "3:2: [] invalid YAML: did not find expected ',' or ']', while parsing a flow sequence that starts on line 2",
 		"x: 1\na: \"b\n":          "2:1: [] invalid YAML: found unexpected end of stream, while scanning a quoted scalar that starts on line 2",
 		"x: 1\na: b: c":           "2:5: [] invalid YAML: mapping values are not allowed in this context",
@@ -303,24 +303,23 @@ func TestSyntaxErrorsAreSaidWithTheirPlace(t *testing.T) {
 	}
 }
 
-// What the parser expected tells a person little; what they likely did tells them more.
-func TestSyntaxErrorsSayTheLikelySlip(t *testing.T) {
+func TestSyntaxErrorsHaveTheirCauseAndPosition(t *testing.T) {
 	for text, want := range map[string]string{
-		"a: operations: alice\n": "1:14: [] invalid YAML: mapping values are not allowed in this context; quote a string that contains a colon followed by a space",
-		"a:\n  b: c\n    d: e\n": "3:6: [] invalid YAML: mapping values are not allowed in this context; check the indentation of line 3, and that the key on the previous line ends with a colon",
-		"a:\n  b: c\n d: e\n":    "3:2: [] invalid YAML: did not find expected key, while parsing a block mapping that starts on line 1; check the indentation of line 3",
-		"a: [fd00::1]:50000\n":   "1:13: [] invalid YAML: did not find expected key, while parsing a block mapping; quote a string that starts with a bracket or a brace",
-		"a: \"b\" c\n":           "1:8: [] invalid YAML: did not find expected key, while parsing a block mapping; quote the whole string, and escape any quote inside it",
-		"a: b\nc: @alice\n":      "2:4: [] invalid YAML: found character that cannot start any token, while scanning for the next token; quote a string that starts with @",
-		"a: */15 * * * *\n":      "invalid YAML: did not find expected alphabetic or numeric character, while scanning an alias; quote a string that starts with *",
-		"a: *b\n":                "1:4: [] invalid YAML: unknown anchor; quote a string that starts with *",
-		"a: b\nc d\ne: f\n":      "3:1: [] invalid YAML: could not find expected ':', while scanning a simple key that starts on line 2; put a colon and a space after each key",
-		"a: \"b\nc: d\n":         "2:1: [] invalid YAML: found unexpected end of stream, while scanning a quoted scalar that starts on line 1; close the quote",
-		"a: [b\nc: d\n":          "2:2: [] invalid YAML: did not find expected ',' or ']', while parsing a flow sequence that starts on line 1; close the bracket",
-		"a: {b: c\nd\n":          "2:1: [] invalid YAML: did not find expected ',' or '}', while parsing a flow mapping that starts on line 1; close the brace",
-		"a:\n  - b\n  c: d\n":    "did not find expected '-' indicator, while parsing a block collection that starts on line 2; align all items of the list, and start each with a dash and a space",
+		"a: operations: alice\n": "1:14: [] invalid YAML: mapping values are not allowed in this context",
+		"a:\n  b: c\n    d: e\n": "3:6: [] invalid YAML: mapping values are not allowed in this context",
+		"a:\n  b: c\n d: e\n":    "3:2: [] invalid YAML: did not find expected key, while parsing a block mapping that starts on line 1",
+		"a: [fd00::1]:50000\n":   "1:13: [] invalid YAML: did not find expected key, while parsing a block mapping",
+		"a: \"b\" c\n":           "1:8: [] invalid YAML: did not find expected key, while parsing a block mapping",
+		"a: b\nc: @alice\n":      "2:4: [] invalid YAML: found character that cannot start any token, while scanning for the next token",
+		"a: */15 * * * *\n":      "invalid YAML: did not find expected alphabetic or numeric character, while scanning an alias",
+		"a: *b\n":                "1:4: [] invalid YAML: unknown anchor",
+		"a: b\nc d\ne: f\n":      "3:1: [] invalid YAML: could not find expected ':', while scanning a simple key that starts on line 2",
+		"a: \"b\nc: d\n":         "2:1: [] invalid YAML: found unexpected end of stream, while scanning a quoted scalar that starts on line 1",
+		"a: [b\nc: d\n":          "2:2: [] invalid YAML: did not find expected ',' or ']', while parsing a flow sequence that starts on line 1",
+		"a: {b: c\nd\n":          "2:1: [] invalid YAML: did not find expected ',' or '}', while parsing a flow mapping that starts on line 1",
+		"a:\n  - b\n  c: d\n":    "did not find expected '-' indicator, while parsing a block collection that starts on line 2",
 		"a: b\n<<<<<<< HEAD\nc: d\n=======\n>>>>>>> x\n": "2:1: [] the file contains merge conflict markers; resolve the conflict",
-		"a:\n  b: c\n\u00a0\u00a0d: e\n  f: g\n":         "line 3 is indented with no-break spaces, perhaps copied from a web page; use plain spaces",
+		"a:\n  b: c\n\u00a0\u00a0d: e\n  f: g\n":         "3:1: [] the line has a no-break space",
 	} {
 		_, problems := loadAll(map[string]string{"x.yaml": text})
 		require.Len(t, problems, 1, text)

@@ -59,8 +59,11 @@ func LoadBundle(data []byte) (*Bundle, error) {
 	loaded := &secrets.Bundle{}
 	decoder := yaml.NewDecoder(bytes.NewReader(data))
 	decoder.KnownFields(true)
-	if err := decoder.Decode(loaded); err != nil && bundleKey.Match(data) {
-		return nil, fmt.Errorf("the secrets bundle is damaged: %s", damageOf(data, err))
+	err = decoder.Decode(loaded)
+	if failed, located := errors.AsType[*yaml.LoadError](err); located && bundleKey.Match(data) {
+		// The parser's message is omitted, because it can quote a key.
+		return nil, fmt.Errorf("the secrets bundle is damaged: line %d has invalid YAML, an unknown key or invalid base64; "+
+			"compare it with the output of 'talosctl gen secrets'", max(1, failed.Mark.Line))
 	} else if err != nil {
 		return nil, errors.New("the secrets bundle is not in the format of 'talosctl gen secrets' (cluster, secrets, " +
 			"trustdinfo, certs); use 'ichor secrets import' to extract it from a control plane's config")
@@ -71,25 +74,8 @@ func LoadBundle(data []byte) (*Bundle, error) {
 	return newBundle(loaded)
 }
 
-var (
-	// bundleKey matches a top-level key that a bundle has and a machine config does not.
-	bundleKey = regexp.MustCompile(`(?m)^(trustdinfo|certs):`)
-	errorLine = regexp.MustCompile(`line (\d+)`)
-)
-
-// damageOf locates a decoding error without quoting it, because it can contain a key.
-func damageOf(data []byte, err error) string {
-	number := 0
-	for line := range bytes.Lines(data) {
-		if number++; bytes.HasPrefix(bytes.TrimLeft(line, " "), []byte("\t")) {
-			return fmt.Sprintf("line %d is indented with a tab; use spaces", number)
-		}
-	}
-	if match := errorLine.FindStringSubmatch(err.Error()); match != nil {
-		return fmt.Sprintf("line %s is not valid YAML, or has an unknown key; compare it with the output of 'talosctl gen secrets'", match[1])
-	}
-	return "a certificate or key is not valid base64"
-}
+// bundleKey matches a top-level key that a bundle has and a machine config does not.
+var bundleKey = regexp.MustCompile(`(?m)^(trustdinfo|certs):`)
 
 func newBundle(loaded *secrets.Bundle) (*Bundle, error) {
 	if err := validateBundle(loaded); err != nil {

@@ -57,7 +57,7 @@ func TestGarbageIsAnsweredQuicklyAndInLittleMemory(t *testing.T) {
 		"UTF-16 with a mark":                 {utf16Text("\ufeff"+garbageMachine, true), "x.yaml:1:1: error: schema: the file is UTF-16"},
 		"UTF-16 without a mark":              {utf16Text(garbageMachine, false), "x.yaml:1:2: error: schema: the file contains a NUL byte"},
 		"noise":                              {strings.Repeat("\x00\xff\x1b[2J{[*&!|>%@`", 5000), "x.yaml:1:1: error: schema: "},
-		"tabs":                               {strings.ReplaceAll(garbageMachine, "  role", "\trole"), "x.yaml:6:1: error: schema: invalid YAML: .*indent with spaces, not tabs"},
+		"tabs":                               {strings.ReplaceAll(garbageMachine, "  role", "\trole"), "x.yaml:6:1: error: schema: invalid YAML: .*indent with spaces"},
 		"a field given twice":                {garbageMachine + "  role: worker\n", "x.yaml:10:3: error: schema: spec.role is set twice; the first is on line 6"},
 		"an ambiguous truth":                 {strings.Replace(garbageMachine, "approved: true", `approved: "yes"`, 1), "x.yaml:8:13: error: schema: spec.approved must be true or false"},
 		"a billion laughs":                   {inline + laughs(), "x.yaml:.*: error: schema: .*after expanding aliases"},

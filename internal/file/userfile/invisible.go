@@ -22,8 +22,8 @@ var (
 	atStart  = regexp.MustCompile(`^(` + invisible + `)`)
 	// afterIndicator matches a text that was meant as a key and its value, or as a list item.
 	afterIndicator = regexp.MustCompile(`^(?:-|\S+?:)?(` + invisible + `)`)
-	// nearKey matches a line with the character in its first key, directly after it, or after its dash.
-	nearKey = regexp.MustCompile(`^ *(?:- +)*(?:-|[^\s#:]+?(?:: *)?)(` + invisible + `)`)
+	// nearKey matches a line with the character in its indentation or its first key, directly after that, or after its dash.
+	nearKey = regexp.MustCompile(`^ *(?:- +)*(?:-|[^\s#:]+?(?:: *)?)??(` + invisible + `)`)
 )
 
 // findInvisible returns the error for a match in a text that starts at a position, or nil.
@@ -78,11 +78,9 @@ func Invisible(document *yaml.Node) (found []*yamllimit.Error) {
 // often fails only at the next line with content.
 func invisibleBefore(data []byte, failed int) *yamllimit.Error {
 	const maxLookBack = 100
-	for number := failed; number > max(0, failed-maxLookBack); number-- {
-		line := lineOf(data, number)
-		if strings.Contains(indentOf(line), "\u00a0") {
-			return nil // slip explains the indentation.
-		}
+	lines := strings.SplitN(string(data), "\n", failed+1)
+	for number := min(failed, len(lines)); number > max(0, failed-maxLookBack); number-- {
+		line := lines[number-1]
 		if found := findInvisible(nearKey, line, number, 1); found != nil {
 			return found
 		}

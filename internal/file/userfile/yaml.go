@@ -59,20 +59,21 @@ func Documents(data []byte) iter.Seq2[*yaml.Node, *yamllimit.Error] {
 // quotation matches where the parser quotes the file, such as a password that starts with *.
 var quotation = regexp.MustCompile("(?s)(unknown anchor|found character) '.*'(?: referenced)?| `.*`")
 
+var conflictMarker = regexp.MustCompile(`(?m)^(<{7}|>{7}) `)
+
 func syntaxError(data []byte, err error) *yamllimit.Error {
 	if exceeded, ok := errors.AsType[*yamllimit.Error](err); ok {
 		return exceeded
 	}
-	if line := conflict(data); line > 0 {
-		return &yamllimit.Error{Line: line, Column: 1, Message: "the file contains merge conflict markers; resolve the conflict"}
+	if at := conflictMarker.FindIndex(data); at != nil {
+		return &yamllimit.Error{Line: bytes.Count(data[:at[0]], []byte("\n")) + 1, Column: 1, Message: "the file contains merge conflict markers; resolve the conflict"}
 	}
 	e := place(err, data)
 	if found := invisibleBefore(data, e.Line); found != nil {
 		return found
 	}
 	e.Message = quotation.ReplaceAllString(e.Message, "$1")
-	hint := slip(data, e.Line, e.Message)
-	e.Message = strings.TrimSuffix("invalid YAML: "+printable.Truncate(printable.Text(e.Message), 300)+"; "+hint, "; ")
+	e.Message = "invalid YAML: " + printable.Truncate(printable.Text(e.Message), 300) + "; indent with spaces, and quote any value that has punctuation"
 	// The parser reports an unexpected end on the line after the last.
 	if last := bytes.Count(bytes.TrimRight(data, "\n"), []byte("\n")) + 1; e.Line > last {
 		e.Line, e.Column = last, 1

@@ -337,8 +337,8 @@ func TestRead_Refuses(t *testing.T) {
 	for _, c := range []struct{ name, text, want string }{
 		{"topf.yaml", "clusterName: a\nendpoint: https://a:6443\n", "topf.yaml is a talhelper configuration"},
 		{"topf.yaml", "clusterEndpoint: a\nnodes: [\n", "topf.yaml:3: the file is not valid YAML: did not find expected node content"},
-		{"topf.yaml", "clusterEndpoint: a\nnodes:\n\t- host: a\n", "topf.yaml:3: the file is not valid YAML: the line is indented with a tab; use spaces"},
-		{"topf.yaml", "clusterEndpoint: a\ndata:\n  a: b\n\tc: d\n", "topf.yaml:4: the file is not valid YAML: the line is indented with a tab"},
+		{"topf.yaml", "clusterEndpoint: a\nnodes:\n\t- host: a\n", "topf.yaml:3: the file is not valid YAML: found character that cannot start any token"},
+		{"topf.yaml", "clusterEndpoint: a\ndata:\n  a: b\n\tc: d\n", "topf.yaml:4: the file is not valid YAML: found a tab character"},
 		{"topf.yaml", "clusterEndpoint: a\nnodes: planted\n", "topf.yaml:2: a value has the wrong type"},
 		{"topf.yaml", "clusterEndpoint: a\nnodes:\n- host: ../a\n", "topf.yaml:3: each node needs a host"},
 		{"topf.yaml", "clusterEndpoint: a\nnodes:\n- host: w3\n", "has no config for w3"},

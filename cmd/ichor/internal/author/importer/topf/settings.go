@@ -103,7 +103,7 @@ func parseDocument(name string, text []byte) (*yaml.Node, error) {
 		return nil, fmt.Errorf("%s:%d: %s", name, max(exceeded.Line, 1), exceeded.Message)
 	}
 	if failed, ok := errors.AsType[*yaml.LoadError](err); ok {
-		return nil, fmt.Errorf("%s:%d: the file is not valid YAML%s", name, failed.Mark.Line, syntaxCause(text, failed))
+		return nil, fmt.Errorf("%s:%d: the file is not valid YAML%s", name, failed.Mark.Line, syntaxCause(failed))
 	}
 	if len(documents) == 0 {
 		return nil, fmt.Errorf("%s:1: the file has no YAML document", name)
@@ -112,13 +112,8 @@ func parseDocument(name string, text []byte) (*yaml.Node, error) {
 }
 
 // syntaxCause returns the end of a message about invalid YAML. It quotes nothing, because the text may be secret.
-func syntaxCause(text []byte, failed *yaml.LoadError) string {
-	lines := strings.Split(string(text), "\n")
-	line := lines[min(max(failed.Mark.Line, 1), len(lines))-1]
-	switch {
-	case strings.HasPrefix(strings.TrimLeft(line, " "), "\t"):
-		return ": the line is indented with a tab; use spaces"
-	case failed.Stage == yaml.ScannerStage, failed.Stage == yaml.ParserStage:
+func syntaxCause(failed *yaml.LoadError) string {
+	if failed.Stage == yaml.ScannerStage || failed.Stage == yaml.ParserStage {
 		return ": " + failed.Message
 	}
 	return ""
