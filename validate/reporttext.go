@@ -21,13 +21,15 @@ type TextOptions struct {
 	Source func(file string) []byte
 	// Colour enables ANSI colors.
 	Colour bool
+	// Wrap, if set, breaks the line of a finding. An excerpt is never broken.
+	Wrap func(line string) string
 }
 
 // WriteText writes the findings grouped by file, with a blank line between files. Each has the form
 // "file:line:col: severity: rule: message", followed by the source line if available. It never
 // prints control characters from the input or a line that may contain a secret.
 func (r Report) WriteText(w io.Writer, o TextOptions) error {
-	out := &textReport{style: style{o.Colour}, source: o.Source, secret: map[string]bool{}, secrecy: newSecrecy()}
+	out := &textReport{style: style{o.Colour}, source: o.Source, wrap: o.Wrap, secret: map[string]bool{}, secrecy: newSecrecy()}
 	for _, f := range r.Findings {
 		if f.Rule == RuleSecret {
 			out.secret[f.File] = true
@@ -49,6 +51,7 @@ type textReport struct {
 	style
 	text   strings.Builder
 	source func(file string) []byte
+	wrap   func(line string) string
 	// secret are the files in which secrets stand: of them nothing is shown.
 	secret  map[string]bool
 	secrecy secrecy
@@ -63,7 +66,11 @@ func (t *textReport) finding(f Finding) {
 	if f.Severity == Warning {
 		colour = yellow
 	}
-	fmt.Fprintf(&t.text, "%s%s %s\n", t.paint(bold, place), t.paint(colour, string(f.Severity)+":"), rest)
+	message := t.paint(bold, place) + t.paint(colour, string(f.Severity)+":") + " " + rest
+	if t.wrap != nil {
+		message = t.wrap(message)
+	}
+	t.text.WriteString(message + "\n")
 	line, ok := t.line(f)
 	if !ok {
 		return

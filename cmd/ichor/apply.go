@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"errors"
-	"fmt"
 	"os"
 	"time"
 
@@ -74,7 +73,7 @@ func (a *app) prepareState(state *stateFlags) error {
 		if state.url = userconfig.DefaultState(a.getenv); state.url == "" {
 			return cannot(errors.New("cannot find your home directory"), "set --state file:///PATH")
 		}
-		fmt.Fprintf(a.err, "Using the state %s. For other commands, run: ichor config set state %s\n", a.clean(state.url), a.clean(quoted(state.url)))
+		printCommand(a.err, "Using the state %s. For other commands, run: ichor config set state %s", a.clean(state.url), a.clean(quoted(state.url)))
 		if a.typed != nil {
 			a.typed["state"] = []string{state.url}
 		}

@@ -45,7 +45,7 @@ func (a *app) nameWipedMachines(ctx context.Context, fleet *schema.Fleet, f *app
 	for _, cluster := range slices.Sorted(maps.Keys(byCluster)) {
 		names := byCluster[cluster]
 		fmt.Fprintf(a.err, "Approved before, but in maintenance mode with a new fingerprint: %s\n", strings.Join(names, ", "))
-		fmt.Fprintf(a.err, "To install them again, run:\n  ichor approve %s --cluster %s --push\n", strings.Join(names, " "), cluster)
+		printCommand(a.err, "To install them again, run:\n  ichor approve %s --cluster %s --push", strings.Join(names, " "), cluster)
 	}
 	return len(byCluster) > 0
 }

@@ -23,7 +23,7 @@ func (a *app) startDisplay(out io.Writer) (d *progress.Display, stop func()) {
 	}
 	d, before := progress.Start(out, options), a.err
 	if out == a.err {
-		a.err = screen.Through(d, out)
+		a.err = screen.New(d, size)
 	}
 	return d, func() {
 		d.Close()

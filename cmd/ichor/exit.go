@@ -93,7 +93,7 @@ func (a *app) fail(err error) int {
 	fmt.Fprintf(a.err, "ichor: %s\n", a.clean(message.Cause()))
 	a.printer(a.err, "  ").Remedies(a.renderer().Complete(message.Remedies()))
 	if exit.hint != "" {
-		fmt.Fprintf(a.err, "  → %s\n", a.clean(exit.hint))
+		printCommand(a.err, "  → %s", a.clean(exit.hint)) // A hint can end with a command.
 	}
 	return exit.code
 }

@@ -2,8 +2,10 @@ package main
 
 import (
 	"cmp"
+	"fmt"
 	"iter"
 	"path"
+	"regexp"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -64,8 +66,18 @@ func (a *app) groupHelp(root *cobra.Command) {
 	root.AddCommand(a.sharedFlagsTopic())
 	help := root.HelpFunc()
 	root.SetHelpFunc(func(cmd *cobra.Command, args []string) {
-		cmd.Long = a.reflowHelp(cmd, cmd.Long)
+		if screen.Columns(a.out) == 0 {
+			help(cmd, args)
+			return
+		}
+		var text strings.Builder
+		cmd.Long = unwrap(cmd.Long)
+		cmd.SetOut(&text)
 		help(cmd, args)
+		before, after, _ := strings.Cut(text.String(), cmd.Example)
+		fmt.Fprint(a.out, before)
+		fmt.Fprint(a.data(), cmd.Example)
+		fmt.Fprint(a.out, after)
 	})
 	// A custom template would use reflection, which disables the linker's removal of unused methods.
 	standard := root.UsageFunc()
@@ -89,13 +101,12 @@ func (a *app) groupHelp(root *cobra.Command) {
 	})
 }
 
-// reflowHelp has a terminal wrap a command's help at its own width, and returns text without its line breaks.
-func (a *app) reflowHelp(cmd *cobra.Command, text string) string {
-	if screen.Columns(a.out) == 0 {
-		return text
-	}
-	cmd.SetOut(a.out)
-	return screen.Unwrap(text)
+var paragraph = regexp.MustCompile(`(?m)^\S.*(?:\n(?:[^\s-]|-\S).*)+`)
+
+// unwrap joins the lines of each paragraph, so that a terminal wraps them at its own width. It keeps
+// indented lines and list items.
+func unwrap(text string) string {
+	return paragraph.ReplaceAllStringFunc(text, func(lines string) string { return strings.ReplaceAll(lines, "\n", " ") })
 }
 
 // groupedFlags yields flags by heading, general flags first.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/mitchellh/go-wordwrap"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
@@ -55,8 +56,8 @@ func describeFlags(all *pflag.FlagSet) (sections []string) {
 
 // wrapped returns words as indented lines. Help has a width even in a pipe, where a pager reads it.
 func wrapped(words []string, columns int) string {
-	lines := screen.Fill(strings.Join(words, " "), cmp.Or(columns, 100)-2)
-	return "  " + strings.Join(lines, "\n  ") + "\n"
+	lines := wordwrap.WrapString(strings.Join(words, " "), uint(cmp.Or(columns, 100)-2))
+	return "  " + strings.ReplaceAll(lines, "\n", "\n  ") + "\n"
 }
 
 func sharedFlagsText(root *cobra.Command) string {
@@ -70,8 +71,11 @@ With ICHOR_HELP_ALL=true, each command's help describes them too.
 func (a *app) sharedFlagsTopic() *cobra.Command {
 	topic := &cobra.Command{Use: "flags", Short: "Flags that many commands share"}
 	topic.SetHelpFunc(func(cmd *cobra.Command, _ []string) {
-		text := a.reflowHelp(cmd, sharedFlagsText(cmd.Root()))
-		fmt.Fprint(cmd.OutOrStdout(), text)
+		out, text := cmd.OutOrStdout(), sharedFlagsText(cmd.Root())
+		if screen.Columns(a.out) > 0 {
+			out, text = a.out, unwrap(text)
+		}
+		fmt.Fprint(out, text)
 	})
 	return topic
 }

@@ -159,7 +159,7 @@ func (a *app) importNext(f *initFlags, out, online string, fleet *importer.Fleet
 		fmt.Fprintf(a.err, "Back up %s: it decrypts the secrets.\n", a.clean(keys.out))
 	}
 	if fleet.Approved == 0 {
-		fmt.Fprintf(a.err, "\nNext, in %s:\n  ichor render MACHINE --age-identity %s\n", a.clean(out), a.clean(quoted(cmp.Or(keys.out, "FILE"))))
+		printCommand(a.err, "\nNext, in %s:\n  ichor render MACHINE --age-identity %s", a.clean(out), a.clean(quoted(cmp.Or(keys.out, "FILE"))))
 		fmt.Fprintf(a.err, "To manage a running cluster, import again %s.\nTo install a new one, set uuid and 'approved: true' on its machines.\n", online)
 		return
 	}

@@ -183,6 +183,6 @@ func (a *app) importBackupNext(f *initFlags, out string, identities, takeOver []
 	}
 	fmt.Fprintf(a.err, "\nNext, in %s:\n", a.clean(out))
 	for _, line := range append(lines, takeOver...) {
-		fmt.Fprintln(a.err, " ", a.clean(line))
+		printCommand(a.err, "  %s", a.clean(line))
 	}
 }

@@ -431,27 +431,27 @@ func (a *app) initNext(f *initFlags, dir string, keys *initKeys, machines []init
 	}
 	line("\nNext, in %s:", a.clean(dir))
 	if f.shape.cni != "flannel" {
-		line("  ichor manifests add cni < FILE    # the manifests of your CNI; no Node is Ready without one")
+		printCommand(a.err, "  ichor manifests add cni < FILE    # the manifests of your CNI; no Node is Ready without one")
 	}
 	uncommitted := true
 	switch {
 	case len(machines) == 0:
-		line("  ichor discover ADDRESS    # save the output in clusters/%s/machines, then run 'ichor approve'", f.cluster)
+		printCommand(a.err, "  ichor discover ADDRESS    # save the output in clusters/%s/machines, then run 'ichor approve'", f.cluster)
 	case f.approve:
 		uncommitted = !f.setup.commit || f.shape.cni != "flannel"
 		for _, m := range machines {
 			if m.fingerprint == "" {
 				uncommitted = true
-				line("  ichor approve %s    # it has no fingerprint yet; not needed with --trust-maintenance-network", m.name)
+				printCommand(a.err, "  ichor approve %s    # it has no fingerprint yet; not needed with --trust-maintenance-network", m.name)
 			} else {
 				line("  check that the console of %s shows %s", m.name, a.clean(m.fingerprint))
 			}
 		}
 	case f.setup.commit:
-		line("  ichor approve --all --push")
+		printCommand(a.err, "  ichor approve --all --push")
 		uncommitted = false
 	default:
-		line("  ichor approve --all")
+		printCommand(a.err, "  ichor approve --all")
 	}
 	a.printStart(f, keys, uncommitted)
 }

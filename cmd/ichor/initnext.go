@@ -17,14 +17,14 @@ func (a *app) printStart(f *initFlags, keys *initKeys, uncommitted bool) {
 		fmt.Fprintln(a.err, "  git init --initial-branch=main")
 	}
 	if uncommitted {
-		fmt.Fprintf(a.err, "  git add . && git commit -m 'Add cluster %s'\n", f.cluster)
+		printCommand(a.err, "  git add . && git commit -m 'Add cluster %s'", f.cluster)
 	}
 	var flags, agentFlags string
 	if !s.save || len(s.config.Get("age-identity")) == 0 {
 		flags = " --age-identity " + quoted(cmp.Or(keys.out, "FILE"))
 	}
 	if s.teamFile != nil && s.remote != "" {
-		fmt.Fprintf(a.err, "  git push -u origin HEAD\n  ichor check%s\n  ichor agent%[1]s\n", a.clean(flags))
+		printCommand(a.err, "  git push -u origin HEAD\n  ichor check%s\n  ichor agent%[1]s", a.clean(flags))
 		a.printService(s.config)
 		if root := f.backup.where.Folder; root != "" {
 			fmt.Fprintf(a.err, "Also copy %s there, and set ICHOR_BACKUP_ROOT to it.\n", a.clean(root))
@@ -37,11 +37,11 @@ func (a *app) printStart(f *initFlags, keys *initKeys, uncommitted bool) {
 			flags += typedBackupRoot(root)
 		}
 	}
-	fmt.Fprintf(a.err, "  ichor apply%s\n\nTo keep it running, with scheduled backups:\n", a.clean(flags))
+	printCommand(a.err, "  ichor apply%s\n\nTo keep it running, with scheduled backups:", a.clean(flags))
 	if s.remote != "" && !f.approvalPushes() {
 		fmt.Fprintln(a.err, "  git push")
 	}
-	fmt.Fprintf(a.err, "  ichor check%s\n  ichor agent%[1]s\n", a.clean(agentFlags+flags))
+	printCommand(a.err, "  ichor check%s\n  ichor agent%[1]s", a.clean(agentFlags+flags))
 }
 
 // approvalPushes reports whether the printed steps approve the machines with --push.
@@ -75,11 +75,11 @@ func (a *app) printService(config *userconfig.File) {
 			values = xslices.Map(values, func(file string) string { return serviceDir + "/" + filepath.Base(file) })
 		}
 		if len(values) > 0 {
-			fmt.Fprintf(a.err, "  %s=%s\n", environmentName(userconfig.Flag(key)), a.clean(quoted(strings.Join(values, ","))))
+			printCommand(a.err, "  %s=%s", environmentName(userconfig.Flag(key)), a.clean(quoted(strings.Join(values, ","))))
 		}
 	}
 	if len(copies) > 0 {
-		fmt.Fprintf(a.err, "Copy its files, and make them readable by the group ichor:\n  scp %s root@SERVER:%s/\n",
+		printCommand(a.err, "Copy its files, and make them readable by the group ichor:\n  scp %s root@SERVER:%s/",
 			a.clean(strings.Join(xslices.Map(copies, quoted), " ")), serviceDir)
 	}
 	if len(missing) > 0 {

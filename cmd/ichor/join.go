@@ -51,7 +51,7 @@ func (a *app) offerSharedState(cmd *cobra.Command) {
 	default:
 		a.stateIsShared = true
 		fmt.Fprintf(a.err, "This fleet has a shared state. Check that %s names your team's server, which will receive your S3 keys. Then run:\n", userconfig.TeamFile)
-		fmt.Fprintf(a.err, "  ichor config set %s\n", a.clean(strings.Join(xslices.Map(team.Settings, quoted), " ")))
+		printCommand(a.err, "  ichor config set %s", a.clean(strings.Join(xslices.Map(team.Settings, quoted), " ")))
 		fmt.Fprint(a.err, "Add state-credentials=FILE unless your keys are in the AWS_* variables, and age-identity=FILE if you have one.\n\n")
 	}
 }

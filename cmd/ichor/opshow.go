@@ -159,7 +159,7 @@ func (a *app) printOperation(d runop.Detail) {
 		line("status", "no agent has seen it yet")
 	}
 	if d.WayOut != "" {
-		line("manual", "stop the agent and run: "+d.WayOut)
+		printCommand(a.out, "  manual:   stop the agent and run: %s", a.clean(d.WayOut))
 	}
 	line("file", strings.TrimSpace(d.Source+" "+d.File))
 	if a.verbose {
@@ -177,7 +177,7 @@ func (a *app) printOperation(d runop.Detail) {
 	if len(d.Next) > 0 {
 		fmt.Fprintln(a.out, "next:")
 		for _, command := range d.Next {
-			fmt.Fprintf(a.out, "  %s\n", a.clean(forTyping(command)))
+			printCommand(a.out, "  %s", a.clean(forTyping(command)))
 		}
 	}
 }

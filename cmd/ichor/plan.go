@@ -12,6 +12,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/access"
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/change"
 	"ichor.maesh.dev/cmd/ichor/internal/operate/foreground"
+	"ichor.maesh.dev/cmd/ichor/internal/screen"
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/reconcile"
@@ -96,7 +97,7 @@ Exits 1 if the change is refused, and 2 if planning fails.`,
 // writePlan writes a plan as text.
 func (a *app) writePlan(report *plan.Report, w io.Writer) error {
 	if a.verbose {
-		return report.WriteText(w)
+		return report.WriteTextAndDiffs(w, screen.Verbatim(w))
 	}
 	return report.WriteBrief(w)
 }

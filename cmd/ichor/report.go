@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/change"
+	"ichor.maesh.dev/cmd/ichor/internal/screen"
 	"ichor.maesh.dev/internal/file/boundedfile"
 	"ichor.maesh.dev/internal/file/wholefile"
 	"ichor.maesh.dev/internal/text/plural"
@@ -59,7 +60,8 @@ func (a *app) writeReport(engine *validate.Engine, fleet *schema.Fleet, f *valid
 		default:
 			source := func(file string) []byte { return changeSource(c, file) }
 			caused := validate.Report{Findings: slices.DeleteFunc(slices.Clone(report.Findings), validate.Finding.Inherited)}
-			err := caused.WriteText(w, validate.TextOptions{Source: source, Colour: f.outputFile == "" && a.colours()})
+			wrap := func(line string) string { return screen.Wrap(line, screen.Columns(w)) }
+			err := caused.WriteText(screen.Verbatim(w), validate.TextOptions{Source: source, Wrap: wrap, Colour: f.outputFile == "" && a.colours()})
 			if inherited := len(report.Findings) - len(caused.Findings); inherited > 0 && err == nil {
 				_, err = fmt.Fprintf(w, "not shown: %s that the base has too; --strict lists them\n", plural.Count(inherited, "warning"))
 			}

@@ -32,8 +32,8 @@ func (r *recoveryReport) plan(w io.Writer, p *disaster.Proposal) {
 	kept := p.Replaced.Entry
 	hasNewer := kept != nil && kept.Revision > ready.Before.Revision
 	if hasNewer && !p.Replaced.Blamed() && !r.FromSurvivor {
-		fmt.Fprintf(w, "%s has newer data (revision %d) than this snapshot. To lose none of it, run instead:\n  %s\n",
-			r.clean(kept.Member), kept.Revision, r.clean(r.SurvivorCommand))
+		fmt.Fprintf(w, "%s has newer data (revision %d) than this snapshot. To lose none of it, run instead:\n", r.clean(kept.Member), kept.Revision)
+		printCommand(w, "  %s", r.clean(r.SurvivorCommand))
 	}
 	counts := ""
 	if r.verbose {

@@ -69,7 +69,7 @@ func (r *runOpRun) printReceipt(ctx context.Context, receipt submit.Receipt) {
 		}
 	case submit.Checkout:
 		fmt.Fprintf(r.out, "Wrote %s and its signature; nothing was committed\n", r.clean(receipt.Path))
-		fmt.Fprintf(r.out, "Commit both files unchanged and push them to the watched branch: git add %s %s%s\n",
+		printCommand(r.out, "Commit both files unchanged and push them to the watched branch: git add %s %s%s",
 			r.clean(r.Draft.Path), r.clean(r.Draft.Path), operation.SignatureSuffix)
 	case submit.Inbox:
 		if receipt.NotifyErr != nil {

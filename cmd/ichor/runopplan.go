@@ -51,7 +51,7 @@ func (r *runOpRun) showPlan() error {
 	r.list(to, "Steps:", steps, true)
 	r.list(to, "Warnings:", r.Plan.Warnings, false)
 	if r.Plan.WayOut != "" {
-		fmt.Fprintf(to, "If the operation is interrupted (save this):\n  %s\n", r.clean(r.Plan.WayOut))
+		printCommand(to, "If the operation is interrupted (save this):\n  %s", r.clean(r.Plan.WayOut))
 	}
 	r.list(to, "Blocked:", r.Plan.Blockers, false)
 	return nil

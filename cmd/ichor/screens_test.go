@@ -214,6 +214,7 @@ func TestScreens_HelpFits(t *testing.T) {
 		r.text.Reset()
 		r.app().execute(t.Context(), append([]string{"help"}, strings.Fields(cmd.CommandPath())[1:]...))
 		// Examples are commands, and may be long.
+		require.Contains(t, r.text.String(), cmd.Example)
 		r.requireFit(cmd.CommandPath(), strings.Replace(r.text.String(), cmd.Example, "", 1))
 	})
 }
@@ -238,5 +239,46 @@ func TestScreens_DataIsNotWrapped(t *testing.T) {
 		whole := printed(0, strings.Fields(command)...)
 		require.NotEmpty(t, whole, command)
 		require.Equal(t, whole, printed(40, strings.Fields(command)...), command)
+	}
+}
+
+func TestScreens_CommandsDiffsAndExcerptsAreNotWrapped(t *testing.T) {
+	t.Chdir(t.TempDir())
+	requireWhole := func(pattern, wide, narrow string) {
+		lines := regexp.MustCompile(`(?m)^`+pattern+`.{45,}\n`).FindAllString(wide, -1)
+		require.NotEmpty(t, lines, wide)
+		require.NotEqual(t, wide, narrow, "the other lines are wrapped")
+		for _, line := range lines {
+			require.Contains(t, narrow, line)
+		}
+	}
+	printed := func(columns int, command string) string {
+		var text strings.Builder
+		a := newScreenRecording(t).app()
+		a.out = screen.New(&text, func() (int, int) { return columns, 24 })
+		a.err = a.out
+		a.execute(t.Context(), strings.Fields(command))
+		return text.String()
+	}
+	const create = "init fleet --cluster prod --talos-version v1.13.6 --age-identity-out age.key --approve --backup-to backups " +
+		"--control-plane cp-1=10.0.0.11,11111111-1111-4111-8111-111111111111"
+	wide := printed(0, create)
+	require.NoError(t, os.RemoveAll("fleet"))
+	require.NoError(t, os.Remove("age.key"))
+	requireWhole(`  (ichor|git) `, wide, printed(40, create))
+
+	t.Chdir("fleet")
+	gitIn(t, ".", "init", "--quiet", "--initial-branch=main")
+	gitIn(t, ".", "add", ".")
+	gitIn(t, ".", "commit", "--quiet", "-m", "create prod")
+	cluster, err := os.ReadFile("clusters/prod/cluster.yaml")
+	require.NoError(t, err)
+	for _, c := range []struct{ field, command, pattern string }{
+		{"sysctls", "plan --verbose --base main --age-identity ../age.key", `    \+`},
+		{"sysctl", "validate", ` +\d+ \| `},
+	} {
+		patch := "  patches:\n    all:\n      - inline: {machine: {" + c.field + ": {net.ipv4.tcp_rmem: '4096 87380 6291456', net.ipv4.ip_local_port_range: '1024 65535'}}}\n"
+		require.NoError(t, os.WriteFile("clusters/prod/cluster.yaml", append(cluster, patch...), 0o644))
+		requireWhole(c.pattern, printed(0, c.command), printed(40, c.command))
 	}
 }

@@ -76,7 +76,7 @@ func (a *app) prepareRotation(f *rotateFlags, files *bundles.Files, authority ta
 	if _, err := (&secretsFlags{out: files.Next, recipients: f.recipients}).write(text); err != nil {
 		return err
 	}
-	fmt.Fprintf(a.out, "Wrote %s with a new %s CA (%.12s).\nCommit and merge it, which changes no machine. Then run:\n  ichor cluster rotate-ca %s --follow\n",
+	printCommand(a.out, "Wrote %s with a new %s CA (%.12s).\nCommit and merge it, which changes no machine. Then run:\n  ichor cluster rotate-ca %s --follow",
 		a.clean(files.Next), authority.Title(), next.CAs()[authority.Key()], files.Cluster)
 	return nil
 }

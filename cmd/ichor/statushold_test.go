@@ -37,7 +37,7 @@ func holdScreen(protected, verbose bool, others ...string) string {
 	a.printCluster(c)
 	var rows []string
 	for line := range strings.Lines(out.String()) {
-		rows = append(rows, screen.Wrap(strings.TrimSuffix(line, "\n"), 100)...)
+		rows = append(rows, screen.Wrap(strings.TrimSuffix(line, "\n"), 100))
 	}
 	return strings.Join(rows, "\n") + "\n"
 }

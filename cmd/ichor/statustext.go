@@ -196,7 +196,7 @@ func (a *app) printHealthAndSync(c reconcile.ClusterStatus) {
 		fmt.Fprintf(a.out, "  freeze: %s\n", a.clean(describeFreeze(c.Freeze)))
 	}
 	if c.Checkout != nil {
-		fmt.Fprintf(a.out, "  checkout: %s\n", a.clean(c.Checkout.String()))
+		printCommand(a.out, "  checkout: %s", a.clean(c.Checkout.String()))
 	}
 }
 
@@ -297,7 +297,7 @@ func (a *app) printOperationStatus(c reconcile.ClusterStatus, said map[string]bo
 			a.printer(a.out, "    ").Remedies(c.Renderer("").Complete(reason.Refusal.Of(op.FailureReason).Remedies))
 		}
 		if op.WayOut != "" {
-			fmt.Fprintf(a.out, "  %s: to finish it manually, stop the agent and run: %s\n", a.clean(op.Name), a.clean(op.WayOut))
+			printCommand(a.out, "  %s: to finish it manually, stop the agent and run: %s", a.clean(op.Name), a.clean(op.WayOut))
 		}
 	}
 	if ended > mostOperations {

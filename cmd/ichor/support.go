@@ -162,7 +162,7 @@ func (a *app) reportBundle(f *supportFlags, problems []string, reached, machines
 	fmt.Fprintf(a.out, "Wrote %s; %d of %s responded.\n", a.clean(f.out), reached, plural.Count(machines, "machine"))
 	if !f.plain && len(f.recipients) == 0 {
 		_ = secretfile.Exclude("support.zip") // The user may choose another name.
-		fmt.Fprintf(a.out, "To open it, run: %s\n", a.clean("age -d -i "+quoted(f.state.identities[0])+" -o support.zip "+quoted(f.out)))
+		printCommand(a.out, "To open it, run: %s", a.clean("age -d -i "+quoted(f.state.identities[0])+" -o support.zip "+quoted(f.out)))
 	}
 }
 

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"io"
 	"os"
 
@@ -28,9 +29,26 @@ type terminal struct {
 
 func newTerminal(in, out, err *os.File) *terminal {
 	return &terminal{
-		in: in, out: screen.Open(out), err: screen.Open(err),
+		in: in, out: screen.New(out, sizeOf(out)), err: screen.New(err, sizeOf(err)),
 		interactive: term.IsTerminal(int(in.Fd())) && term.IsTerminal(int(err.Fd())),
 	}
+}
+
+// sizeOf returns nil unless the file is a terminal.
+func sizeOf(file *os.File) screen.Size {
+	fd := int(file.Fd())
+	if !term.IsTerminal(fd) {
+		return nil
+	}
+	return func() (int, int) {
+		columns, lines, _ := term.GetSize(fd) // A failure gives zero.
+		return columns, lines
+	}
+}
+
+// printCommand prints a line with a command. It is never wrapped, so that the command can be pasted.
+func printCommand(w io.Writer, format string, args ...any) {
+	fmt.Fprintf(screen.Verbatim(w), format+"\n", args...)
 }
 
 // data returns standard output for text that a program reads, or that a person copies to a file.

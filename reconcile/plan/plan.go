@@ -299,7 +299,7 @@ func (c *clusterPlan) plan(ctx context.Context, before *schema.TalosCluster) err
 	var started map[string]string
 	if c.options.Look != nil {
 		if !real {
-			return fmt.Errorf("cannot probe the machines of %s without decrypting its secrets bundle; pass --age-identity, or compare with a commit: ichor plan --base REVISION", c.name)
+			return fmt.Errorf("cannot probe the machines of %s without decrypting its secrets bundle; pass --age-identity, or compare with a commit with 'ichor plan --base REVISION'", c.name)
 		}
 		in.NextBundle.Rotation = newBundle.Rotation()
 		closeNodes, err := c.look(ctx, &in, newBundle)

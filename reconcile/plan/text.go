@@ -15,10 +15,13 @@ import (
 )
 
 // WriteText writes the plan as text: the summary, the changed settings, the steps in order, then the config diffs.
-func (r *Report) WriteText(w io.Writer) error { return r.write(w, false) }
+func (r *Report) WriteText(w io.Writer) error { return r.write(w, w, false) }
+
+// WriteTextAndDiffs is WriteText with another writer for the diffs, which must not be wrapped.
+func (r *Report) WriteTextAndDiffs(w, diffs io.Writer) error { return r.write(w, diffs, false) }
 
 // WriteBrief writes the plan as text with a line for each machine or wave, and without the config diffs.
-func (r *Report) WriteBrief(w io.Writer) error { return r.write(w, true) }
+func (r *Report) WriteBrief(w io.Writer) error { return r.write(w, w, true) }
 
 // summaryRepeatsHeadline reports whether the headline of the only cluster would follow the summary, and say the same.
 func (r *Report) summaryRepeatsHeadline() bool {
@@ -28,7 +31,7 @@ func (r *Report) summaryRepeatsHeadline() bool {
 	return strings.HasPrefix(r.Summary, r.Clusters[0].headline(r))
 }
 
-func (r *Report) write(w io.Writer, brief bool) error {
+func (r *Report) write(w, diffs io.Writer, brief bool) error {
 	var b strings.Builder
 	for _, c := range r.Clusters {
 		for _, line := range c.dataLoss() {
@@ -49,10 +52,30 @@ func (r *Report) write(w io.Writer, brief bool) error {
 	for _, note := range r.Notes {
 		fmt.Fprintf(&b, "  note: %s\n", note)
 	}
+	var err error
+	written := 0
+	flush := func(to io.Writer) {
+		if err == nil {
+			_, err = io.WriteString(to, b.String()[written:])
+		}
+		written = b.Len()
+	}
 	for _, c := range r.Clusters {
 		c.writeText(&b, r, brief)
+		if brief {
+			continue
+		}
+		for _, d := range c.diffs() {
+			fmt.Fprintf(&b, "\n  config of %s:\n", d.who)
+			flush(w)
+			for line := range strings.Lines(d.text) {
+				fmt.Fprintf(&b, "    %s\n", strings.TrimRight(line, "\n"))
+			}
+			flush(diffs)
+		}
 	}
-	if _, err := io.WriteString(w, b.String()); err != nil {
+	flush(w)
+	if err != nil {
 		return fmt.Errorf("write the plan: %w", err)
 	}
 	return nil
@@ -64,11 +87,10 @@ func (c *Cluster) writeText(b *strings.Builder, r *Report, brief bool) {
 	}
 	fmt.Fprintf(b, "cluster %s: %s\n", c.Name, c.headline(r))
 	var steps, lines []string
-	var diffs []configDiff
 	if brief {
 		steps, lines = c.briefSteps(), c.briefLines()
 	} else {
-		steps, lines, diffs = c.stepLines(), c.lines(), c.diffs()
+		steps, lines = c.stepLines(), c.lines()
 	}
 	for _, refused := range c.refusals(r) {
 		fmt.Fprintf(b, "  refused: %s\n", refused)
@@ -91,12 +113,6 @@ func (c *Cluster) writeText(b *strings.Builder, r *Report, brief bool) {
 	}
 	if brief && slices.ContainsFunc(c.Machines, func(m Machine) bool { return m.Diff != "" }) {
 		b.WriteString("  --verbose shows the config diff\n")
-	}
-	for _, d := range diffs {
-		fmt.Fprintf(b, "\n  config of %s:\n", d.who)
-		for line := range strings.Lines(d.text) {
-			fmt.Fprintf(b, "    %s\n", strings.TrimRight(line, "\n"))
-		}
 	}
 }
 

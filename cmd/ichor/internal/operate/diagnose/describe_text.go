@@ -21,7 +21,7 @@ func (d *Description) Text() string {
 // WriteText writes the description, fitted to the terminal if out is one.
 func (d *Description) WriteText(out io.Writer) error {
 	var text strings.Builder
-	d.print(screen.Through(&text, out))
+	d.print(screen.New(&text, screen.SizeOf(out)))
 	_, err := io.WriteString(screen.Verbatim(out), text.String())
 	return err
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/cmd/ichor/internal/operate/explain"
+	"ichor.maesh.dev/cmd/ichor/internal/screen"
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/problem/failure"
 	"ichor.maesh.dev/internal/text/plural"
@@ -84,7 +85,7 @@ func (r *Runner) outcome(ctx context.Context, run result) error {
 	if run.installed {
 		fmt.Fprintln(r.Err, "If you installed from an ISO, detach it: Talos halts if the firmware boots it again.")
 	}
-	fmt.Fprintf(r.Err, "Done in %s. Next: %s\n", r.Clock.Since(started).Truncate(time.Second), printable.Text(r.Host.NextCommand(next)))
+	fmt.Fprintf(screen.Verbatim(r.Err), "Done in %s. Next: %s\n", r.Clock.Since(started).Truncate(time.Second), printable.Text(r.Host.NextCommand(next)))
 	return nil
 }
 

@@ -214,7 +214,7 @@ func (d *Display) line(event Event) string {
 		text = d.paint("32", "✓") + " " + text
 	}
 	columns, _ := d.options.Size()
-	return strings.Join(screen.Wrap(text, columns), "\n") + "\n"
+	return screen.Wrap(text, columns) + "\n"
 }
 
 func (d *Display) paint(color, text string) string {

@@ -67,7 +67,7 @@ func (d *Display) causes(columns int) (lines []string) {
 	}
 	for _, cause := range causes[:min(len(causes), maxCauses)] {
 		first := len(lines)
-		for _, line := range screen.Wrap("… "+printable.Text(cause), columns-1) {
+		for line := range strings.SplitSeq(screen.Wrap("… "+printable.Text(cause), columns-1), "\n") {
 			lines = append(lines, folded(line, columns-1)...)
 		}
 		lines[first] = d.paint("33", "…") + strings.TrimPrefix(lines[first], "…")
@@ -78,9 +78,6 @@ func (d *Display) causes(columns int) (lines []string) {
 // folded splits a line that cannot be wrapped, as a terminal would. A frame must know its height, so it
 // cannot leave that to the terminal.
 func folded(line string, columns int) []string {
-	if screen.Width(line) <= columns {
-		return []string{line}
-	}
 	var lines []string
 	for part := range slices.Chunk([]rune(line), max(columns, 1)) {
 		lines = append(lines, string(part))
