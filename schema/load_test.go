@@ -277,7 +277,7 @@ func TestTheLastOfManyMachinesInAFileThatIsNotYAMLCountsToo(t *testing.T) {
 func TestWhatStandsBeforeASyntaxErrorIsRead(t *testing.T) {
 	fleet, problems := loadAll(map[string]string{"a.yaml": clusterYAML + "---\n" + machineYAML + "---\na: b: c\n"})
 	require.Equal(t, []string{"cluster/prod", "machine/cp-1"}, names(fleet))
-	require.Equal(t, "a.yaml:26:5: [prod] invalid YAML: mapping values are not allowed in this context; quote a string that contains a colon followed by a space\n", lines(problems))
+	require.Equal(t, "a.yaml:26:5: [prod] invalid YAML: mapping values are not allowed in this context; indent with spaces, and quote any value that has punctuation\n", lines(problems))
 }
 
 func TestSyntaxErrorsAreSaidWithTheirPlace(t *testing.T) {

@@ -1,7 +1,6 @@
 package statefile
 
 import (
-	"encoding/json"
 	"reflect"
 	"testing"
 	"time"

@@ -52,7 +52,7 @@ func (a *app) printAttention(c reconcile.ClusterStatus) {
 		}
 	}
 	if c.Checkout != nil {
-		printCommand(a.out, "  checkout: %s", a.clean(c.Checkout.String()))
+		fmt.Fprintf(a.out, "  checkout: %s\n", a.clean(c.Checkout.String()))
 	}
 	a.printProblems(c)
 }

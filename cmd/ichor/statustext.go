@@ -196,7 +196,7 @@ func (a *app) printHealthAndSync(c reconcile.ClusterStatus) {
 		fmt.Fprintf(a.out, "  freeze: %s\n", a.clean(describeFreeze(c.Freeze)))
 	}
 	if c.Checkout != nil {
-		printCommand(a.out, "  checkout: %s", a.clean(c.Checkout.String()))
+		fmt.Fprintf(a.out, "  checkout: %s\n", a.clean(c.Checkout.String()))
 	}
 }
 

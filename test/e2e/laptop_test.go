@@ -112,7 +112,7 @@ cd fleet; git remote add origin ../remote.git; git push -qu origin main; git com
 	agent := l.startProcess("agent", []string{"agent", "--listen", "none", "--log-format", "json"}, l.env)
 	agent.awaitSaying(0, `"held":true`)
 	l.run(0, `until ichor status -o json | grep -q '"unpushed": true'; do sleep 1; done`)
-	require.Regexp(t, `Waiting for .*HEAD \(\w+\) is not pushed; run: git push`, l.run(3, "cd fleet; ichor status --wait 2s --commit HEAD"))
+	require.Regexp(t, `Waiting for .*HEAD \(\w+\) is not pushed; run 'git push'`, l.run(3, "cd fleet; ichor status --wait 2s --commit HEAD"))
 	agent.stop(syscall.SIGTERM)
 	require.NoError(t, l.farm.Node("w-1").PowerOff())
 	require.Regexp(t, `(?s)Degraded: 1 of 2.*observed just now`, l.run(1, "ichor status"))

@@ -20,5 +20,5 @@ func (c CheckoutStatus) String() string {
 	if c.Command == "" {
 		return c.Message
 	}
-	return c.Message + "; run: " + c.Command
+	return c.Message + "; run '" + c.Command + "'"
 }

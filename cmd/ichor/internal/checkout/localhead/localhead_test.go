@@ -59,12 +59,12 @@ func TestCompare(t *testing.T) {
 	commit("operations/backup.yaml", "")
 	require.Empty(t, compare(first), "an operation is no change")
 	commit("patch.yaml", "machine: {}")
-	require.Equal(t, "is not applied to prod; run: ichor apply", compare(first))
+	require.Equal(t, "is not applied to prod; run 'ichor apply'", compare(first))
 
 	c.Freshness.ByApply = false
-	require.Equal(t, "is not pushed; run: git push", compare(first))
+	require.Equal(t, "is not pushed; run 'git push'", compare(first))
 	require.False(t, Read(options).Compare(c).Due)
-	require.Equal(t, "is not pushed; run: git push", compare(unfetched))
+	require.Equal(t, "is not pushed; run 'git push'", compare(unfetched))
 	options.Watched = true
 	require.Equal(t, "is not applied to prod yet", compare(first))
 	require.True(t, Read(options).Compare(c).Due)
@@ -85,14 +85,14 @@ func TestCompare(t *testing.T) {
 	c.Problems = []reconcile.Problem{{Remedies: []remedy.Remedy{remedy.Revert}}}
 	for _, attempted := range []string{later, unfetched} {
 		c.Sync.Attempted.Hash = attempted
-		require.Contains(t, Read(options).Behind(c).String(), "is behind the branch that the agent watches; run: git pull")
+		require.Contains(t, Read(options).Behind(c).String(), "is behind the branch that the agent watches; run 'git pull'")
 	}
 	c.Sync.Attempted.Hash = first
 	require.Nil(t, Read(options).Behind(c))
 
 	c.Freshness.ByApply = true
 	git("switch", "topic")
-	require.Equal(t, "is not applied to prod; run: ichor apply", compare(first), "the run reports the broken file")
+	require.Equal(t, "is not applied to prod; run 'ichor apply'", compare(first), "the run reports the broken file")
 	git("rm", "prod.yaml", "patch.yaml", "operations/backup.yaml")
 	commit("README.md", "")
 	require.Equal(t, "no longer declares prod, so its machines run unmanaged; to finish retiring it, delete prod/ in the state", compare(first))
