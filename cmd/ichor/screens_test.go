@@ -214,7 +214,7 @@ func TestScreens_HelpFits(t *testing.T) {
 		r.text.Reset()
 		r.app().execute(t.Context(), append([]string{"help"}, strings.Fields(cmd.CommandPath())[1:]...))
 		// Examples are commands, and may be long.
-		require.Contains(t, r.text.String(), cmd.Example)
+		require.Contains(t, varyingHash.ReplaceAllString(r.text.String(), ""), varyingHash.ReplaceAllString(cmd.Example, ""))
 		r.requireFit(cmd.CommandPath(), strings.Replace(r.text.String(), cmd.Example, "", 1))
 	})
 }
@@ -271,14 +271,14 @@ func TestScreens_CommandsDiffsAndExcerptsAreNotWrapped(t *testing.T) {
 	gitIn(t, ".", "init", "--quiet", "--initial-branch=main")
 	gitIn(t, ".", "add", ".")
 	gitIn(t, ".", "commit", "--quiet", "-m", "create prod")
-	cluster, err := os.ReadFile("clusters/prod/cluster.yaml")
+	machine, err := os.ReadFile("clusters/prod/machines/cp-1.yaml")
 	require.NoError(t, err)
 	for _, c := range []struct{ field, command, pattern string }{
 		{"sysctls", "plan --verbose --base main --age-identity ../age.key", `    \+`},
 		{"sysctl", "validate", ` +\d+ \| `},
 	} {
-		patch := "  patches:\n    all:\n      - inline: {machine: {" + c.field + ": {net.ipv4.tcp_rmem: '4096 87380 6291456', net.ipv4.ip_local_port_range: '1024 65535'}}}\n"
-		require.NoError(t, os.WriteFile("clusters/prod/cluster.yaml", append(cluster, patch...), 0o644))
+		patch := "  patches:\n    - inline: {machine: {" + c.field + ": {net.ipv4.tcp_rmem: '4096 87380 6291456', net.ipv4.ip_local_port_range: '1024 65535'}}}\n"
+		require.NoError(t, os.WriteFile("clusters/prod/machines/cp-1.yaml", append(machine, patch...), 0o644))
 		requireWhole(c.pattern, printed(0, c.command), printed(40, c.command))
 	}
 }
