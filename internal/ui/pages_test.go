@@ -34,7 +34,7 @@ func TestPages_Content(t *testing.T) {
 		"/clusters/prod/actions/remove?target=w-1": {"After the wipe Power off Reboot into maintenance mode"},
 		"/clusters/prod/history": {
 			"Health Healthy Sync Synced", "Add a control plane controlPlane.count must be odd Refused b4dc0de5a1b2 Bob",
-			"Upgrade to Talos v1.13.6 Requested by “Upgrade Talos” Succeeded 0a1b2c3d4e5f Alice 26h00m ago 25h00m ago 21m",
+			"Upgrade to Talos v1.13.6 Requested by “Upgrade Talos” Succeeded 0a1b2c3d4e5f Alice 26h00m ago 25h39m ago 21m",
 		},
 		"/clusters/staging": {"Talos upgrade w-2 to v1.13.7 4 of 7 machines"},
 		"/clusters/lab":     {"This status is stale An agent last confirmed it 1h00m ago : no agent is running", "The leader is not known"},
