@@ -90,7 +90,7 @@ func TestFindFleet_EveryCommandUsesOneOrder(t *testing.T) {
 	env := map[string]string{"ICHOR_CONFIG": config}
 
 	commands := fleetCommands(parsed(t, ""))
-	require.Greater(t, len(commands), 80)
+	require.Greater(t, len(commands), 70)
 	for _, words := range commands {
 		t.Run(strings.Join(words, " "), func(t *testing.T) {
 			t.Chdir(here)

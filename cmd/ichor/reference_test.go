@@ -7,7 +7,6 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"reflect"
 	"regexp"
 	"slices"
 	"strings"
@@ -102,11 +101,6 @@ func TestVocabulary_NothingIsHidden(t *testing.T) {
 		if cmd.Hidden || cmd.Deprecated != "" || len(cmd.Aliases) > 0 {
 			unlisted = append(unlisted, cmd.CommandPath())
 		}
-		// Only a normalizing function can give a flag a name that its help lacks.
-		standard := new(pflag.FlagSet).GetNormalizeFunc()
-		if reflect.ValueOf(cmd.Flags().GetNormalizeFunc()).Pointer() != reflect.ValueOf(standard).Pointer() {
-			unlisted = append(unlisted, cmd.CommandPath()+" renames flags")
-		}
 		cmd.LocalFlags().VisitAll(func(flag *pflag.Flag) {
 			if flag.Hidden || flag.ShorthandDeprecated != "" {
 				unlisted = append(unlisted, cmd.CommandPath()+" --"+flag.Name)
@@ -132,6 +126,7 @@ func TestVocabulary_OneSpellingInMessages(t *testing.T) {
 		}
 		text, err := os.ReadFile(name)
 		require.Empty(t, other.FindString(string(text)), name)
+		require.False(t, strings.Contains(string(text), "NormalizeFunc("), "%s gives a flag a name that its help lacks", name)
 		return err
 	}))
 }

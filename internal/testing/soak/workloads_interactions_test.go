@@ -75,7 +75,10 @@ func TestHold_UnchangedReceiverIsNotBlamed(t *testing.T) {
 		s.fleet.bad["clusters/prod/other.yaml"] = fileWith("valid")
 		s.push("a file for w-2")
 		s.sleep(time.Hour)
-		require.NotContains(s.t, s.state().Ready.Message, "since w-1 changed")
+		findings := s.state().Trial.Findings
+		require.Len(s.t, findings, 1)
+		require.Equal(s.t, "w-2", findings[0].Machine, "only the changed machine may be blamed")
+		require.Equal(s.t, []string{"w-1"}, findings[0].On)
 		delete(s.fleet.bad, file)
 		delete(s.fleet.bad, "clusters/prod/other.yaml")
 		s.push("the revert")
