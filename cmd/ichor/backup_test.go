@@ -154,3 +154,8 @@ func flipBit(path string, offset int64) error {
 	_, err = file.WriteAt(one[:], offset)
 	return err
 }
+
+func TestSnapshotAge(t *testing.T) {
+	require.Equal(t, "5m", snapshotAge(330*time.Second))
+	require.Equal(t, "in the future", snapshotAge(-time.Second))
+}

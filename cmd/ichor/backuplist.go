@@ -170,7 +170,7 @@ func (a *app) printBackups(answer backupList) error {
 		if s.Revision > 0 {
 			size, revision = bytesize.Text(s.Size), fmt.Sprint(s.Revision)
 		}
-		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", s.Name, duration.Age(time.Duration(s.AgeSeconds)*time.Second), size, revision,
+		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", s.Name, snapshotAge(time.Duration(s.AgeSeconds)*time.Second), size, revision,
 			cmp.Or(a.clean(s.TalosVersion), "-"), cmp.Or(a.clean(s.KubernetesVersion), "-"), drilledText(s.Drill), s.State+snapshotLabel(s.PreRestore, s.PreUpgrade, s.Requested))
 	}
 	if err := table.Flush(); err != nil {
@@ -202,4 +202,12 @@ func drilledText(d *backup.DrillResult) string {
 		return "FAILED " + d.At.UTC().Format(time.DateOnly)
 	}
 	return d.At.UTC().Format(time.DateOnly)
+}
+
+// snapshotAge points out a snapshot whose time comes from a wrong clock.
+func snapshotAge(age time.Duration) string {
+	if age < 0 {
+		return "in the future"
+	}
+	return duration.Age(age)
 }

@@ -14,7 +14,6 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/operate/submit"
 	"ichor.maesh.dev/cmd/ichor/internal/screen"
 	"ichor.maesh.dev/internal/text/bytesize"
-	"ichor.maesh.dev/internal/text/duration"
 	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/schema"
 )
@@ -156,7 +155,7 @@ func (r *runOpRun) chooseSnapshot(ctx context.Context, list []backup.Snapshot) (
 	table := screen.NewTable(r.err, "REVISION", "SIZE")
 	fmt.Fprintln(table, "\tSNAPSHOT\tAGE\tSIZE\tREVISION\tDRILLED")
 	for n, s := range shown {
-		fmt.Fprintf(table, "%d\t%s\t%s\t%s\t%d\t%s\n", n+1, s.Name+snapshotLabel(s.PreRestore, s.PreUpgrade, s.Requested), duration.Age(r.clock.Since(s.Time)), bytesize.Text(s.Size), s.Revision, drilledText(s.Drill))
+		fmt.Fprintf(table, "%d\t%s\t%s\t%s\t%d\t%s\n", n+1, s.Name+snapshotLabel(s.PreRestore, s.PreUpgrade, s.Requested), snapshotAge(r.clock.Since(s.Time)), bytesize.Text(s.Size), s.Revision, drilledText(s.Drill))
 	}
 	if err := table.Flush(); err != nil {
 		return backup.Snapshot{}, err
