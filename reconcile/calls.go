@@ -193,7 +193,7 @@ func (cs *callSender) call(desired Cluster, action Action, in core.Input, base *
 		}
 		c.Config = edited.Bytes
 	case action.Kind == core.ActTryCAs || action.Kind == core.ActSetCAs:
-		edited, err := cs.secrets.bundle().At(action.Stage).SetCAs(in.Seen[action.Machine].Active)
+		edited, err := talos.SetCAs(in.Seen[action.Machine].Active, cs.secrets.bundle().At(action.Stage))
 		if err != nil {
 			return gate.Call{}, trouble("RenderFailed", "%w", err)
 		}

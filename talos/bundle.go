@@ -44,6 +44,9 @@ func (b *Bundle) String() string { return "(secrets bundle)" }
 // GoString returns a placeholder that hides the secrets.
 func (b *Bundle) GoString() string { return "(secrets bundle)" }
 
+// Secrets returns the machinery's form of the bundle, which has its keys. Callers must not change or print it.
+func (b *Bundle) Secrets() *secrets.Bundle { return b.secrets }
+
 // LoadBundle parses a secrets bundle. Errors name the field but never quote its value.
 func LoadBundle(data []byte) (*Bundle, error) {
 	documents, err := yamllimit.Parse(data)
@@ -77,6 +80,13 @@ func LoadBundle(data []byte) (*Bundle, error) {
 // bundleKey matches a top-level key that a bundle has and a machine config does not.
 var bundleKey = regexp.MustCompile(`(?m)^(trustdinfo|certs):`)
 
+// ResemblesBundle reports whether a file is meant to be a bundle, although it may be damaged or encrypted with SOPS.
+func ResemblesBundle(data []byte) bool {
+	documents, _ := yamllimit.Parse(data) // A damaged bundle still has its keys.
+	return hasSOPSMetadata(documents) || bundleKey.Match(data)
+}
+
+// newBundle checks the machinery's form of a bundle, and takes ownership of it.
 func newBundle(loaded *secrets.Bundle) (*Bundle, error) {
 	if err := validateBundle(loaded); err != nil {
 		return nil, fmt.Errorf("the secrets bundle is incomplete or damaged: %w", err)
@@ -188,7 +198,7 @@ func parseContract(contract string) (*config.VersionContract, error) {
 
 // ImportBundle extracts the secrets from a control plane's machine config or a secrets bundle.
 func ImportBundle(data []byte) (*Bundle, error) {
-	if bundle, err := LoadBundle(data); err == nil || errors.Is(err, errSOPSBundle) || bundleKey.Match(data) {
+	if bundle, err := LoadBundle(data); err == nil || ResemblesBundle(data) {
 		return bundle, err
 	}
 	if err := yamllimit.Check(data); err != nil {

@@ -84,7 +84,7 @@ func TestWhatHoldsNoSecretsIsNotImported(t *testing.T) {
 		"a kubeconfig":      {"apiVersion: v1\nkind: Config\n", "neither a Talos secrets bundle nor a machine config"},
 		"nothing":           {"", "neither"},
 		"a rotation under way": {strings.Replace(string(render(t, testCluster(), testMachine("cp-1"), RenderOptions{}).Bytes), "    certSANs:",
-			"    acceptedCAs:\n        - crt: "+base64.StdEncoding.EncodeToString(testBundle().secrets.Certs.OS.Crt)+"\n    certSANs:", 1), "rotation"},
+			"    acceptedCAs:\n        - crt: "+base64.StdEncoding.EncodeToString(testBundle().Secrets().Certs.OS.Crt)+"\n    certSANs:", 1), "rotation"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, err := ImportBundle([]byte(test.text))
@@ -107,7 +107,7 @@ func requireNoSecret(t *testing.T, text string) {
 func TestADamagedBundleIsRefusedByFieldAndWithoutItsText(t *testing.T) {
 	text, err := testBundle().Marshal()
 	require.NoError(t, err)
-	inside := testBundle().secrets
+	inside := testBundle().Secrets()
 	key := base64.StdEncoding.EncodeToString(inside.Certs.Etcd.Key)
 	otherKey := base64.StdEncoding.EncodeToString(inside.Certs.K8s.Key)
 	for name, test := range map[string]struct{ from, to, want string }{
@@ -163,8 +163,8 @@ func TestOldContractsSealWithTheOtherEncryptionSecret(t *testing.T) {
 	require.Equal(t, old.secrets.Secrets.AESCBCEncryptionSecret, old.SealingMaterial().EncryptionSecret)
 	require.NotEmpty(t, old.SealingMaterial().EncryptionSecret)
 	material := testBundle().SealingMaterial()
-	require.Equal(t, testBundle().secrets.Secrets.SecretboxEncryptionSecret, material.EncryptionSecret)
-	require.Equal(t, testBundle().secrets.Cluster.Secret, material.ClusterSecret)
+	require.Equal(t, testBundle().Secrets().Secrets.SecretboxEncryptionSecret, material.EncryptionSecret)
+	require.Equal(t, testBundle().Secrets().Cluster.Secret, material.ClusterSecret)
 	_, err = GenerateBundle("v1.99")
 	require.ErrorContains(t, err, "the newest supported contract is v1.14")
 	_, err = GenerateBundle("latest")

@@ -168,7 +168,7 @@ func TestAPatchFileIsReadOnceForAllThatShareIt(t *testing.T) {
 }
 
 func TestNoErrorOfARenderingHoldsASecretOfTheBundle(t *testing.T) {
-	inside := testBundle().secrets
+	inside := testBundle().Secrets()
 	// Each makes the machinery or its parser quote a value that is the bundle's: someone pasted it where it doesn't belong.
 	for name, text := range map[string]string{
 		"a wrong type":        "machine:\n  time:\n    disabled: " + inside.TrustdInfo.Token + "\n",

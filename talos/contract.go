@@ -40,7 +40,7 @@ func ContractOf(data []byte) string {
 	best, fewest := "", math.MaxInt
 	for minor := newestContract.Minor; minor >= oldestContract; minor-- {
 		contract := &config.VersionContract{Major: 1, Minor: minor}
-		if imported.secrets.Secrets.SecretboxEncryptionSecret != "" && !contract.SecretboxEncryptionSupported() {
+		if imported.Secrets().Secrets.SecretboxEncryptionSecret != "" && !contract.SecretboxEncryptionSupported() {
 			break // Patches that delete defaults make a config look older, but this one would lose the key.
 		}
 		generated, err := generatedLike(active, imported, contract)
@@ -66,7 +66,7 @@ func generatedLike(active config.Provider, bundle *Bundle, contract *config.Vers
 	}
 	_, version := splitImage(active.K8sKubeletConfig().Image())
 	input, err := generate.NewInput(cluster.ClusterName(), cluster.ClusterEndpoint().String(), strings.TrimPrefix(version, "v"),
-		generate.WithSecretsBundle(bundle.secrets), generate.WithVersionContract(contract))
+		generate.WithSecretsBundle(bundle.Secrets()), generate.WithVersionContract(contract))
 	if err != nil {
 		return nil, err
 	}

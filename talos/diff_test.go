@@ -101,7 +101,7 @@ func TestADiffAgainstNothingShowsNoSecret(t *testing.T) {
 	require.NoError(t, err)
 	require.Contains(t, diff, "+    type: controlplane")
 	requireNoSecret(t, diff)
-	for _, pair := range authorities(testBundle().secrets) {
+	for _, pair := range authorities(testBundle().Secrets()) {
 		require.NotContains(t, diff, base64.StdEncoding.EncodeToString(pair.Key))
 	}
 }

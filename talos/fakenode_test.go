@@ -312,9 +312,9 @@ func serverCertificate(t testing.TB, of *Bundle) tls.Certificate {
 	}
 	parent, signer := template, any(key)
 	if of != nil {
-		parent, err = certificateOf(of.secrets.Certs.OS)
+		parent, err = certificateOf(of.Secrets().Certs.OS)
 		require.NoError(t, err)
-		pair, err := tls.X509KeyPair(of.secrets.Certs.OS.Crt, of.secrets.Certs.OS.Key)
+		pair, err := tls.X509KeyPair(of.Secrets().Certs.OS.Crt, of.Secrets().Certs.OS.Key)
 		require.NoError(t, err)
 		signer = pair.PrivateKey
 	}

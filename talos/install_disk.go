@@ -66,11 +66,11 @@ func DiskChoiceOfPatch(text []byte) DiskChoice {
 }
 
 // Matches reports whether Talos may take a disk for the choice.
-func (c DiskChoice) Matches(disk Disk) (bool, error) {
+func (c DiskChoice) Matches(disk *blockpb.DiskSpec) (bool, error) {
 	if c.selector == nil {
-		return disk.Path == c.Name || slices.Contains(disk.Symlinks, c.Name), nil
+		return disk.DevPath == c.Name || slices.Contains(disk.Symlinks, c.Name), nil
 	}
-	return c.selector.EvalBool(celenv.DiskLocator(), map[string]any{"disk": disk.Spec(), "system_disk": false})
+	return c.selector.EvalBool(celenv.DiskLocator(), map[string]any{"disk": disk, "system_disk": false})
 }
 
 // Spec returns the disk as Talos's selectors see it.

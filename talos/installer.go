@@ -71,7 +71,7 @@ func (i Installer) SameSchematic(on Installation) fact.Fact {
 	if !on.Known || i.Schematic == "" {
 		return fact.Unknown
 	}
-	return factOf(on.Schematic == i.Schematic || on.Schematic == "" && i.Schematic == schema.EmptySchematic, nil)
+	return fact.Of(on.Schematic == i.Schematic || on.Schematic == "" && i.Schematic == schema.EmptySchematic)
 }
 
 // LosesExtensions reports whether the installer drops a machine's customizations by accident. Naming

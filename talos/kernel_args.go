@@ -14,7 +14,7 @@ func (o Observation) HasKernelArgs() fact.Fact {
 	if len(wanted) == 0 || o.Installation.Cmdline == "" {
 		return fact.Unknown
 	}
-	return factOf(hasKernelArgs(o.Installation.Cmdline, wanted), nil)
+	return fact.Of(hasKernelArgs(o.Installation.Cmdline, wanted))
 }
 
 // HasSchematicArgs is like [Observation.HasKernelArgs], for the arguments of the installed schematic.
@@ -22,7 +22,7 @@ func (on Installation) HasSchematicArgs() fact.Fact {
 	if on.Boot.KernelArgs == "" || on.Cmdline == "" {
 		return fact.Unknown
 	}
-	return factOf(hasKernelArgs(on.Cmdline, on.Boot.Args()), nil)
+	return fact.Of(hasKernelArgs(on.Cmdline, on.Boot.Args()))
 }
 
 // ExtraKernelArgs returns machine.install.extraKernelArgs of the active config.

@@ -97,7 +97,7 @@ func fingerprintOf(state tls.ConnectionState) string {
 func (c *Client) certificate(issuer *Bundle, role Role) (tls.Certificate, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	now, key := c.clock.Now(), certificateKey{issuer.secrets.Certs.OS, role}
+	now, key := c.clock.Now(), certificateKey{issuer.Secrets().Certs.OS, role}
 	if minted, ok := c.certs[key]; ok && minted.until.Sub(now) > certificateLife/2 && minted.until.Sub(now) <= certificateLife {
 		return minted.certificate, nil
 	}

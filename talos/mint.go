@@ -181,7 +181,7 @@ func (b *Bundle) Talosconfig(options TalosconfigOptions) ([]byte, error) {
 func endpointsOf(endpoints []string) []string {
 	short := make([]string, 0, len(endpoints))
 	for _, endpoint := range endpoints {
-		target := Target{Endpoint: endpoint}
+		target := schema.MachineSpec{Endpoint: endpoint}
 		address := target.Address()
 		if _, port, err := net.SplitHostPort(address); err == nil && port == strconv.Itoa(schema.TalosPort) {
 			address = target.Host()

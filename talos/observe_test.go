@@ -189,7 +189,7 @@ func TestWhatCannotBeReadIsUnknownAndSaid(t *testing.T) {
 	n.serviceReply = &machineapi.ServiceListResponse{}
 	n.bootID = "???"
 	n.members = func(context.Context) (*machineapi.EtcdMemberListResponse, error) {
-		return nil, status.Error(codes.Unknown, "etcdserver: no leader "+testBundle().secrets.Cluster.Secret)
+		return nil, status.Error(codes.Unknown, "etcdserver: no leader "+testBundle().Secrets().Cluster.Secret)
 	}
 	o := testClient(t).Observe(soon(t), n.target)
 	require.Equal(t, ModeConfigured, o.Mode)

@@ -325,3 +325,6 @@ func (p *loadedPatch) documentSpot(id string) spot {
 	}
 	return p.firstSpot()
 }
+
+var errSOPSPatch = errors.New("the patch is encrypted with SOPS; decrypt it outside the repository with 'sops decrypt', " +
+	"encrypt the result with 'ichor secrets seal', and list the .age file instead")

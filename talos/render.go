@@ -285,7 +285,7 @@ func (r *renderer) generate() (config.Provider, error) {
 	if err != nil {
 		return nil, at(r.cluster.Source, "spec.contract", err)
 	}
-	if contract.MultidocKubernetesConfigSupported() && r.bundle.secrets.Secrets.AESCBCEncryptionSecret != "" {
+	if contract.MultidocKubernetesConfigSupported() && r.bundle.Secrets().Secrets.AESCBCEncryptionSecret != "" {
 		// The machinery would declare the key as a secretbox key, which cannot decrypt existing Secrets.
 		return nil, at(r.cluster.Source, "spec.contract", errors.New("a secrets bundle with an AES-CBC key needs the contract that the cluster was created with"))
 	}
@@ -298,7 +298,7 @@ func (r *renderer) generate() (config.Provider, error) {
 		return nil, at(r.machine.Source, "spec.role", err)
 	}
 	options := []generate.Option{
-		generate.WithSecretsBundle(r.bundle.secrets),
+		generate.WithSecretsBundle(r.bundle.Secrets()),
 		generate.WithVersionContract(contract),
 		generate.WithInstallImage(r.target().Image),
 		generate.WithAllowSchedulingOnControlPlanes(kind == machine.TypeControlPlane && spec.ControlPlanesSchedulable()),
@@ -366,8 +366,8 @@ func (r *renderer) declareHostname(provider config.Provider) (config.Provider, e
 func (r *renderer) finish(d *draft) {
 	r.registerWithTaints(d)
 	dropUnusedInstall(d)
-	if t := r.bundle.transition; t != nil && len(t.trusted()) > 1 {
-		t.write(d)
+	if len(r.bundle.TrustedCAs()) > 1 {
+		writeCAs(d, r.bundle)
 	}
 	c := d.main()
 	if host := r.machine.Spec.Host(); !slices.Contains(c.MachineConfig.MachineCertSANs, host) {

@@ -79,7 +79,7 @@ func (r *renderer) keepSection(d *draft, section moves.Section) error {
 	}
 	switch section.Path {
 	case "cluster.discovery":
-		kept.ClusterConfig.ClusterID, kept.ClusterConfig.ClusterSecret = r.bundle.secrets.Cluster.ID, r.bundle.secrets.Cluster.Secret
+		kept.ClusterConfig.ClusterID, kept.ClusterConfig.ClusterSecret = r.bundle.Secrets().Cluster.ID, r.bundle.Secrets().Cluster.Secret
 	case "machine.install":
 		kept.MachineConfig.MachineInstall.InstallImage = r.target().Image
 		if err := r.installSettings(kept.MachineConfig.MachineInstall); err != nil {

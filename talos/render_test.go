@@ -129,7 +129,7 @@ func TestAWorkersConfigHoldsNoKeyOfTheCluster(t *testing.T) {
 	worker := testMachine("w-1")
 	worker.Spec.Role = schema.RoleWorker
 	rendered := render(t, testCluster(), worker, RenderOptions{})
-	inside := testBundle().secrets
+	inside := testBundle().Secrets()
 	for _, secret := range []string{inside.Secrets.SecretboxEncryptionSecret, string(inside.Certs.OS.Key), string(inside.Certs.K8s.Key)} {
 		require.NotContains(t, string(rendered.Bytes), secret)
 	}
@@ -445,7 +445,7 @@ func FuzzRenderAPatch(f *testing.F) {
 			return
 		}
 		raw := rendered.Config.RawV1Alpha1()
-		if raw.ClusterConfig.ClusterID != testBundle().ClusterID() || raw.MachineConfig.MachineToken != testBundle().secrets.TrustdInfo.Token {
+		if raw.ClusterConfig.ClusterID != testBundle().ClusterID() || raw.MachineConfig.MachineToken != testBundle().Secrets().TrustdInfo.Token {
 			t.Fatal("a patch changed what the bundle owns")
 		}
 	})

@@ -160,6 +160,26 @@ func (t transition) trusted() []*Bundle {
 	return [...][]*Bundle{{t.old}, {t.old, t.next}, {t.next, t.old}, {t.next}}[t.stage]
 }
 
+// TrustedCAs returns the rotated CAs that a config has at the bundle's stage, the issuing one first. It
+// returns nil without a rotation.
+func (b *Bundle) TrustedCAs() (cas []*siderox509.PEMEncodedCertificateAndKey) {
+	if b.transition == nil {
+		return nil
+	}
+	for _, trusted := range b.transition.trusted() {
+		cas = append(cas, trusted.ca(b.transition.Authority))
+	}
+	return cas
+}
+
+// Sides returns the two bundles of a rotation. Both are nil without one.
+func (b *Bundle) Sides() (old, next *Bundle) {
+	if b == nil || b.transition == nil {
+		return nil, nil
+	}
+	return b.transition.old, b.transition.next
+}
+
 // issuers returns a bundle for each CA that may have issued a server's certificate.
 func (b *Bundle) issuers(a Authority) []*Bundle {
 	if t := b.transition; t != nil && t.Authority == a {

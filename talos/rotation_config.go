@@ -48,30 +48,30 @@ func (r Rotation) StageOf(provider config.Provider) (CAStage, bool) {
 
 // SetCAs returns a config with the CAs of the bundle's stage and no other change. The result has
 // the same limits as that of [SetImage].
-func (b *Bundle) SetCAs(provider config.Provider) (*Rendered, error) {
-	if b.transition == nil {
+func SetCAs(provider config.Provider, b *Bundle) (*Rendered, error) {
+	if b.TrustedCAs() == nil {
 		return nil, errors.New("there is no next secrets bundle")
 	}
 	return rewrite(provider, func(d *draft) error {
-		b.transition.write(d)
+		writeCAs(d, b)
 		return nil
 	})
 }
 
-// write sets the CAs of the stage. Workers get no keys.
-func (t transition) write(d *draft) {
-	c, trusted := d.main(), t.trusted()
+// writeCAs sets the CAs of a bundle's stage. Workers get no keys.
+func writeCAs(d *draft, b *Bundle) {
+	c, trusted := d.main(), b.TrustedCAs()
 	controlPlane := c.Machine().Type().IsControlPlane()
-	issuing := &siderox509.PEMEncodedCertificateAndKey{Crt: trusted[0].ca(t.Authority).Crt}
+	issuing := &siderox509.PEMEncodedCertificateAndKey{Crt: trusted[0].Crt}
 	if controlPlane {
-		issuing.Key = trusted[0].ca(t.Authority).Key
+		issuing.Key = trusted[0].Key
 	}
 	var accepted []*siderox509.PEMEncodedCertificate
 	for _, other := range trusted[1:] {
-		accepted = append(accepted, &siderox509.PEMEncodedCertificate{Crt: other.ca(t.Authority).Crt})
+		accepted = append(accepted, &siderox509.PEMEncodedCertificate{Crt: other.Crt})
 	}
 	switch document := documentOf[*k8sconfig.KubeAPIServerCAConfigV1Alpha1](d); {
-	case t.Authority == AuthorityTalos:
+	case b.Rotation().Authority == AuthorityTalos:
 		c.MachineConfig.MachineCA, c.MachineConfig.MachineAcceptedCAs = issuing, accepted
 	case document == nil:
 		c.ClusterConfig.ClusterCA, c.ClusterConfig.ClusterAcceptedCAs = issuing, accepted

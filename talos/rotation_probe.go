@@ -13,25 +13,26 @@ import (
 // with a client certificate from each CA. Existing connections prove nothing, because they survive
 // a change of CA. The server is the Talos API or, for the Kubernetes CA, the API server at apiPort.
 func (c *Client) ProbeCAs(ctx context.Context, target Target, apiPort int) (CAStage, error) {
-	if c.bundle == nil || c.bundle.transition == nil {
+	old, next := c.bundle.Sides()
+	if next == nil {
 		return CAOld, errors.New("there is no next secrets bundle")
 	}
-	t, servesNew := c.bundle.transition, true
+	servesNew := true
 	accepts := func(client *Bundle) (bool, error) {
 		choose := func(server *Bundle) *Bundle {
-			servesNew = servesNew && server == t.next
+			servesNew = servesNew && server == next
 			return client
 		}
-		if t.Authority == AuthorityTalos {
+		if c.bundle.Rotation().Authority == AuthorityTalos {
 			return c.talosAccepts(ctx, target, choose)
 		}
 		return c.kubernetesAccepts(ctx, net.JoinHostPort(target.Host(), strconv.Itoa(apiPort)), choose)
 	}
-	acceptsOld, err := accepts(t.old)
+	acceptsOld, err := accepts(old)
 	if err != nil {
 		return CAOld, err
 	}
-	acceptsNew, err := accepts(t.next)
+	acceptsNew, err := accepts(next)
 	switch {
 	case err != nil || !acceptsNew:
 		return CAOld, err

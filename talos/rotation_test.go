@@ -45,7 +45,7 @@ func TestWithNext_AllowsOnlyOneNewCA(t *testing.T) {
 		"these CAs: etcd, os":       changed(func(b *Bundle) { b.secrets.Certs.Etcd = other.secrets.Certs.Etcd }),
 		"a token or key":            changed(func(b *Bundle) { b.secrets.TrustdInfo = other.secrets.TrustdInfo }),
 		"besides the Talos CA":      changed(func(b *Bundle) { b.secrets.Certs.K8sServiceAccount = other.secrets.Certs.K8sServiceAccount }),
-		"has the old key":           changed(func(b *Bundle) { b.secrets.Certs.OS.Key = testBundle().secrets.Certs.OS.Key }),
+		"has the old key":           changed(func(b *Bundle) { b.secrets.Certs.OS.Key = testBundle().Secrets().Certs.OS.Key }),
 	} {
 		_, err := testBundle().WithNext(bundle)
 		require.ErrorContains(t, err, want)
@@ -69,7 +69,7 @@ func TestSetCAs_MatchesRender(t *testing.T) {
 					}
 					active := render(testBundle())
 					for stage := CAOld; stage <= CADrop; stage++ {
-						edited, err := both.At(stage).SetCAs(active.Config)
+						edited, err := SetCAs(active.Config, both.At(stage))
 						require.NoError(t, err)
 						require.Equal(t, render(both.At(stage)).Digest, edited.Digest, stage)
 						at, known := both.Rotation().StageOf(edited.Config)

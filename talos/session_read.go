@@ -312,13 +312,10 @@ func (s *Session) etcdData(ctx context.Context, stage string) (fact.Fact, error)
 }
 
 func factOf(yes bool, err error) fact.Fact {
-	switch {
-	case err != nil:
+	if err != nil {
 		return fact.Unknown
-	case yes:
-		return fact.Yes
 	}
-	return fact.No
+	return fact.Of(yes)
 }
 
 // dataStage says whether "no such file" can be believed in that stage.

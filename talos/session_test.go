@@ -199,7 +199,7 @@ func TestAReplyOfSeveralMachinesIsRefused(t *testing.T) {
 
 func TestTalosWordsThatMayQuoteAConfigDoNotLeave(t *testing.T) {
 	n := configuredNode(t)
-	secret := testBundle().secrets.Cluster.Secret
+	secret := testBundle().Secrets().Cluster.Secret
 	n.apply = func(*machineapi.ApplyConfigurationRequest) (*machineapi.ApplyConfigurationResponse, error) {
 		return nil, status.Error(codes.InvalidArgument, "this config change can't be applied in immediate mode\ndiff:\n--- a\n+++ b\n-  content: canary-content\n+  x: "+secret)
 	}

@@ -175,7 +175,7 @@ func IsSystemData(label string) bool {
 
 func matching(choice talos.DiskChoice, disks []talos.Disk) (found []talos.Disk, err error) {
 	for _, disk := range disks {
-		matches, err := choice.Matches(disk)
+		matches, err := choice.Matches(disk.Spec())
 		if err != nil {
 			return nil, err
 		}
@@ -194,6 +194,6 @@ func paths(disks []talos.Disk) []string {
 
 // Rejects reports whether a config selects an install disk, and not this one.
 func Rejects(choice talos.DiskChoice, disk talos.Disk) bool {
-	matches, _ := choice.Matches(disk)
+	matches, _ := choice.Matches(disk.Spec())
 	return choice.Name != "" && !matches
 }

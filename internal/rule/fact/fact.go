@@ -11,6 +11,14 @@ const (
 	Yes
 )
 
+// Of returns Yes or No.
+func Of(yes bool) Fact {
+	if yes {
+		return Yes
+	}
+	return No
+}
+
 func (f Fact) String() string { return f.said("yes", "no") }
 
 // Presence says of data what a fact says of it.

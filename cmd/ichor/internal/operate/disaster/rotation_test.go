@@ -27,8 +27,8 @@ func TestStageOfSurvivors_PrefersControlPlanes(t *testing.T) {
 	both, err := current.WithNext(next)
 	require.NoError(t, err)
 	at := func(stage talos.CAStage) talos.Observation {
-		rendered, err := both.At(stage).SetCAs(container.NewV1Alpha1(&v1alpha1.Config{
-			ConfigVersion: "v1alpha1", MachineConfig: &v1alpha1.MachineConfig{MachineType: "worker"}, ClusterConfig: &v1alpha1.ClusterConfig{}}))
+		rendered, err := talos.SetCAs(container.NewV1Alpha1(&v1alpha1.Config{
+			ConfigVersion: "v1alpha1", MachineConfig: &v1alpha1.MachineConfig{MachineType: "worker"}, ClusterConfig: &v1alpha1.ClusterConfig{}}), both.At(stage))
 		require.NoError(t, err)
 		return talos.Observation{Mode: talos.ModeConfigured, Active: rendered.Config}
 	}
