@@ -3,6 +3,8 @@ package statefile
 import (
 	"bytes"
 	"context"
+	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
@@ -176,7 +178,7 @@ func (s *folderStore) Get(ctx context.Context, key, known string) (*Object, erro
 	if err != nil {
 		return nil, fmt.Errorf("reading %s: %w", s.name(key), err)
 	}
-	etag := hashOf(data)
+	etag := etagOf(data)
 	if etag == known {
 		return nil, fmt.Errorf("reading %s: %w", s.name(key), ErrUnchanged)
 	}
@@ -228,7 +230,7 @@ func (s *folderStore) Put(ctx context.Context, key string, data []byte, cond If)
 	if err := s.replace(key, bytes.NewReader(data)); err != nil {
 		return "", fmt.Errorf("writing %s: %w", s.name(key), err)
 	}
-	return hashOf(data), nil
+	return etagOf(data), nil
 }
 
 // meets says whether the condition holds, under the write lock.
@@ -245,7 +247,7 @@ func (s *folderStore) meets(key string, cond If) error {
 		return fmt.Errorf("%w (it was deleted)", ErrConflict)
 	case err != nil:
 		return err
-	case cond.absent || hashOf(data) != cond.etag:
+	case cond.absent || etagOf(data) != cond.etag:
 		return ErrConflict
 	}
 	return nil
@@ -462,4 +464,9 @@ func machineID() string {
 		return ""
 	}
 	return id
+}
+
+func etagOf(content []byte) string {
+	sum := sha256.Sum256(content)
+	return hex.EncodeToString(sum[:])
 }

@@ -13,7 +13,7 @@ import (
 	"ichor.maesh.dev/internal/helper/xslices"
 )
 
-// errEnough ends a listing early.
+// errEnough ends a listing early, if its callback returns it.
 var errEnough = errors.New("enough")
 
 // Clusters returns the sorted names of the clusters that have a state in store. It does not read

@@ -27,6 +27,9 @@ const (
 // probeTries bounds how often the probe starts again because another agent probes at the same time.
 const probeTries = 8
 
+// probeVersion is the version of the probe's record.
+const probeVersion = 1
+
 // ProbeResult describes the observed behavior of a store.
 type ProbeResult struct {
 	// Conditional reports whether the store enforces write conditions.
@@ -225,7 +228,7 @@ func (p *probe) remove(ctx context.Context) error {
 }
 
 func (p *probe) put(ctx context.Context, key string, cond If) (data []byte, etag string, err error) {
-	data, err = json.Marshal(probeRecord{SchemaVersion: SchemaVersion, Nonce: NewNonce()})
+	data, err = json.Marshal(probeRecord{SchemaVersion: probeVersion, Nonce: NewNonce()})
 	if err != nil {
 		return nil, "", err
 	}
