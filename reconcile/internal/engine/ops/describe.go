@@ -85,9 +85,9 @@ func describe(cluster core.Cluster, state *statefile.State, op *schema.TalosOper
 	}
 	d.confirmed()
 	d.others()
-	switch proc, found := procedures()[keyOf(op.Spec.Type())]; {
-	case found:
-		proc.describe(d)
+	switch write := describers[subjectOf(op.Spec.Type())]; {
+	case write != nil:
+		write(d)
 		d.bootEntries()
 		d.closedPorts()
 	case op.Spec.Resume != nil:

@@ -55,8 +55,6 @@ type Procedure struct {
 	late func(Situation) diag.Message
 	// obsolete, if set, returns why a paused operation can no longer be resumed, or diag.None.
 	obsolete func(Situation) diag.Message
-	// describe writes the plan that is shown before signing.
-	describe func(*description)
 	// lock is set if the operation holds the cluster lock throughout. It comes from package activity.
 	lock bool
 	// pausable, if set, reports whether a signed pause may stop the operation now. The default is

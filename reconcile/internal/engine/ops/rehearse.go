@@ -48,7 +48,7 @@ func (d *description) rehearse(m *schema.TalosMachine) {
 func Refuses(cluster core.Cluster, state *statefile.State, now time.Time, node schema.NodeOperation) bool {
 	spec := schema.OperationSpec{Kind: schema.OperationNode, CreatedAt: now, Node: &node}
 	d := &description{cluster: cluster, state: state, spec: spec}
-	procedures()[keyOf(spec.Type())].describe(d)
+	describers[subjectOf(spec.Type())](d)
 	d.bootEntries()
 	return len(d.plan.Blockers) > 0
 }

@@ -14,8 +14,6 @@ type operationKey struct {
 	action string
 }
 
-func keyOf(t schema.OperationType) operationKey { return operationKey{t.Kind, t.Action} }
-
 // procedureFor returns the procedure of an operation. Pause, resume and cancel have none, because
 // they only change another operation.
 func procedureFor(spec schema.OperationSpec) (Procedure, bool) {
@@ -33,29 +31,29 @@ func procedureOf(op *statefile.OperationState) Procedure {
 	return procedures()[operationKey{schema.OperationKind(op.Kind), op.Action}]
 }
 
-// procedures registers every operation. It is a function because describing a restore runs a
-// decision, which would make the initialization of a variable cyclic.
+// procedures registers every operation. It is a function because a restore runs other
+// operations, which would make the initialization of a variable cyclic.
 func procedures() map[operationKey]Procedure {
 	node := func(action string) operationKey { return operationKey{schema.OperationNode, action} }
 	return map[operationKey]Procedure{
-		{kind: schema.OperationAdopt}:        {check: refuseAdopt, next: nextAdopt, describe: describeAdopt},
-		{kind: schema.OperationAdoptCluster}: {check: refuseAdoptCluster, next: nextAdoptCluster, describe: describeAdoptCluster},
-		{kind: schema.OperationBootstrap}:    {check: refuseSignedBootstrap, next: nextSignedBootstrap, late: bootstrapDone, describe: describeBootstrap},
-		{kind: schema.OperationCARotation}:   {check: checkRotation, next: nextRotation, describe: describeRotation, pausable: betweenMachines, cancellable: cancelRotation},
-		{kind: schema.OperationEtcdBackup}:   {decline: declineWhileOff, check: refuseBackup, next: nextSignedBackup, late: lateBackup, describe: describeBackup},
-		{kind: schema.OperationEtcdRestore}:  {check: RefuseRestore, next: NextRestore, describe: describeRestore, cancellable: cancelRestore, exclusive: runRestore},
-		{kind: schema.OperationShutdown}:     {decline: declineWhileOff, check: checkClusterShutdown, next: nextClusterShutdown, describe: describeClusterShutdown, pausable: always, cancellable: cancelClusterShutdown, exclusive: runClusterShutdown},
-		node(schema.ActionEtcdDefrag):        {check: refuseDefragment, next: nextDefragment, describe: onNode(describeDefragment)},
-		node(schema.ActionEtcdDisarm):        {check: refuseDisarm, next: nextDisarm, describe: onNode(describeDisarm)},
-		node(schema.ActionEtcdRejoin):        {check: refuseRejoin, next: nextRejoin, late: lateRejoin, describe: onNode(describeRejoin)},
-		node(schema.ActionEtcdForfeit):       {check: refuseForfeit, next: nextForfeit, describe: onNode(describeForfeit)},
-		node(schema.ActionReboot):            {check: refuseReboot, next: nextReboot, late: lateReboot, describe: onNode(describeReboot)},
-		node(schema.ActionReclaim):           {check: checkReclaim, next: nextReclaim, late: lateReclaim, describe: describeReclaim},
-		node(schema.ActionRemove):            {check: RefuseRemove, next: NextRemove, describe: onNode(describeRemove)},
-		node(schema.ActionRestartService):    {check: refuseRestartService, next: nextRestartService, describe: onNode(describeRestartService)},
-		node(schema.ActionRetry):             {decline: declineRetry, check: checkRetry, next: nextRetry, describe: describeRetry},
-		node(schema.ActionUpgrade):           {check: checkUpgrade, next: nextUpgrade, late: lateUpgrade, obsolete: obsoleteUpgrade, describe: onNode(describeUpgrade), pausable: beforeInstall},
-		node(schema.ActionShutdown):          {check: refuseShutdown, next: nextShutdown, describe: onNode(describeShutdown)},
+		{kind: schema.OperationAdopt}:        {check: refuseAdopt, next: nextAdopt},
+		{kind: schema.OperationAdoptCluster}: {check: refuseAdoptCluster, next: nextAdoptCluster},
+		{kind: schema.OperationBootstrap}:    {check: refuseSignedBootstrap, next: nextSignedBootstrap, late: bootstrapDone},
+		{kind: schema.OperationCARotation}:   {check: checkRotation, next: nextRotation, pausable: betweenMachines, cancellable: cancelRotation},
+		{kind: schema.OperationEtcdBackup}:   {decline: declineWhileOff, check: refuseBackup, next: nextSignedBackup, late: lateBackup},
+		{kind: schema.OperationEtcdRestore}:  {check: RefuseRestore, next: NextRestore, cancellable: cancelRestore, exclusive: runRestore},
+		{kind: schema.OperationShutdown}:     {decline: declineWhileOff, check: checkClusterShutdown, next: nextClusterShutdown, pausable: always, cancellable: cancelClusterShutdown, exclusive: runClusterShutdown},
+		node(schema.ActionEtcdDefrag):        {check: refuseDefragment, next: nextDefragment},
+		node(schema.ActionEtcdDisarm):        {check: refuseDisarm, next: nextDisarm},
+		node(schema.ActionEtcdRejoin):        {check: refuseRejoin, next: nextRejoin, late: lateRejoin},
+		node(schema.ActionEtcdForfeit):       {check: refuseForfeit, next: nextForfeit},
+		node(schema.ActionReboot):            {check: refuseReboot, next: nextReboot, late: lateReboot},
+		node(schema.ActionReclaim):           {check: checkReclaim, next: nextReclaim, late: lateReclaim},
+		node(schema.ActionRemove):            {check: RefuseRemove, next: NextRemove},
+		node(schema.ActionRestartService):    {check: refuseRestartService, next: nextRestartService},
+		node(schema.ActionRetry):             {decline: declineRetry, check: checkRetry, next: nextRetry},
+		node(schema.ActionUpgrade):           {check: checkUpgrade, next: nextUpgrade, late: lateUpgrade, obsolete: obsoleteUpgrade, pausable: beforeInstall},
+		node(schema.ActionShutdown):          {check: refuseShutdown, next: nextShutdown},
 	}
 }
 

@@ -14,7 +14,7 @@ func TestProcedures_MatchSchema(t *testing.T) {
 	var want []operationKey
 	for _, typ := range schema.OperationTypes() {
 		if typ.Target != schema.TargetOperation {
-			want = append(want, keyOf(typ))
+			want = append(want, operationKey{typ.Kind, typ.Action})
 		}
 	}
 	require.ElementsMatch(t, want, slices.Collect(maps.Keys(procedures())))
