@@ -44,7 +44,10 @@ func (a *app) withTypedFlags(step remedy.Step) remedy.Step {
 
 // typedFor returns those of the typed flags that another command accepts and lacks.
 func (a *app) typedFor(args []string) (flags []string) {
-	next, _, _ := (&app{terminal: a.terminal, getenv: a.getenv}).rootCommand().Find(args) // An unknown command has none of the flags.
+	if len(a.typed) == 0 {
+		return nil
+	}
+	next, _, _ := a.commandTree().Find(args) // An unknown command has none of the flags.
 	for _, name := range slices.Sorted(maps.Keys(a.typed)) {
 		if next.Flags().Lookup(name) == nil || slices.Contains(args, "--"+name) {
 			continue

@@ -25,6 +25,8 @@ type app struct {
 	releaseSignals func()
 	// rules compiles the built-in rules; validate.NewForOnce unless it is given.
 	rules func() (*validate.Engine, error)
+	// commandTree builds all commands anew, to find the flags of another one.
+	commandTree func() *cobra.Command
 	// configured lists the flags that the config file set.
 	configured []string
 	// ignoresConfig is set if the config file is for another fleet than the flags select.
@@ -89,6 +91,7 @@ func (a *app) execute(ctx context.Context, args []string) int {
 }
 
 func (a *app) rootCommand() *cobra.Command {
+	a.commandTree = func() *cobra.Command { return (&app{terminal: a.terminal, getenv: a.getenv}).rootCommand() }
 	root := &cobra.Command{
 		Use:   "ichor",
 		Short: "Manage Talos Linux clusters from a Git repository",
