@@ -2,7 +2,7 @@ package main
 
 import "github.com/spf13/cobra"
 
-func (a *app) backupCommand() *cobra.Command {
+func (a *app) backupCommand(now *cobra.Command) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "backup",
 		Short: "Take, list, download, upload, verify and test etcd snapshots",
@@ -12,6 +12,6 @@ without an agent, a cluster or a state.
 They find the bucket in a checkout (--fleet, --cluster, --backup) or in flags (--from, --bundle). If
 the backup has no credentials, they use the AWS_* variables.`,
 	}
-	cmd.AddCommand(a.backupListCommand(), a.backupNowCommand(), a.backupGetCommand(), a.backupPutCommand(), a.backupVerifyCommand(), a.backupDrillCommand())
+	cmd.AddCommand(a.backupListCommand(), now, a.backupGetCommand(), a.backupPutCommand(), a.backupVerifyCommand(), a.backupDrillCommand())
 	return cmd
 }

@@ -140,7 +140,9 @@ func (f *discoverFlags) scan() discovery.Scan {
 // askAll asks every address and gives the machines in maintenance mode, in the order of their addresses.
 func (a *app) askAll(ctx context.Context, f *discoverFlags, list []addresses.Address) ([]discoveredMachine, error) {
 	scan := f.scan()
-	scan.Progress = a.reportProgress
+	scan.Progress = func(done <-chan struct{}, asked *atomic.Int64, all int, again string) <-chan struct{} {
+		return a.reportProgress(done, asked, all, again)
+	}
 	answers, once, err := scan.AskTwice(ctx, list, func(address string) discovery.Probe { return discovery.Ask(ctx, a.clock, f.timeout, address) })
 	if err != nil {
 		return nil, err

@@ -181,3 +181,6 @@ func (r *recoveryReport) result(p *disaster.Proposal, ended *recovery.Marker) er
 	fmt.Fprintln(r.out, "Without an agent, run 'ichor apply', or 'ichor cluster adopt CLUSTER --follow' if the state was lost")
 	return nil
 }
+
+// clean also removes secrets, unlike that of the terminal, because this command prints what nodes report.
+func (r *recoveryReport) clean(text string) string { return r.source.Scrubber.Text(text) }

@@ -182,7 +182,7 @@ func (a *app) commands() []*cobra.Command {
 		a.applyCommand(),
 		a.approveCommand(),
 		a.auditCommand(),
-		a.backupCommand(),
+		a.backupCommand(a.backupNowCommand()),
 		a.checkCommand(),
 		a.clusterCommand(),
 		a.configCommand(),

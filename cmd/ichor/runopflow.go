@@ -222,3 +222,6 @@ func (r *runOpRun) askName(ctx context.Context, name string) error {
 	}
 	return nil
 }
+
+// clean also removes secrets, unlike that of the terminal, because this command prints what nodes report.
+func (r *runOpRun) clean(text string) string { return r.scrubber.Text(text) }

@@ -19,6 +19,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/screen"
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/secret/scrub"
+	"ichor.maesh.dev/talos"
 )
 
 type uiFlags struct {
@@ -89,7 +90,8 @@ func (a *app) runUI(ctx context.Context, f *uiFlags) error {
 	config := operator.Config{
 		Address: f.listen, Announce: a.announceLogin(), Store: store, IdentityFiles: f.state.identities,
 		Workspace: f.workspace.WorkspaceOptions, Branch: f.branch, AllowedSigners: f.signers.load,
-		Approver: a.userName(ctx, f.workspace.Repo), Observe: a.observeCandidate, Rules: sync.OnceValues(a.engine),
+		Approver: a.userName(ctx, f.workspace.Repo), Rules: sync.OnceValues(a.engine),
+		Observe:    func(ctx context.Context, address string) talos.Observation { return a.observeCandidate(ctx, address) },
 		Foreground: uiForeground{a, f, store, scrubber, openCheckout}, Kubeconfig: a.downloadKubeconfig(f), Support: a.downloadSupport(f),
 		Scrubber: scrubber, Clock: a.clock, Log: slog.New(scrubber.Handler(slog.NewTextHandler(screen.Verbatim(a.err), nil))), Version: readVersion().Version,
 	}
