@@ -54,6 +54,9 @@ func (b *bench) holdLease() statefile.LeaseStatus {
 	b.t.Helper()
 	lease, err := statefile.NewLease(b.store, statefile.LeaseOptions{Holder: "a3f1", Clocks: clocksAtNoon{}})
 	require.NoError(b.t, err)
+	lease.PublishProgress(func() statefile.ShardProgress {
+		return statefile.ShardProgress{Clusters: map[string]statefile.Progress{"prod": {Current: true}}}
+	})
 	_, err = lease.Tick(b.t.Context())
 	require.NoError(b.t, err)
 	return lease.Status()

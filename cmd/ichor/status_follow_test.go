@@ -25,16 +25,23 @@ func (m manualTicks) NewTicker(time.Duration) clock.Ticker { return m }
 func (m manualTicks) C() <-chan time.Time                  { return m.ticks }
 func (m manualTicks) Stop()                                {}
 
+// heartbeat stores the lease and the progress of an agent that last confirmed prod at a time.
+func (b *stateBench) heartbeat(at time.Time) {
+	lease := fmt.Sprintf(`{"schemaVersion":1,"shard":0,"holder":"a","token":1,"generation":1,"nonce":"n","renewedAt":%q}`, at.Format(time.RFC3339))
+	progress := `{"schemaVersion":1,"token":1,"clusters":{"prod":{"current":true}}}`
+	for key, data := range map[string]string{"leases/0.json": lease, "leases/0.progress.json": progress} {
+		_, err := b.store.Put(b.t.Context(), key, []byte(data), statefile.IfAbsent())
+		require.NoError(b.t, err)
+	}
+}
+
 func TestStatus_FollowPrintsEachStepOnce(t *testing.T) {
 	b := newStateBench(t)
 	agent := b.agent()
 	steps := []string{"Talos: 2 of 5 upgraded; draining w-1", "Talos: 3 of 5 upgraded; draining w-2"}
 	require.NoError(t, agent.Create(t.Context(), &statefile.State{Cluster: statefile.ClusterIdentity{Name: "prod"},
 		Ready: statefile.Condition{Reason: "Upgrading", Message: steps[0]}}))
-	lease := fmt.Sprintf(`{"schemaVersion":1,"shard":0,"holder":"a","token":1,"generation":1,"nonce":"n","renewedAt":%q}`,
-		time.Now().Format(time.RFC3339))
-	_, err := b.store.Put(t.Context(), "leases/0.json", []byte(lease), statefile.IfAbsent())
-	require.NoError(t, err)
+	b.heartbeat(time.Now())
 
 	var out, stderr bytes.Buffer
 	manual := manualTicks{ticks: make(chan time.Time)}
@@ -67,10 +74,7 @@ func TestStatus_FollowPrintsEachStepOnce(t *testing.T) {
 func TestStatus_WaitReportsStoppedAgentAndInterruption(t *testing.T) {
 	b := newStateBench(t)
 	require.NoError(t, b.agent().Create(t.Context(), &statefile.State{Cluster: statefile.ClusterIdentity{Name: "prod"}, Ready: statefile.Condition{Reason: "Upgrading"}}))
-	lease := fmt.Sprintf(`{"schemaVersion":1,"shard":0,"holder":"a","token":1,"generation":1,"nonce":"n","renewedAt":%q}`,
-		time.Now().Add(-2*time.Minute).Format(time.RFC3339))
-	_, err := b.store.Put(t.Context(), "leases/0.json", []byte(lease), statefile.IfAbsent())
-	require.NoError(t, err)
+	b.heartbeat(time.Now().Add(-2*time.Minute))
 
 	var out, stderr bytes.Buffer
 	manual := manualTicks{ticks: make(chan time.Time)}
@@ -97,9 +101,7 @@ func TestStatus_WaitSaysHowToEndAPause(t *testing.T) {
 	paused.Revision.Observed = "4f2d0b8"
 	paused.Revision.Applied = "4f2d0b8"
 	require.NoError(t, b.agent().Create(t.Context(), paused))
-	lease := fmt.Sprintf(`{"schemaVersion":1,"shard":0,"holder":"a","token":1,"generation":1,"nonce":"n","renewedAt":%q}`, time.Now().Format(time.RFC3339))
-	_, err := b.store.Put(t.Context(), "leases/0.json", []byte(lease), statefile.IfAbsent())
-	require.NoError(t, err)
+	b.heartbeat(time.Now())
 
 	var out, stderr bytes.Buffer
 	a := &app{terminal: &terminal{in: strings.NewReader(""), out: &out, err: &stderr}, clock: clock.RealClock{}, getenv: func(string) string { return "" }}

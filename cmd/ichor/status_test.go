@@ -27,10 +27,7 @@ func TestStatus_Text(t *testing.T) {
 			Conditions: []statefile.Condition{{Type: "UpgradePending", Status: true, Message: name + " runs v1.13.5"}, {Type: "NotInEffect", Message: "over"}}}
 	}
 	require.NoError(t, b.agent().Create(t.Context(), state))
-	lease := fmt.Sprintf(`{"schemaVersion":1,"shard":0,"holder":"a","token":1,"generation":1,"nonce":"n","renewedAt":%q}`,
-		time.Now().Add(-2*time.Hour).Format(time.RFC3339))
-	require.NoError(t, os.MkdirAll(filepath.Join(b.state, "leases"), 0o700))
-	require.NoError(t, os.WriteFile(filepath.Join(b.state, "leases/0.json"), []byte(lease), 0o600))
+	b.heartbeat(time.Now().Add(-2 * time.Hour))
 
 	code, out, _ := b.run("status", "--state", "file://"+b.state)
 	require.Equal(t, exitNo, code, out)
