@@ -25,7 +25,6 @@ func busyMetrics(t *testing.T) string {
 		m.Managed, m.MemberID = true, "1"
 	}
 	c.State.Machines["w-1"].Unhealthy, c.State.Machines["w-1"].Ready.Reason = &statefile.Unhealthy{}, "UpgradeStopped"
-	c.State.Machines["w-1"].Conditions = []statefile.Condition{{Type: "Down", Status: true, Reason: "NotReady"}}
 	return b.get("/metrics").Body.String()
 }
 

@@ -200,9 +200,6 @@ func failing(name string) reconcile.ClusterStatus {
 		"clusters/" + name + "/cluster.yaml:9: controlPlane.count must be odd (count-odd)",
 	}}
 	setStatus(&c.Machines[2], "Unreachable", "cp-3 is unreachable at 10.0.0.13:50000: connection refused")
-	down := c.Machines[2].Conditions[0]
-	down.Type, down.Status = "Down", true
-	c.Machines[2].Conditions = append(c.Machines[2].Conditions, down)
 	c.Etcd.Members[2].Healthy = false
 	c.Machines[3].Conditions = append(c.Machines[3].Conditions, statefile.Condition{Type: "UpgradePending", Status: true, Message: "Talos v1.13.7 is desired"})
 	c.Machines[3].Volumes = []statefile.VolumeSummary{

@@ -207,8 +207,23 @@ func isMember(removed bool, why string) bool {
 	return !removed && why != "NotApproved" && why != "Unmanaged" && why != "ControlPlaneOverCap"
 }
 
-// down returns why the machine is down although Ichor did not take it down, or nil.
-func (m MachineStatus) down() *statefile.Condition { return m.condition(core.ConditionDown) }
+// down returns why the machine is down although Ichor did not take it down, or nil. A status that
+// is observed without the state lacks that condition, so it is then derived from the machine's reason.
+func (m MachineStatus) down() *statefile.Condition {
+	if recorded := m.condition(core.ConditionDown); recorded != nil {
+		return recorded
+	}
+	info := reason.Status.Of(m.Reason)
+	if m.Healthy || m.excused || !m.member() || !info.Is(reason.Down) && (!m.Managed || info.Is(reason.Degrades)) {
+		return nil
+	}
+	derived := &statefile.Condition{Reason: "NotReady"}
+	derived.SetMessage(m.Diagnose())
+	if info.Is(reason.Down) {
+		derived.Reason, derived.Since = m.Reason, m.since()
+	}
+	return derived
+}
 
 func (m MachineStatus) condition(kind string) *statefile.Condition {
 	conditions := m.otherConditions()

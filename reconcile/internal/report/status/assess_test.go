@@ -11,7 +11,7 @@ import (
 func TestAssess_OnlyMachineIsShutDown(t *testing.T) {
 	c := ClusterStatus{
 		Reason:     "MachinesNotReady",
-		Machines:   []MachineStatus{{Name: "cp-1", Reason: "ShutDown", Managed: true, EtcdMember: "1"}},
+		Machines:   []MachineStatus{{Name: "cp-1", Reason: "ShutDown", Managed: true, EtcdMember: "1", excused: true}},
 		Operations: []OperationStatus{{Target: "cp-1", Phase: string(statefile.OperationShutDown)}},
 	}
 	c.Assess()

@@ -15,7 +15,7 @@ import (
 func (c *ClusterStatus) downMachines() (list []Problem) {
 	for _, m := range c.Machines {
 		down := m.down()
-		if down == nil {
+		if down == nil || c.Reason == "Restoring" && m.condition(core.ConditionDown) == nil {
 			continue
 		}
 		info := reason.Status.Of(down.Reason)

@@ -198,8 +198,8 @@ type MachineStatus struct {
 	Cordoned bool `json:"-"`
 	Work     Work `json:"-"`
 
-	// starting is set during the machine's first install.
-	starting bool
+	// starting is set during the machine's first install, and excused whenever it may be down on purpose.
+	starting, excused bool
 	// rolledBack is set if the machine no longer runs the config that its rollout has sent, or is about to lose it.
 	rolledBack bool
 }
@@ -381,6 +381,7 @@ func machineStatus(s *statefile.State, name string, planned core.Downtime) Machi
 	status.Cordoned, status.Work = cordoned(s, name), workOf(core.FlightOf(s, name))
 	flight := core.FlightOf(s, name)
 	status.rolledBack = flight.Rollback != nil || flight.Rollout != nil && flight.Rollout.Digest != m.ConfigDigest
+	status.excused = status.starting || planned.Explains(name)
 	status.Healthy = isHealthy(s, name)
 	status.HealthUnknown = m.Ready.Reason == "Unmanaged"
 	return status
