@@ -6,8 +6,8 @@ import (
 
 	"github.com/siderolabs/talos/pkg/machinery/config"
 
-	"ichor.maesh.dev/internal/machineconfig/links"
 	"ichor.maesh.dev/internal/rule/fact"
+	"ichor.maesh.dev/talos/links"
 )
 
 // Mode is the mode in which a machine's API runs.

@@ -13,9 +13,9 @@ import (
 	"golang.org/x/mod/semver"
 
 	"ichor.maesh.dev/internal/machineconfig/installation/imagename"
-	"ichor.maesh.dev/internal/machineconfig/links"
 	"ichor.maesh.dev/internal/machineconfig/talosrelease"
 	"ichor.maesh.dev/internal/rule/fact"
+	"ichor.maesh.dev/talos/links"
 )
 
 // readLinks reads the network that a config has to fit.

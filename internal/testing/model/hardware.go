@@ -8,8 +8,8 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/nethelpers"
 	"github.com/siderolabs/talos/pkg/machinery/resources/network"
 
-	"ichor.maesh.dev/internal/machineconfig/links"
 	"ichor.maesh.dev/internal/rule/fact"
+	"ichor.maesh.dev/talos/links"
 )
 
 // No kernel has these settings. RemovedSysctl exists only before Talos 1.14.

@@ -10,7 +10,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/resources/network"
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/machineconfig/links"
+	"ichor.maesh.dev/talos/links"
 )
 
 func machine() *links.Inventory {
