@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"time"
 
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/fleet/teamfile"
@@ -18,6 +19,9 @@ import (
 
 // publishedCommits is how many commits of the branch a status reader can put in order.
 const publishedCommits = 50
+
+// journalTimeout bounds one request for the journal. It excludes describing commits, which can take longer.
+const journalTimeout = 5 * time.Second
 
 // describeBranch publishes the newest commits, so that status readers need no access to Git.
 func (a *Agent) describeBranch(head *gitsource.Revision) {
@@ -119,15 +123,10 @@ func (hk *historyKeeper) record(ctx context.Context) {
 	if !keeps || !hk.writer.owns() || state == nil || !hk.reports.hasObserved() && state.Revision.Refused == nil && state.Ready.Reason != "NoCluster" {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, exitWriteTimeout)
-	defer cancel()
 	err := hk.load(ctx, store)
 	if err == nil {
 		hk.advance(state)
-		if hk.journal.unstored {
-			err = store.StoreJournal(ctx, hk.journal.Journal)
-			hk.journal.unstored = err != nil
-		}
+		err = hk.save(ctx, store)
 	}
 	hk.reports.noteHistoryError(err)
 	if err == nil {
@@ -141,6 +140,8 @@ func (hk *historyKeeper) load(ctx context.Context, store journalStore) error {
 	if hk.journal.epoch == hk.writer.writerEpoch() {
 		return nil
 	}
+	ctx, cancel := context.WithTimeout(ctx, journalTimeout)
+	defer cancel()
 	journal, err := store.LoadJournal(ctx)
 	if _, forged := errors.AsType[*statefile.StateForgedError](err); forged {
 		hk.log.Warn("the history failed authentication, so a new one replaces it", "error", err)
@@ -154,6 +155,17 @@ func (hk *historyKeeper) load(ctx context.Context, store journalStore) error {
 	}
 	hk.journal = historyLog{Journal: journal, epoch: hk.writer.writerEpoch()}
 	return nil
+}
+
+func (hk *historyKeeper) save(ctx context.Context, store journalStore) error {
+	if !hk.journal.unstored {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, journalTimeout)
+	defer cancel()
+	err := store.StoreJournal(ctx, hk.journal.Journal)
+	hk.journal.unstored = err != nil
+	return err
 }
 
 func (hk *historyKeeper) advance(state *statefile.State) {

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/reconcile/internal/report/status"
 	"ichor.maesh.dev/reconcile/internal/revisions"
 	"ichor.maesh.dev/schema"
@@ -20,19 +21,19 @@ const maxOriginSearch = 1000
 func (hk *historyKeeper) newCommits(history []statefile.HistoryEntry, state *statefile.State) (entries []statefile.HistoryEntry) {
 	applied := hk.revision.contents().Revision
 	steps := slices.Concat(hk.missedSteps(history, state), hk.revision.steps())
-	for _, step := range unrecorded(steps, history) {
-		if !step.Touches {
-			continue
-		}
-		if !step.Refused() && hk.filesOf(step.Revision) == "" {
-			continue // A later commit has undone this removal of the cluster, so it would never get a result.
-		}
+	steps = xslices.Filter(unrecorded(steps, history), func(s revisions.Step) bool { return s.Touches })
+	for n, step := range steps {
 		e := statefile.HistoryEntry{Commit: hk.agent.describeCommit(step.Revision), Pull: step.Pull}
-		if step.Refused() {
+		switch {
+		case step.Unchecked:
+			e.CommitOutcome = statefile.CommitOutcome{Result: statefile.ResultSuperseded, Reason: statefile.ReasonNotChecked}
+		case step.Refused():
 			e.CommitOutcome = statefile.CommitOutcome{Result: statefile.ResultFailure, Reason: "RevisionRefused", Message: hk.agent.scrubber.Text(strings.Join(step.Findings, "; "))}
-		} else {
+		case hk.filesOf(step.Revision) == "":
+			continue // A later commit has undone this removal of the cluster, so it would never get a result.
+		default:
 			e.Files = hk.filesOf(step.Revision)
-			e.Changes = hk.describeChanges(step.Base, step.Revision)
+			e.Changes = hk.describeChanges(step, n > 0 && steps[n-1].Unchecked)
 		}
 		entries = append(entries, e)
 	}

@@ -14,7 +14,8 @@ import (
 
 // fatesOf returns what the applied commit has left of each commit that has yet to land.
 func (hk *historyKeeper) fatesOf(history []statefile.HistoryEntry) map[string]status.Fate {
-	applied := xslices.Filter(history, func(e statefile.HistoryEntry) bool { return e.Files != "" })
+	// A commit that was passed over has no fate, but it may have undone another.
+	applied := xslices.Filter(history, func(e statefile.HistoryEntry) bool { return e.Files != "" || e.WasPassedOver() })
 	newest := applied[len(applied)-1]
 	if hk.fatesAt == newest.Hash {
 		return hk.fates
@@ -27,7 +28,7 @@ func (hk *historyKeeper) fatesOf(history []statefile.HistoryEntry) map[string]st
 	}
 	for n := len(applied) - 2; n > 0 && applied[n].Result != statefile.ResultSuccess; n-- {
 		e := applied[n]
-		if !e.LandedAt.IsZero() || e.Result == statefile.ResultObserved {
+		if !e.LandedAt.IsZero() || e.Result == statefile.ResultObserved || e.WasPassedOver() {
 			continue
 		}
 		fate := hk.fateOf(applied[n-1].Hash, e.Hash, newest.Hash)

@@ -13,6 +13,7 @@ import (
 	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/reconcile/internal/report/settingtext"
 	"ichor.maesh.dev/reconcile/internal/report/status"
+	"ichor.maesh.dev/reconcile/internal/revisions"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
@@ -51,7 +52,9 @@ func (hk *historyKeeper) bounded(lines []string) (shown []string, more int) {
 }
 
 // describeChanges returns what a commit has changed since the one that was applied before it.
-func (hk *historyKeeper) describeChanges(base, commit *gitsource.Revision) *statefile.Changes {
+// afterUnchecked is set if that includes the changes of commits that were passed over.
+func (hk *historyKeeper) describeChanges(step revisions.Step, afterUnchecked bool) *statefile.Changes {
+	base, commit := step.Base, step.Revision
 	change := hk.changeBetween(base.Commit, commit.Commit)
 	before, after := hk.agent.history.LoadToCompare(base), hk.agent.history.Load(commit)
 	changes := &statefile.Changes{Machines: plural.List(change.Machines(), maxNamedMachines), Upgrade: hk.describeUpgrade(before, after, change)}
@@ -61,6 +64,9 @@ func (hk *historyKeeper) describeChanges(base, commit *gitsource.Revision) *stat
 	}
 	for _, setting := range change.Management {
 		lines = append(lines, setting+" is changed")
+	}
+	if afterUnchecked {
+		lines = slices.Insert(lines, 0, fmt.Sprintf("together with the other commits since %.12s:", base.Commit))
 	}
 	changes.Settings, changes.More = hk.bounded(lines)
 	return changes

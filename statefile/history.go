@@ -46,6 +46,9 @@ const (
 // ReasonReverted is the reason of a superseded commit that Git has undone before it landed.
 const ReasonReverted = "Reverted"
 
+// ReasonNotChecked is the reason of a superseded commit that an agent with a long backlog has passed over.
+const ReasonNotChecked = "NotChecked"
+
 // CommitOutcome is a result with its cause.
 type CommitOutcome struct {
 	Result  Result `json:"result"`
@@ -55,6 +58,9 @@ type CommitOutcome struct {
 
 // WasReverted reports whether Git has undone the commit before it landed.
 func (o CommitOutcome) WasReverted() bool { return o.Reason == ReasonReverted }
+
+// WasPassedOver reports whether the agent has gone on to a later commit without a verdict on this one.
+func (o CommitOutcome) WasPassedOver() bool { return o.Reason == ReasonNotChecked }
 
 // MaxHistory is how many entries a cluster's history keeps.
 const MaxHistory = 100
@@ -66,7 +72,7 @@ type HistoryEntry struct {
 	CommitOutcome
 	// Upgrade names the target versions of an upgrade. It is empty for a commit.
 	Upgrade string `json:"upgrade,omitempty"`
-	// Files is a digest of the cluster's files. It is empty for an upgrade and for a refused commit.
+	// Files is a digest of the cluster's files. It is empty for an upgrade, and for a commit that was refused or passed over.
 	Files      string    `json:"files,omitempty"`
 	StartedAt  time.Time `json:"startedAt"`
 	FinishedAt time.Time `json:"finishedAt,omitzero"`

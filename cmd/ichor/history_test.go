@@ -41,6 +41,25 @@ func TestHistory(t *testing.T) {
 	require.Contains(t, errText, "commit abababababab failed on cluster prod: RolledBack")
 }
 
+func TestHistory_CommitThatWasPassedOver(t *testing.T) {
+	b := newStateBench(t)
+	commit, applied := statefile.Commit{Hash: strings.Repeat("ab", 20), Subject: "Tune"}, strings.Repeat("cd", 20)
+	agent := b.agent()
+	require.NoError(t, agent.Create(t.Context(), &statefile.State{Cluster: statefile.ClusterIdentity{Name: "prod"},
+		Revision: statefile.RevisionState{Observed: applied, Applied: applied}}))
+	require.NoError(t, agent.StoreHistory(t.Context(), []statefile.HistoryEntry{
+		{Commit: commit, CommitOutcome: statefile.CommitOutcome{Result: statefile.ResultSuperseded, Reason: statefile.ReasonNotChecked}},
+		{Commit: statefile.Commit{Hash: applied}, CommitOutcome: statefile.CommitOutcome{Result: statefile.ResultSuccess}, Files: "1"},
+	}))
+	_, out, _ := b.run("history", "--state", "file://"+b.state)
+	require.Regexp(t, `abababababab +superseded \(NotChecked\) +- +- +- +Tune`, out)
+
+	code, _, errText := b.run("status", "--state", "file://"+b.state, "--commit", commit.Hash)
+	require.Equal(t, exitNo, code)
+	require.Contains(t, errText, "commit abababababab has no outcome of its own")
+	require.Contains(t, errText, "ask about commit cdcdcdcdcdcd")
+}
+
 func TestHistory_StaysATableWithLongNamesAndReasons(t *testing.T) {
 	var out strings.Builder
 	a := &app{terminal: &terminal{out: screen.New(&out, func() (int, int) { return 100, 24 })}}

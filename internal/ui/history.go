@@ -61,6 +61,9 @@ func newChangeRow(e statefile.HistoryEntry, now time.Time) changeRow {
 	if e.Reason == "RevisionRefused" {
 		row.Status.Text = "Refused"
 	}
+	if e.WasPassedOver() {
+		row.Status.Text = "Not checked"
+	}
 	row.Note = e.Message
 	if e.Hold != nil {
 		row.Note = capitalize(e.Hold.String()) // The message of a failure has remedies, which may no longer apply.

@@ -10,12 +10,15 @@ import (
 	"ichor.maesh.dev/validate"
 )
 
-// backlog finds the commits that a cluster need not validate on its way to the newest one.
+// backlog finds the commits that a cluster need not validate on its way to the newest one. It finds none
+// unless more changes wait than the cluster's history keeps.
 //
 // Among commits that differ only in the content of patches, the rules see the same base whichever of them
 // is accepted, and the other checks use the base only to tolerate its findings. A commit without any
-// finding is therefore accepted after each of them, and their own verdicts change nothing. They get no
-// Step, so they are never applied. Only commits that are too old for the cluster's history are passed over.
+// finding is therefore accepted after each of them, and their own verdicts change nothing.
+//
+// A commit that is passed over is never applied. If it is recent enough for the history, it must pass
+// a spot check, so that a mistake is still reported for the commit that made it.
 type backlog struct {
 	history *History
 	cluster string
@@ -24,7 +27,8 @@ type backlog struct {
 
 	// outlines has an element for each commit, but none before the first call of nextAfter.
 	outlines []outline
-	// recent is the index of the oldest commit that must be validated.
+	// isLong is set if more changes wait than the history keeps. recent is then the index of the oldest that it keeps.
+	isLong bool
 	recent int
 	// searched is the index up to which nextAfter has looked.
 	searched int
@@ -32,7 +36,7 @@ type backlog struct {
 
 // outline is what a backlog keeps of a commit.
 type outline struct {
-	// frame identifies all of the fleet but the content of patches. It is zero if a file has a problem.
+	// frame identifies all of the fleet but the content of patch files. It is zero if a file has a problem.
 	frame Digest
 	// declared is that of the cluster.
 	declared Digest
@@ -42,11 +46,14 @@ type outline struct {
 func (b *backlog) nextAfter(accepted int) int {
 	next := accepted + 1
 	// Without identities nothing is rendered, so there is little to save.
-	if b.history.config.Identities == nil || next < b.searched || len(b.commits)-next <= b.history.recentChanges {
+	if b.history.config.Identities == nil || next < b.searched || len(b.commits) <= b.history.recentChanges {
 		return next
 	}
 	if b.outlines == nil {
 		b.readOutlines(accepted)
+	}
+	if !b.isLong {
+		return next
 	}
 	changes := b.patchChangesAfter(accepted)
 	// Each try renders the cluster, so the distance doubles. The first two changes would not repay one.
@@ -58,17 +65,25 @@ func (b *backlog) nextAfter(accepted int) int {
 	return next
 }
 
+// passOver returns the step of a commit that is not validated, and whether the history has room for it.
+func (b *backlog) passOver(n int, base *gitsource.Revision) (step Step, recorded bool) {
+	step = Step{Base: base, Revision: b.commits[n], Unchecked: true, Touches: b.changesCluster(n), declared: b.outlines[n].declared}
+	return step, step.Touches && n >= b.recent
+}
+
+// readOutlines starts at a commit that has changed the cluster.
 func (b *backlog) readOutlines(from int) {
 	b.outlines = make([]outline, len(b.commits))
 	var changes []int
 	for n := from; n < len(b.commits); n++ {
 		commit := b.commits[n]
 		b.outlines[n] = outline{b.history.LoadToCompare(commit).frame(), b.history.Load(commit).Declared(b.cluster)}
-		if n > from && b.changesCluster(n) {
+		if n == from || b.changesCluster(n) {
 			changes = append(changes, n)
 		}
 	}
-	if len(changes) >= b.history.recentChanges {
+	b.isLong = len(changes) > b.history.recentChanges
+	if b.isLong {
 		b.recent = changes[len(changes)-b.history.recentChanges]
 	}
 }
@@ -78,13 +93,20 @@ func (b *backlog) changesCluster(n int) bool {
 }
 
 // patchChangesAfter returns the commits that change the cluster's patches, from a commit up to the next
-// other change to the fleet. It omits the recent ones.
+// one that changes the fleet in another way or fails the spot check.
 func (b *backlog) patchChangesAfter(start int) (changes []int) {
 	frame := b.outlines[start].frame
 	if frame == (Digest{}) {
 		return nil
 	}
-	for n := start + 1; n < b.recent && b.outlines[n].frame == frame; n++ {
+	checked := b.commits[start]
+	for n := start + 1; n < len(b.commits) && b.outlines[n].frame == frame; n++ {
+		if n >= b.recent {
+			if !b.passesSpotCheck(checked, b.commits[n]) {
+				break
+			}
+			checked = b.commits[n]
+		}
 		b.searched = n + 1
 		if b.changesCluster(n) {
 			changes = append(changes, n)
@@ -120,7 +142,9 @@ func (c *Contents) frame() Digest {
 			documents = append(documents, source.File)
 		}
 		for _, patch := range named {
-			patches[beside(source, patch.File)] = true
+			// The rules refuse a missing file, so that belongs to the frame.
+			file := beside(source, patch.File)
+			patches[file] = patch.File != "" && contentID(c.Fleet.Tree, file) != ""
 		}
 	}
 	for _, o := range c.Fleet.Clusters {

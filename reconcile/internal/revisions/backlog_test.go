@@ -73,10 +73,11 @@ func (f *patchedFleet) selectBoth(t *testing.T) (late, stepwise Selection) {
 	require.NoError(t, err)
 
 	h, good := New(f.config), commits[0]
-	for _, revision := range commits[1:] {
+	for n, revision := range commits[1:] {
 		findings, _ := h.refusals("prod", good, revision, at)
 		stepwise.Refused = describe(findings)
-		stepwise.Steps = append(stepwise.Steps, Step{Revision: revision, Findings: stepwise.Refused})
+		stepwise.Steps = append(stepwise.Steps, Step{Revision: revision, Findings: stepwise.Refused,
+			Touches: h.Load(revision).Declared("prod") != h.Load(commits[n]).Declared("prod")})
 		if len(findings) == 0 {
 			good = revision
 		}
@@ -95,14 +96,18 @@ func (f *patchedFleet) requireSameVerdicts(t *testing.T) (skipped int) {
 	verdicts := func(steps []Step) []string {
 		return xslices.Map(steps, func(s Step) string { return fmt.Sprint(s.Revision.Commit, s.Findings) })
 	}
-	all, validated := verdicts(stepwise.Steps), verdicts(late.Steps)
-	require.Subset(t, all, validated)
-	require.Equal(t, all[len(all)-recentChanges:], validated[len(validated)-recentChanges:])
+	// An unchecked step has no findings, so this also shows that none of them would have been refused.
+	require.Subset(t, verdicts(stepwise.Steps), verdicts(late.Steps))
+	changes := func(steps []Step) []string {
+		all := verdicts(xslices.Filter(steps, func(s Step) bool { return s.Touches }))
+		return all[max(0, len(all)-recentChanges):]
+	}
+	require.Equal(t, changes(stepwise.Steps), changes(late.Steps))
 	for _, step := range late.Steps {
 		refusedBase := func(s Step) bool { return s.Revision.Commit == step.Base.Commit && s.Refused() }
 		require.False(t, slices.ContainsFunc(stepwise.Steps, refusedBase))
 	}
-	return len(all) - len(validated)
+	return len(stepwise.Steps) - len(xslices.Filter(late.Steps, func(s Step) bool { return !s.Unchecked }))
 }
 
 func TestSelect_BacklogHasTheVerdictsOfSingleSteps(t *testing.T) {
@@ -163,7 +168,70 @@ func TestSelect_BacklogKeepsACorrection(t *testing.T) {
 	require.Equal(t, corrected, late.Good.Revision.Commit)
 }
 
-func TestSelect_BacklogCostsItsRecentChanges(t *testing.T) {
+// addWorkers adds machines that differ in a patch file of their own.
+func (f *patchedFleet) addWorkers(count int) {
+	for n := range count {
+		name := fmt.Sprint("w-", n)
+		f.write(name+"-patch.yaml", fmt.Sprintf("machine: {sysctls: {vm.max_map_count: '%d'}}\n", n))
+		f.write(name+".yaml", fleettest.Machine("prod", name, fmt.Sprint("10.0.1.", n+1), fmt.Sprintf("4c4c4544-0039-3510-8052-%012d", n), fleettest.Approved(0))+
+			fmt.Sprintf("  patches: [{file: %s-patch.yaml}]\n", name))
+	}
+}
+
+func TestSelect_BacklogRefusesAMistakeInOneMachinesPatch(t *testing.T) {
+	engine, err := validate.NewForOnce()
+	require.NoError(t, err)
+	f := newPatchedFleet(engine)
+	f.addWorkers(3)
+	f.pushPatch(validPatch, recentChanges)
+	f.write("w-2-patch.yaml", fmt.Sprintf(unrenderablePatch, 0))
+	f.pushPatch(validPatch, 1)
+	broken := f.Tip()
+	f.addWorkers(3)
+	f.pushPatch(validPatch, 10)
+
+	require.Greater(t, f.requireSameVerdicts(t), recentChanges)
+	late, _ := f.selectBoth(t)
+	refused := xslices.Filter(late.Steps, Step.Refused)
+	require.Len(t, refused, 1)
+	require.Equal(t, broken, refused[0].Revision.Commit)
+}
+
+func TestSelect_BacklogRefusesAMissingPatch(t *testing.T) {
+	engine, err := validate.NewForOnce()
+	require.NoError(t, err)
+	f := newPatchedFleet(engine)
+	f.pushPatch(validPatch, recentChanges)
+	delete(f.files, "patch.yaml")
+	f.Push(f.files)
+	f.pushPatch(validPatch, 5)
+	require.Positive(t, f.requireSameVerdicts(t))
+}
+
+func TestSampleOfChange(t *testing.T) {
+	f := newPatchedFleet(nil)
+	f.addWorkers(3)
+	f.pushPatch(validPatch, 2)
+	f.write("w-2-patch.yaml", "machine: {}\n")
+	f.Push(f.files)
+	h, commits := New(f.config), f.revisions()
+	require.Equal(t, map[string]bool{"cp-1": true, "w-0": true}, h.Load(commits[1]).sampleOfChange(h.Load(commits[0]), "prod"))
+	require.Equal(t, map[string]bool{"w-2": true}, h.Load(commits[2]).sampleOfChange(h.Load(commits[1]), "prod"))
+}
+
+func TestSelect_BacklogThatFitsTheHistoryIsValidated(t *testing.T) {
+	engine, err := validate.NewForOnce()
+	require.NoError(t, err)
+	f := newPatchedFleet(engine)
+	f.pushPatch(validPatch, 1+recentChanges)
+	for n := range 5 {
+		f.write("README", fmt.Sprint(n))
+		f.Push(f.files)
+	}
+	require.Zero(t, f.requireSameVerdicts(t))
+}
+
+func TestSelect_LongBacklogHasAStepForEachRecentChange(t *testing.T) {
 	engine, err := validate.NewForOnce()
 	require.NoError(t, err)
 	validator := &countingValidator{Validator: engine}
@@ -177,12 +245,11 @@ func TestSelect_BacklogCostsItsRecentChanges(t *testing.T) {
 	got, err := New(f.config).Select(t.Context(), "prod", Position{Applied: commits[0].Commit}, commits[len(commits)-1], Selection{})
 	require.NoError(t, err)
 	require.Equal(t, f.Tip(), got.Good.Revision.Commit)
-	require.Less(t, validator.steps, statefile.MaxHistory+5)
+	require.Less(t, validator.steps, 10)
 
-	// The history and the outcome of each commit in it need every one of these steps.
 	changes := xslices.Filter(got.Steps, func(s Step) bool { return s.Touches })
 	for n, step := range changes[len(changes)-statefile.MaxHistory:] {
 		require.Equal(t, commits[200+n].Commit, step.Revision.Commit)
-		require.Equal(t, commits[199+n].Commit, step.Base.Commit)
+		require.Equal(t, n < statefile.MaxHistory-1, step.Unchecked)
 	}
 }

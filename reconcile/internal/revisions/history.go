@@ -1,7 +1,7 @@
 // Package revisions selects the commit that each cluster is on.
 //
 // Each cluster stays on its own last valid commit, and moves through newer ones one at a time, apart
-// from old changes to patches that cannot affect the result. A [History] loads and validates each step
+// from a long backlog's changes to patches that cannot affect the result. A [History] loads and validates each step
 // once for all clusters. It validates only the clusters whose files the step changes, where the result
 // is the same as for the whole fleet.
 package revisions
@@ -63,7 +63,7 @@ const (
 // History loads and validates the revisions of a branch. It is safe for concurrent use.
 type History struct {
 	config Config
-	// recentChanges is how many of the newest changes to a cluster always get their own verdict.
+	// recentChanges is how many of the newest changes to a cluster always get a step.
 	recentChanges int
 	// decoded and searched skip the files that a commit leaves unchanged.
 	decoded  schema.LoadCache

@@ -39,7 +39,7 @@ type Selection struct {
 	Ignored []string
 	// Verified is as in Position. It is empty if commits need no signature.
 	Verified string
-	// Steps are the commits after the position that were validated, oldest first. A long backlog has gaps.
+	// Steps are the commits after the position, oldest first. A long backlog has gaps before the changes that a history keeps.
 	Steps []Step
 
 	// head is the newest commit that was validated, or empty, and findings are its findings.
@@ -58,6 +58,8 @@ type Step struct {
 	Base, Revision *gitsource.Revision
 	// Findings are why the commit is refused, if it is.
 	Findings []string
+	// Unchecked is set if the commit was passed over for a later one, and so is neither accepted nor refused.
+	Unchecked bool
 	// Touches is set if the commit changes the cluster's files, or begins or ends a refusal.
 	Touches bool
 	// Pull is set for a merge that has the cluster's commit behind its second parent, as after 'git pull'.
@@ -138,6 +140,11 @@ func (h *History) walk(cluster string, base *gitsource.Revision, commits []*gits
 	next := 0
 	for n, revision := range commits {
 		if n < next {
+			step, recorded := backlog.passOver(n, good)
+			if recorded {
+				result.Steps = append(result.Steps, step)
+			}
+			previous = step
 			continue
 		}
 		findings, provisional := h.refusals(cluster, good, revision, at)

@@ -94,7 +94,7 @@ func LastSuccess(history []statefile.HistoryEntry, applied statefile.Commit, fil
 	}
 }
 
-// LastApplied returns the newest entry of a commit that was not refused, or nil.
+// LastApplied returns the newest entry of a commit that was accepted, or nil.
 func LastApplied(history []statefile.HistoryEntry) *statefile.HistoryEntry {
 	return (&recorder{entries: history}).last(isApplied)
 }

@@ -76,6 +76,8 @@ func (c *ClusterStatus) OutcomeOf(hash string) statefile.CommitOutcome {
 		return c.appliedOutcome()
 	case entry != nil && entry.WasReverted():
 		return outcome(statefile.ResultFailure, entry.Reason, entry.Message)
+	case entry != nil && entry.WasPassedOver():
+		return entry.CommitOutcome
 	case entry != nil && c.awaitsHistory(entry):
 		return outcome(statefile.ResultPending, "", "the agent has yet to record whether it has landed")
 	case entry != nil && entry.Result != statefile.ResultPending:

@@ -190,6 +190,15 @@ func TestStatuses_RevertedCommitAndItsTipAreNoSuccess(t *testing.T) {
 	require.Equal(t, map[string]string{"a": "Reverted before it landed", "readme": "Reverted before it landed", "revert": "The nodes run this commit"}, states)
 }
 
+func TestStatuses_CommitThatWasPassedOverGetsNone(t *testing.T) {
+	_, updates := diffStatuses(posted{}, []statefile.HistoryEntry{
+		{Commit: statefile.Commit{Hash: "a"}, CommitOutcome: statefile.CommitOutcome{Result: superseded, Reason: statefile.ReasonNotChecked}},
+		{Commit: statefile.Commit{Hash: "b"}, Files: "1", CommitOutcome: statefile.CommitOutcome{Result: success}},
+	}, time.Time{})
+	require.Len(t, updates, 1)
+	require.Equal(t, "b", updates[0].commit)
+}
+
 func TestStatuses_PendingCommitNamesItsWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)

@@ -45,6 +45,9 @@ func diffStatuses(before posted, commits []statefile.HistoryEntry, since time.Ti
 	var updates []statusUpdate
 	var successor verdict
 	for _, e := range slices.Backward(commits) {
+		if e.WasPassedOver() {
+			continue // Every status would claim a verdict.
+		}
 		v := verdict{outcome: statefile.CommitOutcome{Result: e.Result, Reason: e.Reason}}
 		switch {
 		case e.WasReverted():

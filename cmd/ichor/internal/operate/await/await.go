@@ -66,7 +66,7 @@ func (g *Goal) outcome(c *reconcile.ClusterStatus) (string, statefile.CommitOutc
 	}
 	if g.commit != "" {
 		commit := g.onBranch(c)
-		if outcome := c.OutcomeOf(commit); outcome.Result != statefile.ResultSuperseded {
+		if outcome := c.OutcomeOf(commit); outcome.Result != statefile.ResultSuperseded || outcome.WasPassedOver() {
 			return commit, outcome
 		}
 		return c.Revision.Applied, c.OutcomeOf(c.Revision.Applied)

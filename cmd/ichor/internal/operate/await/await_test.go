@@ -41,6 +41,11 @@ func TestCheck_Commit(t *testing.T) {
 	failed := readyAt("c", "b", "a")
 	failed.Clusters[0].History = []statefile.HistoryEntry{{Commit: statefile.Commit{Hash: "b"},
 		CommitOutcome: statefile.CommitOutcome{Result: statefile.ResultFailure, Reason: "RolloutStopped", Message: "it crashed"}}}
+	passedOver := readyAt("c", "b", "a")
+	passedOver.Clusters[0].History = []statefile.HistoryEntry{
+		{Commit: statefile.Commit{Hash: "b"}, CommitOutcome: statefile.CommitOutcome{Result: statefile.ResultSuperseded, Reason: statefile.ReasonNotChecked}},
+		{Commit: statefile.Commit{Hash: "c"}, CommitOutcome: statefile.CommitOutcome{Result: statefile.ResultPending}, Files: "1"},
+	}
 	stale := readyAt("b", "a")
 	stale.Clusters[0].Freshness = &reconcile.Freshness{}
 	stale.Clusters[0] = stale.Clusters[0].Expire(0)
@@ -56,6 +61,7 @@ func TestCheck_Commit(t *testing.T) {
 		"skipped":    {refusing("c", "b", "a"), "final fault: commit b failed on cluster prod: RevisionRefused: it was skipped, and commit c after it is refused too"},
 		"before one": {refusing("c", "b"), "final fault: cluster prod: commit c is refused"},
 		"corrected":  {failed, "final fault: commit b failed on cluster prod: RolloutStopped: it crashed"},
+		"unchecked":  {passedOver, "final fault: commit b has no outcome of its own, because cluster prod passed over it to catch up; ask about commit c"},
 		"a remedy":   {refusing("a", "older"), "fault: cluster prod: the agent has not applied it yet, and is at commit a"},
 	} {
 		require.Equal(t, c.want, check(&Goal{commit: "b"}, c.status), name)

@@ -77,6 +77,10 @@ func (g *Goal) checkCluster(c *reconcile.ClusterStatus, givesUp time.Time) Progr
 			"the outcome of commit %.12s is unknown, because it is older than the history of cluster %s; ask about a newer commit", g.commit, c.Name)}
 	}
 	commit, outcome := g.outcome(c)
+	if outcome.WasPassedOver() {
+		return Progress{Verdict: reconcile.VerdictFault, Final: true, Message: fmt.Sprintf(
+			"commit %.12s has no outcome of its own, because cluster %s passed over it to catch up; ask about commit %.12s", commit, c.Name, c.Revision.Applied)}
+	}
 	p := Progress{Verdict: c.Verdict.Status, Message: fmt.Sprintf("cluster %s: %s", c.Name, c.Verdict.Message)}
 	switch {
 	case g.commit == "" || commit == g.commit:
