@@ -14,7 +14,6 @@ import (
 
 	"k8s.io/utils/clock"
 
-	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/helper/sleep"
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/internal/secret/sealed"
@@ -127,40 +126,22 @@ type Agent struct {
 	scrubber *scrub.Scrubber
 	// open counts calls to nodes that are under way.
 	open atomic.Int64
-	// bell is what Config.Bell said last, and when.
-	bell struct {
-		sync.Mutex
-		at    time.Time
-		rings uint64
-		err   error
-	}
-	// hidden is how far what came out of sealed files is known to the scrubber.
-	hidden struct {
-		sync.Mutex
-		identities *sealed.Identities
-		values     int
-	}
+	// Workers share these.
+	runMode
+	notifier
+	branch watchedBranch
+	keys   *keyring
+	bell   *inboxBell
 	// inside is what the state's endpoint was last said to be, rights who was last said to be allowed to sign what.
 	inside, rights string
 	// discovered is the last commit whose clusters have workers, or empty. Only polling uses it.
 	discovered string
-	// single says that the agent makes one pass.
-	single bool
-	// runner is published with the progress. It is set before the leases are taken.
-	runner statefile.Runner
 	// aborted means that this pass was interrupted or could not start.
 	aborted atomic.Bool
 
 	notices ownNotices
 
-	// branch describes the newest revision and its ancestors.
-	branch atomic.Pointer[statefile.Branch]
-
-	mu         sync.Mutex
-	newest     *gitsource.Revision
-	gitProblem string
-	// rewound is set while gitProblem is a force-push.
-	rewound *gitsource.RewoundError
+	mu sync.Mutex
 	// untrusted is why the newest revision isn't even believed in which clusters there are; empty when it is.
 	untrusted string
 	workers   map[string]*worker
@@ -186,9 +167,14 @@ func New(config Config) *Agent {
 		config.Log = slog.New(config.Scrubber.Handler(cmp.Or(config.Log, slog.Default()).Handler()))
 		config.Backups = config.Backups.withScrubber(config.Scrubber)
 	}
-	a := &Agent{runner: statefile.RunnerAgent, config: config, source: config.Source, leases: config.Leases, backups: config.Backups, mark: config.Mark,
+	a := &Agent{runMode: runMode{runner: statefile.RunnerAgent}, config: config, source: config.Source, leases: config.Leases, backups: config.Backups, mark: config.Mark,
 		trusted: config.TrustedNetworks, timing: config.Timing, clock: config.Clock, clocks: config.Clocks, log: config.Log,
 		scrubber: config.Scrubber, workers: map[string]*worker{}, on: map[string]string{}, polled: make(chan struct{}), poll: make(chan struct{}, 1)}
+	a.notifier = notifier{send: config.Notify, refusal: config.ForgeProblem, scrubber: a.scrubber}
+	a.keys = &keyring{identities: config.Identities, scrubber: a.scrubber}
+	if config.Bell != nil {
+		a.bell = &inboxBell{ask: config.Bell, clock: a.clock, maxAge: a.timing.Inbox}
+	}
 	a.history = revisions.New(revisions.Config{Source: config.Source, Validator: config.Validator, Roots: config.Paths,
 		AllowRewind: config.AllowRewind, Backups: config.Backups != nil, Identities: config.Identities, Signers: config.CommitSigners})
 	return a
@@ -320,7 +306,7 @@ func (a *Agent) beginSingle(ctx context.Context) (end func(completed bool), err 
 		a.release()
 	}
 	a.pollOnce(ctx)
-	switch head, gitProblem := a.head(); {
+	switch head, gitProblem := a.branch.head(); {
 	case head == nil:
 		end(false)
 		return nil, fmt.Errorf("cannot read the repository: %s", gitProblem)
@@ -527,53 +513,12 @@ func (a *Agent) headUnsigned() bool {
 	return a.untrusted != ""
 }
 
-func (a *Agent) head() (*gitsource.Revision, string) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return a.newest, a.gitProblem
-}
+func (a *Agent) shard(cluster string) int { return statefile.ShardOf(cluster, max(len(a.leases), 1)) }
 
-func (a *Agent) shard(cluster string) int { return statefile.ShardOf(cluster, len(a.leases)) }
-
-func (a *Agent) leaseOf(cluster string) Lease { return a.leases[a.shard(cluster)] }
-
-// lease says whether the lease of the cluster's shard is held, and under which token.
-func (a *Agent) lease(cluster string) (uint64, bool) {
-	lease := a.leases[a.shard(cluster)]
-	_, held := lease.Age()
-	return lease.Status().Token, held
-}
-
-// standby is why this agent does nothing for a cluster whose shard is another's.
-func (a *Agent) standby(cluster string) error {
-	status := a.leases[a.shard(cluster)].Status()
-	switch {
-	case status.Problem != "":
-		return trouble("StateUnavailable", "cannot manage %s: cannot acquire the lease of shard %d: %w", cluster, a.shard(cluster), status.Err)
-	case status.ObserveOnly:
-		return trouble("Standby", "this agent does not serve shard %d (--shard)", a.shard(cluster))
-	case status.Holder == "":
-		return trouble("Standby", "checking the lease of shard %d", a.shard(cluster))
+// leaseOf returns nil for an agent that only observes.
+func (a *Agent) leaseOf(cluster string) ShardLease {
+	if len(a.leases) == 0 {
+		return nil
 	}
-	return trouble("Standby", "the lease of shard %d is held by agent %s; this agent is on standby", a.shard(cluster), status.Holder)
-}
-
-func (a *Agent) identities() (*sealed.Identities, error) { return a.config.Identities() }
-
-// hideOpened makes what came out of sealed files known to the scrubber, each value once for all clusters.
-func (a *Agent) hideOpened(identities *sealed.Identities) {
-	a.hidden.Lock()
-	defer a.hidden.Unlock()
-	if a.hidden.identities != identities {
-		a.hidden.identities, a.hidden.values = identities, 0
-	}
-	a.hidden.values = identities.HideNewIn(a.scrubber, a.hidden.values)
-}
-
-func (a *Agent) openState(name string, bundle *talos.Bundle) (StateStore, error) {
-	store, err := a.config.OpenState(name, bundle)
-	if err != nil {
-		return nil, err
-	}
-	return redactingStore{store, a.scrubber}, nil
+	return a.leases[a.shard(cluster)]
 }

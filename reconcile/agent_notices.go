@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"ichor.maesh.dev/internal/helper/sleep"
-	"ichor.maesh.dev/internal/problem/notice"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/report/announce"
 	"ichor.maesh.dev/statefile"
@@ -69,13 +68,6 @@ func obstaclesOf(report Report, forgeProblem string, announced []string) map[str
 	return obstacles
 }
 
-func (a *Agent) forgeProblem() string {
-	if a.config.ForgeProblem == nil {
-		return ""
-	}
-	return a.scrubber.Text(a.config.ForgeProblem())
-}
-
 func (a *Agent) inheritNotices(announced []string) {
 	a.notices.Lock()
 	defer a.notices.Unlock()
@@ -86,15 +78,4 @@ func (a *Agent) announced() []string {
 	a.notices.Lock()
 	defer a.notices.Unlock()
 	return a.notices.Announced()
-}
-
-// notify removes secrets from messages, and passes them on.
-func (a *Agent) notify(messages []notice.Message) {
-	for _, m := range messages {
-		m.Title, m.Lines = a.scrubber.Text(m.Title), slices.Clone(m.Lines)
-		for n, line := range m.Lines {
-			m.Lines[n] = a.scrubber.Text(line)
-		}
-		a.config.Notify(m)
-	}
 }

@@ -18,7 +18,7 @@ type progressLease interface {
 }
 
 func (a *Agent) shardProgress(shard int) statefile.ShardProgress {
-	report := statefile.ShardProgress{Clusters: map[string]statefile.Progress{}, Once: a.single && !a.aborted.Load(), Branch: a.branch.Load(),
+	report := statefile.ShardProgress{Clusters: map[string]statefile.Progress{}, Once: a.single && !a.aborted.Load(), Branch: a.branch.described.Load(),
 		Announced: a.announced(), Runner: a.runner}
 	for _, w := range a.current() {
 		if a.shard(w.name) == shard {

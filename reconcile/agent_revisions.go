@@ -47,15 +47,10 @@ func (a *Agent) pollOnce(ctx context.Context) {
 	}
 	a.history.Follow(revision, a.clock.Now())
 	a.describeBranch(revision)
-	a.mu.Lock()
-	previous := a.newest
+	previous, previousProblem := a.branch.head()
 	moved := revision != nil && (previous == nil || previous.Commit != revision.Commit)
-	changed := problem != a.gitProblem
-	if revision != nil {
-		a.newest = revision
-	}
-	a.gitProblem, a.rewound = problem, rewound
-	a.mu.Unlock()
+	changed := problem != previousProblem
+	a.branch.notePoll(revision, problem, rewound)
 	if changed && problem != "" {
 		a.log.Error("cannot read the repository; clusters stay on their current revision", "problem", problem)
 	} else if changed {
@@ -213,15 +208,16 @@ func (a *Agent) logRights(clusters []string) {
 // reached records a cluster's commit. The newest commit is marked good once every cluster is on it.
 func (a *Agent) reached(cluster, commit string) {
 	a.mu.Lock()
+	newest, _ := a.branch.head()
 	a.on[cluster] = commit
-	good := a.newest != nil && a.marked != a.newest.Commit
+	good := newest != nil && a.marked != newest.Commit
 	for name := range a.workers {
-		if good = good && a.on[name] == a.newest.Commit; !good {
+		if good = good && a.on[name] == newest.Commit; !good {
 			break
 		}
 	}
 	if good {
-		a.marked = a.newest.Commit
+		a.marked = newest.Commit
 	}
 	a.mu.Unlock()
 	if !good {

@@ -132,7 +132,7 @@ func (w *worker) apply(ctx context.Context, working *workingClusters, run Run) {
 
 // restOf returns what the run waits for in this cluster.
 func (w *worker) restOf(report ClusterReport, run Run) status.Rest {
-	limits := status.LimitsOf(w.agent.timing, w.decided.Waits)
+	limits := status.LimitsOf(w.timing, w.decided.Waits)
 	if refused := w.contract.Refused(); len(refused) > 0 {
 		return restAfterRefusal(report, refused, limits)
 	}
@@ -147,7 +147,7 @@ func (w *worker) restOf(report ClusterReport, run Run) status.Rest {
 	}
 	waits := w.decided.Waits
 	waits.Preparing = waits.Preparing || w.calls.awaitsJobs()
-	return status.RestOf(report.Status(w.agent.clock.Now()), report.State, waits, limits)
+	return status.RestOf(report.Status(w.clock.Now()), report.State, waits, limits)
 }
 
 // restAfterRefusal ends a run whose contract has refused a call, once the work in flight has ended.

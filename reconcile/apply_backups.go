@@ -40,7 +40,7 @@ func (b *backgroundBackups) start(ctx context.Context) {
 		defer close(done)
 		due(ctx)
 	}(w.backups.dueRound(), b.done)
-	timer := w.agent.clock.NewTimer(w.agent.timing.Busy)
+	timer := w.clock.NewTimer(w.timing.Busy)
 	defer timer.Stop()
 	select {
 	case <-b.done:

@@ -13,6 +13,7 @@ import (
 	"ichor.maesh.dev/reconcile/internal/engine/decide"
 	"ichor.maesh.dev/reconcile/internal/engine/ops"
 	"ichor.maesh.dev/reconcile/internal/engine/steps"
+	"ichor.maesh.dev/reconcile/internal/revisions"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -91,9 +92,16 @@ func (b *Backups) contents(ctx context.Context, fleet *schema.Fleet, document *s
 type backupRunner struct {
 	*scope
 	secrets  *secretsBundle
+	writer   *stateWriter
 	revision *selectedRevision
 	restores *restoreDriver
 	reports  *reportBoard
+
+	// places is nil if the agent takes no backups.
+	places  *Backups
+	source  Source
+	commits *revisions.History
+	keys    *keyring
 
 	// keeper is nil until the first pass with backups.
 	keeper *keeper.Keeper
@@ -120,20 +128,20 @@ func (br *backupRunner) close() {
 }
 
 func (br *backupRunner) list(ctx context.Context, desired Cluster) Listing {
-	if br.agent.backups == nil {
+	if br.places == nil {
 		return Listing{}
 	}
 	owner, err := br.secrets.owner()
-	listing := br.agent.backups.list(ctx, br.revision.contents().Fleet, desired.Backups, owner, err)
+	listing := br.places.list(ctx, br.revision.contents().Fleet, desired.Backups, owner, err)
 	for name, problem := range listing.Problem {
-		listing.Problem[name] = br.agent.scrubber.Text(problem)
+		listing.Problem[name] = br.scrubber.Text(problem)
 	}
 	return listing
 }
 
 // tend tells the keeper of the cluster's backups what this pass knows.
 func (br *backupRunner) tend(ctx context.Context, desired Cluster, plan Plan, in core.Input) {
-	if br.agent.backups == nil {
+	if br.places == nil {
 		return
 	}
 	owner, err := br.secrets.owner()
@@ -142,9 +150,9 @@ func (br *backupRunner) tend(ctx context.Context, desired Cluster, plan Plan, in
 		return
 	}
 	if br.keeper == nil {
-		br.agent.scrubber.Add(owner.Passphrase.Secret())
-		br.keeper = keeper.New(keeper.Options{State: br.secrets.state(), Opener: br.agent.backups.Opener, Spool: br.agent.backups.Spool, Limits: br.agent.backups.Limits,
-			Identities: br.agent.identities, History: commitHistory{br.agent, br.reports}, Clock: br.agent.clock, Log: br.log, Scrubber: br.agent.scrubber})
+		br.scrubber.Add(owner.Passphrase.Secret())
+		br.keeper = keeper.New(keeper.Options{State: br.writer.lend(), Opener: br.places.Opener, Spool: br.places.Spool, Limits: br.places.Limits,
+			Identities: br.keys.identities, History: commitHistory{br.source, br.commits, br.reports}, Clock: br.clock, Log: br.log, Scrubber: br.scrubber})
 	}
 	br.restores.endSuperseded(ctx, desired, plan.Next)
 	want := keeper.Want{Fleet: br.revision.contents().Fleet, Backups: desired.Backups, Owner: owner, Hold: steps.BackupHold(plan.Next, in), Named: toRestore(plan.Next),
@@ -161,7 +169,7 @@ func (br *backupRunner) tend(ctx context.Context, desired Cluster, plan Plan, in
 			want.Nodes = append(want.Nodes, node)
 		}
 	}
-	if br.agent.single {
+	if br.mode.single {
 		br.keeper.Update(want) // A hold must reach the backups that still run.
 		br.due = func(ctx context.Context) { br.keeper.Once(ctx, want) }
 		return

@@ -5,28 +5,30 @@ import (
 	"time"
 
 	"ichor.maesh.dev/reconcile/internal/engine/core"
+	"ichor.maesh.dev/reconcile/internal/revisions"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
 
 // commitHistory implements keeper.History for a worker's cluster.
 type commitHistory struct {
-	agent   *Agent
+	source  Source
+	commits *revisions.History
 	reports *reportBoard
 }
 
 func (h commitHistory) Descends(ctx context.Context, tip, ancestor string) (bool, error) {
-	return h.agent.source.Descends(ctx, tip, ancestor)
+	return h.source.Descends(ctx, tip, ancestor)
 }
 
 func (h commitHistory) LastSuccess() string { return h.reports.lastSuccessfulCommit() }
 
 func (h commitHistory) Load(commit string) (*schema.Fleet, time.Time, error) {
-	revision, err := h.agent.source.At(commit)
+	revision, err := h.source.At(commit)
 	if err != nil {
 		return nil, time.Time{}, err
 	}
-	return h.agent.history.Load(revision).Fleet, revision.Committed, nil
+	return h.commits.Load(revision).Fleet, revision.Committed, nil
 }
 
 // managesAnyMachine reports whether a machine has shown in this pass that no other state has taken it over.

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"ichor.maesh.dev/internal/fleet/initialmanifest"
@@ -28,6 +29,11 @@ type callSender struct {
 	kube     *kubeClient
 	machines *machineObserver
 
+	keys  *keyring
+	lease Lease
+	// open counts the agent's calls that are under way.
+	open *atomic.Int64
+
 	// deferred are machines whose first config, uncordon or Node update has just failed.
 	deferred map[string]deferral
 	pacer    pacer
@@ -48,7 +54,7 @@ func (cs *callSender) act(ctx context.Context, desired Cluster, plan Plan, in co
 		return cs.actOnWave(ctx, desired, plan.Actions, in)
 	}
 	for _, action := range plan.Actions {
-		base, _ := cs.secrets.state().Known()
+		base := cs.secrets.knownState()
 		if base == nil {
 			return false, trouble("StateUnavailable", "the state of %s was not read", cs.name)
 		}
@@ -108,7 +114,7 @@ type deferral struct {
 func (cs *callSender) stillDeferred() map[string]string {
 	left := map[string]string{}
 	for name, d := range cs.deferred {
-		if cs.agent.clock.Now().Before(d.until) {
+		if cs.clock.Now().Before(d.until) {
 			left[name] = d.why
 		} else {
 			delete(cs.deferred, name)
@@ -119,7 +125,7 @@ func (cs *callSender) stillDeferred() map[string]string {
 
 // deferMachine lets other machines go first for a while, after a call for this one has failed.
 func (cs *callSender) deferMachine(name string, failure error) {
-	cs.deferred[name] = deferral{cs.agent.scrubber.Text(failure.Error()), cs.agent.clock.Now().Add(12 * cs.agent.timing.Retry)}
+	cs.deferred[name] = deferral{cs.scrubber.Text(failure.Error()), cs.clock.Now().Add(12 * cs.timing.Retry)}
 }
 
 // blameTry stores that a confirmation could not connect. No observation would show it, because
@@ -128,7 +134,7 @@ func (cs *callSender) blameTry(ctx context.Context, action Action, failure error
 	if action.Kind != ActConfirm || !errors.As(failure, new(gate.DialError)) {
 		return nil
 	}
-	base, _ := cs.secrets.state().Known()
+	base := cs.secrets.knownState()
 	if base == nil {
 		return nil
 	}
@@ -144,19 +150,10 @@ func (cs *callSender) settled(ctx context.Context, base *statefile.State) (*stat
 	if intent.Action != string(ActFirstConfig) || intent.Outcome != statefile.OutcomeOK {
 		return nil, nil
 	}
-	err := cs.secrets.state().Swap(ctx, func(s *statefile.State) error {
-		if s.Intent == nil || s.Intent.Nonce != intent.Nonce {
-			return core.ErrStale
-		}
-		s.Intent = nil
-		return nil
-	}, statefile.Event{Action: "Resolved", Machine: intent.Machine, Message: "the machine accepted its config",
-		Details: map[string]string{"call": intent.Action, "nonce": intent.Nonce}})
-	if err != nil {
-		return nil, cs.writer.fenced(err)
+	if err := cs.writer.resolveFirstConfig(ctx, intent); err != nil {
+		return nil, err
 	}
-	next, _ := cs.secrets.state().Known()
-	return next, nil
+	return cs.secrets.knownState(), nil
 }
 
 // call puts together what an action is sent with.
@@ -181,7 +178,7 @@ func (cs *callSender) call(desired Cluster, action Action, in core.Input, base *
 		c.Objection = converge.BootstrapObjection(in, base, action.Operation != "").String()
 	case action.Kind == core.ActCreateManifests:
 		c.Manifests = initialmanifest.Load(cs.revision.contents().Fleet, desired.Object, cs.machines.comparer().identities)
-		cs.agent.hideOpened(cs.machines.comparer().identities)
+		cs.keys.hideOpened(cs.machines.comparer().identities)
 	case action.Kind == core.ActSetImage:
 		// Editing the active config keeps other changes from skipping try mode.
 		edited := &talos.Rendered{Config: in.Seen[action.Machine].Active}
@@ -244,15 +241,15 @@ func (cs *callSender) etcdNow(ctx context.Context, desired Cluster, in core.Inpu
 	now := in
 	now.Seen = maps.Clone(in.Seen)
 	targets := xslices.Filter(core.Targets(desired, in.State), func(target talos.Target) bool { return target.ControlPlane })
-	for name, o := range Observe(ctx, cs.secrets.nodes(), targets, cs.agent.timing) {
+	for name, o := range Observe(ctx, cs.secrets.nodes(), targets, cs.timing) {
 		now.Seen[name] = Seen{Observation: o, Config: in.Seen[name].Config}
 	}
 	return core.ViewEtcd(&now)
 }
 
 func (cs *callSender) gate() *Gate {
-	return &Gate{Nodes: cs.secrets.nodes(), Kubernetes: cs.kube.lastClient(), State: cs.secrets.state(), Lease: cs.agent.leaseOf(cs.name), Clock: cs.agent.clock, Clocks: cs.agent.clocks,
-		Timing: cs.agent.timing, Log: cs.log, Scrubber: cs.agent.scrubber, BundleID: schema.ClusterID(cs.secrets.bundle().ClusterID()), Open: &cs.agent.open,
+	return &Gate{Nodes: cs.secrets.nodes(), Kubernetes: cs.kube.lastClient(), State: cs.writer.lend(), Lease: cs.lease, Clock: cs.clock, Clocks: cs.clocks,
+		Timing: cs.timing, Log: cs.log, Scrubber: cs.scrubber, BundleID: schema.ClusterID(cs.secrets.bundle().ClusterID()), Open: cs.open,
 		NotSent: cs.notSent, Detach: cs.detach, Contract: cs.contract}
 }
 
@@ -273,7 +270,7 @@ func (cs *callSender) settleUnsent(s *statefile.State) {
 	defer cs.mu.Unlock()
 	for _, i := range s.Intents() {
 		if i.Outcome == "" && slices.Contains(cs.unsent, i.Nonce) {
-			i.Outcome, i.Message, i.OutcomeAt = statefile.OutcomeRefused, statefile.WithdrawnMessage("writing its intent was not acknowledged in time"), core.Stamp(cs.agent.clock.Now())
+			i.Outcome, i.Message, i.OutcomeAt = statefile.OutcomeRefused, statefile.WithdrawnMessage("writing its intent was not acknowledged in time"), core.Stamp(cs.clock.Now())
 		}
 	}
 }

@@ -90,16 +90,16 @@ func (cs *callSender) startJobs(ctx context.Context, plan Plan, in core.Input) e
 	for _, action := range plan.Jobs {
 		one := cmp.Or(j.byKey[jobKeyOf(action)], &job{})
 		ended := one.result.Done || one.result.Failure != ""
-		pause, life := 12*cs.agent.timing.Retry, jobResultLife
+		pause, life := 12*cs.timing.Retry, jobResultLife
 		switch {
 		case core.Polled(action):
-			pause = core.PollInterval(cs.agent.timing)
+			pause = core.PollInterval(cs.timing)
 			life = 2 * pause
 		case one.result.Output == core.JobWaiting:
-			pause = cs.agent.timing.Retry
+			pause = cs.timing.Retry
 		}
 		j.awaited = j.awaited || !ended
-		if one.cancel != nil || ended && cs.agent.clocks.Now().Passed(one.ended) < pause {
+		if one.cancel != nil || ended && cs.clocks.Now().Passed(one.ended) < pause {
 			continue
 		}
 		call, err := cs.call(in.Cluster, action, in, plan.Next)
@@ -143,7 +143,7 @@ func runJob(ctx context.Context, g *Gate, call gate.Call) (result core.JobResult
 func (cs *callSender) awaitsJobs() bool { return cs.jobs.awaited }
 
 func (cs *callSender) jobResults() func(Action) core.JobResult {
-	return cs.jobs.results(cs.agent.clocks.Now())
+	return cs.jobs.results(cs.clocks.Now())
 }
 
 func (cs *callSender) stopJobs() { cs.jobs.stop() }

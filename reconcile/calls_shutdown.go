@@ -12,7 +12,7 @@ import (
 // reports whether it did. It does not wait for the next pass, which would be slow and, on the
 // agent's own machine, would never come.
 func (cs *callSender) settleShutdown(ctx context.Context) (accepted bool, err error) {
-	state, _ := cs.secrets.state().Known()
+	state := cs.secrets.knownState()
 	if state == nil || state.Intent == nil || state.Intent.Outcome != statefile.OutcomeOK {
 		return false, nil
 	}

@@ -23,7 +23,7 @@ func (cs *callSender) detach(nonce string, send func() error) {
 			delete(cs.sending, nonce)
 			cs.poke()
 		}()
-		defer cs.agent.scrubber.Recover(func(text string) { cs.log.Error("call failed", "problem", text) })
+		defer cs.scrubber.Recover(func(text string) { cs.log.Error("call failed", "problem", text) })
 		if err := send(); err != nil {
 			cs.log.Warn("call failed", "problem", err)
 		}
@@ -39,7 +39,7 @@ func (cs *callSender) stillSending() map[string]bool {
 
 // actOnWave makes the calls to the workers of a wave. One that fails does not hold up the others.
 func (cs *callSender) actOnWave(ctx context.Context, desired Cluster, actions []Action, in core.Input) (acted bool, err error) {
-	base, _ := cs.secrets.state().Known()
+	base := cs.secrets.knownState()
 	if base == nil {
 		return false, trouble("StateUnavailable", "the state of %s was not read", cs.name)
 	}
@@ -59,10 +59,8 @@ func (cs *callSender) actOnWave(ctx context.Context, desired Cluster, actions []
 		failures = append(failures, err)
 	}
 	// A backlog of audit events would delay the write of the intents until they are too old to send.
-	if redacting, _ := cs.secrets.state().(redactingStore); len(together) > 0 {
-		if cluster, ok := redacting.StateStore.(interface{ FlushAudit(context.Context) error }); ok {
-			_ = cluster.FlushAudit(ctx) // The write reports a backlog that blocks it.
-		}
+	if len(together) > 0 {
+		cs.writer.flushAudit(ctx)
 	}
 	for n, err := range gate.DoTogether(ctx, cs.gate(), together) {
 		if errors.Is(err, statefile.ErrOtherWriter) || errors.Is(err, statefile.ErrNotWriter) {

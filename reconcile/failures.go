@@ -117,9 +117,9 @@ func (fl *failureLogs) read(ctx context.Context, in *core.Input, compare *Compar
 	}
 	fl.log.Warn(componentFailed, "machine", name, "problem", problem.Message, "log", log.Name, "cause", cmp.Or(cause, "not recognized"))
 	excerpt := ComponentLog{Machine: name, Component: log.Name}
-	unknown := fl.agent.scrubber.ForPrivate(compare.unknownValues(m, seen.Observation)...)
+	unknown := fl.scrubber.ForPrivate(compare.unknownValues(m, seen.Observation)...)
 	for _, line := range lines[max(0, len(lines)-failureLines):] {
-		line = printable.Truncate(unknown.String(fl.agent.scrubber.Text(line)), failureLineLength)
+		line = printable.Truncate(unknown.String(fl.scrubber.Text(line)), failureLineLength)
 		fl.log.Warn("component log", "machine", name, "log", log.Name, "line", line)
 		excerpt.Lines = append(excerpt.Lines, line)
 	}

@@ -7,9 +7,6 @@ import (
 	"reflect"
 	"time"
 
-	"ichor.maesh.dev/gitsource"
-	"ichor.maesh.dev/internal/fleet/teamfile"
-	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/report/announce"
 	"ichor.maesh.dev/reconcile/internal/report/status"
@@ -17,43 +14,8 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
-// publishedCommits is how many commits of the branch a status reader can put in order.
-const publishedCommits = 50
-
 // journalTimeout bounds one request for the journal. It excludes describing commits, which can take longer.
 const journalTimeout = 5 * time.Second
-
-// describeBranch publishes the newest commits, so that status readers need no access to Git.
-func (a *Agent) describeBranch(head *gitsource.Revision) {
-	if head == nil {
-		return
-	}
-	branch := &statefile.Branch{Checkout: a.config.WatchesCheckout, Protected: teamfile.ProtectsBranch(head.Tree)}
-	if named, is := a.source.(interface{ Branch() string }); is {
-		branch.Name = named.Branch()
-	}
-	known := a.branch.Load()
-	for at := head; len(branch.Commits) < publishedCommits; {
-		if known != nil && known.Commits[0].Hash == at.Commit {
-			branch.Commits = append(branch.Commits, known.Commits[:min(len(known.Commits), publishedCommits-len(branch.Commits))]...)
-			break
-		}
-		branch.Commits = append(branch.Commits, a.describeCommit(at))
-		if len(at.Parents) == 0 {
-			break
-		}
-		var err error
-		if at, err = a.source.At(at.Parents[0]); err != nil {
-			break // The clone may be shallow.
-		}
-	}
-	a.branch.Store(branch)
-}
-
-func (a *Agent) describeCommit(commit *gitsource.Revision) statefile.Commit {
-	text := func(s string) string { return printable.Truncate(printable.Text(a.scrubber.Text(s)), 120) }
-	return statefile.Commit{Hash: commit.Commit, Subject: text(commit.Subject), Author: text(commit.Author)}
-}
 
 // journalStore is a StateStore that keeps a journal; *statefile.Cluster is one.
 type journalStore interface {
@@ -61,17 +23,17 @@ type journalStore interface {
 	StoreJournal(ctx context.Context, journal statefile.Journal) error
 }
 
-// journalOf returns the store without its redaction, because the journal is built from redacted text.
-func journalOf(store StateStore) (journal journalStore, keeps bool) {
-	redacting, _ := store.(redactingStore)
-	journal, keeps = redacting.StateStore.(journalStore)
-	return journal, keeps
+// journalStore returns the store without its redaction, because the journal is built from redacted text.
+func (sb *secretsBundle) journalStore() (store journalStore, keeps bool) {
+	redacting, _ := sb.store.(redactingStore)
+	store, keeps = redacting.StateStore.(journalStore)
+	return store, keeps
 }
 
 // readJournal returns the stored entries, which a worker has no copy of until its first pass has ended.
 // A forged journal counts as empty.
-func readJournal(ctx context.Context, state StateStore) ([]statefile.HistoryEntry, error) {
-	store, keeps := journalOf(state)
+func (sb *secretsBundle) readJournal(ctx context.Context) ([]statefile.HistoryEntry, error) {
+	store, keeps := sb.journalStore()
 	if !keeps {
 		return nil, nil
 	}
@@ -99,6 +61,11 @@ type historyKeeper struct {
 	machines *machineObserver
 	reports  *reportBoard
 
+	source   Source
+	commits  *revisions.History
+	branch   *watchedBranch
+	notifier notifier
+
 	journal  historyLog
 	unproved unproved
 	// changes caches the result of changeBetween.
@@ -118,7 +85,7 @@ func (hk *historyKeeper) entries() statefile.Journal { return hk.journal.Journal
 // They are sent first, so that a crash repeats a message instead of losing it. A failure is retried
 // after the next pass, and holds nothing up.
 func (hk *historyKeeper) record(ctx context.Context) {
-	store, keeps := journalOf(hk.secrets.state())
+	store, keeps := hk.secrets.journalStore()
 	state := hk.reports.report().State
 	if !keeps || !hk.writer.owns() || state == nil || !hk.reports.hasObserved() && state.Revision.Refused == nil && state.Ready.Reason != "NoCluster" {
 		return
@@ -133,7 +100,7 @@ func (hk *historyKeeper) record(ctx context.Context) {
 		hk.resetLog("history")
 		return
 	}
-	hk.logOnce("history", "failed", func() { hk.log.Warn("cannot update the history; retrying", "error", hk.agent.scrubber.Error(err)) })
+	hk.logOnce("history", "failed", func() { hk.log.Warn("cannot update the history; retrying", "error", hk.scrubber.Error(err)) })
 }
 
 func (hk *historyKeeper) load(ctx context.Context, store journalStore) error {
@@ -169,9 +136,9 @@ func (hk *historyKeeper) save(ctx context.Context, store journalStore) error {
 }
 
 func (hk *historyKeeper) advance(state *statefile.State) {
-	now, next := core.Stamp(hk.agent.clock.Now()), hk.journal.Journal
+	now, next := core.Stamp(hk.clock.Now()), hk.journal.Journal
 	c := status.StatusOf(state, nil)
-	c.Branch = hk.agent.branch.Load()
+	c.Branch = hk.branch.described.Load()
 	var applied status.Applied
 	if hk.reports.hasObserved() {
 		head := hk.revision.contents().Revision
@@ -190,17 +157,17 @@ func (hk *historyKeeper) advance(state *statefile.State) {
 	next.Entries = status.AdvanceHistory(next.Entries, &c, applied, now)
 	lastSuccess := status.LastSuccess(next.Entries, c.Commit(state.Revision.Applied), applied.Files)
 	c.History, c.Reverts, c.Sync.LastSuccessful = next.Entries, next.Reverts, lastSuccess
-	c.Freshness, c.ForgeProblem = &status.Freshness{ConfirmedAt: status.OptionalTime(now)}, hk.agent.forgeProblem()
-	c.Runner = status.RunnerOf(hk.agent.runner, c.Branch)
+	c.Freshness, c.ForgeProblem = &status.Freshness{ConfirmedAt: status.OptionalTime(now)}, hk.notifier.forgeProblem()
+	c.Runner = status.RunnerOf(hk.mode.runner, c.Branch)
 	c.Suspects = hk.suspects(next.Entries)
 	c.HeldChanges = hk.revertsOfHolds()
 	c.Pulls = pullsOf(next.Entries)
 	c.Assess()
 	changed := hk.changedSettings(&c)
-	if hk.agent.config.Notify != nil {
+	if hk.notifier.send != nil {
 		var messages []Notification
 		next.Notices, messages = announce.Cluster(next.Notices, announce.Observation{Status: &c, State: state, Current: hk.reports.hasObserved(), Now: now})
-		hk.agent.notify(messages)
+		hk.notifier.notify(messages)
 	}
 	if !reflect.DeepEqual(next, hk.journal.Journal) {
 		hk.journal.Journal, hk.journal.unstored = next, true

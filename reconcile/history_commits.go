@@ -23,12 +23,12 @@ func (hk *historyKeeper) newCommits(history []statefile.HistoryEntry, state *sta
 	steps := slices.Concat(hk.missedSteps(history, state), hk.revision.steps())
 	steps = xslices.Filter(unrecorded(steps, history), func(s revisions.Step) bool { return s.Touches })
 	for n, step := range steps {
-		e := statefile.HistoryEntry{Commit: hk.agent.describeCommit(step.Revision), Pull: step.Pull}
+		e := statefile.HistoryEntry{Commit: describeCommit(step.Revision, hk.scrubber), Pull: step.Pull}
 		switch {
 		case step.Unchecked:
 			e.CommitOutcome = statefile.CommitOutcome{Result: statefile.ResultSuperseded, Reason: statefile.ReasonNotChecked}
 		case step.Refused():
-			e.CommitOutcome = statefile.CommitOutcome{Result: statefile.ResultFailure, Reason: "RevisionRefused", Message: hk.agent.scrubber.Text(strings.Join(step.Findings, "; "))}
+			e.CommitOutcome = statefile.CommitOutcome{Result: statefile.ResultFailure, Reason: "RevisionRefused", Message: hk.scrubber.Text(strings.Join(step.Findings, "; "))}
 		case hk.filesOf(step.Revision) == "":
 			continue // A later commit has undone this removal of the cluster, so it would never get a result.
 		default:
@@ -42,7 +42,7 @@ func (hk *historyKeeper) newCommits(history []statefile.HistoryEntry, state *sta
 	case last == nil || last.Files != hk.filesOf(applied):
 		entries = append(entries, hk.lastChange(applied))
 	case state.Revision.Refused == nil && status.LastCommit(all).Files == "": // The end of a refusal needs an answer too.
-		entries = append(entries, statefile.HistoryEntry{Commit: hk.agent.describeCommit(applied), Files: last.Files})
+		entries = append(entries, statefile.HistoryEntry{Commit: describeCommit(applied, hk.scrubber), Files: last.Files})
 	}
 	return entries
 }
@@ -77,12 +77,12 @@ func (hk *historyKeeper) lastChange(applied *gitsource.Revision) statefile.Histo
 		}
 		commit = parent
 	}
-	return statefile.HistoryEntry{Commit: hk.agent.describeCommit(commit), Files: files}
+	return statefile.HistoryEntry{Commit: describeCommit(commit, hk.scrubber), Files: files}
 }
 
 // isBroken reports whether a commit has a file that stops the cluster, which its digest need not show.
 func (hk *historyKeeper) isBroken(commit *gitsource.Revision) bool {
-	return slices.ContainsFunc(hk.agent.history.Load(commit).Problems, func(p schema.Problem) bool {
+	return slices.ContainsFunc(hk.commits.Load(commit).Problems, func(p schema.Problem) bool {
 		return p.Kind != schema.KindOperation && (p.Cluster == "" || p.Cluster == hk.name)
 	})
 }
@@ -103,18 +103,18 @@ func (hk *historyKeeper) changeBetween(from, to string) revisions.Change {
 	if change, known := hk.changes[span]; known {
 		return change
 	}
-	earlier, err := hk.agent.source.At(from)
+	earlier, err := hk.source.At(from)
 	if err != nil {
 		return revisions.Change{}
 	}
-	later, err := hk.agent.source.At(to)
+	later, err := hk.source.At(to)
 	if err != nil {
 		return revisions.Change{}
 	}
 	if hk.changes == nil || len(hk.changes) >= maxCachedChanges {
 		hk.changes = map[[2]string]revisions.Change{}
 	}
-	hk.changes[span] = hk.agent.history.LoadToCompare(later).ChangeSince(hk.agent.history.LoadToCompare(earlier), hk.name)
+	hk.changes[span] = hk.commits.LoadToCompare(later).ChangeSince(hk.commits.LoadToCompare(earlier), hk.name)
 	return hk.changes[span]
 }
 
@@ -126,7 +126,7 @@ func (hk *historyKeeper) parentOf(commit *gitsource.Revision) *gitsource.Revisio
 	if len(commit.Parents) == 0 {
 		return nil
 	}
-	parent, err := hk.agent.source.At(hk.mainlineOf(commit))
+	parent, err := hk.source.At(hk.mainlineOf(commit))
 	if err != nil {
 		return nil
 	}
@@ -137,7 +137,7 @@ func (hk *historyKeeper) parentOf(commit *gitsource.Revision) *gitsource.Revisio
 func (hk *historyKeeper) filesOf(commit *gitsource.Revision) string {
 	contents := hk.revision.contents()
 	if contents == nil || contents.Revision.Commit != commit.Commit { // Each pass asks for the applied commit, which the cache may have dropped.
-		contents = hk.agent.history.Load(commit)
+		contents = hk.commits.Load(commit)
 	}
 	if contents.Fleet.Cluster(hk.name) == nil {
 		return ""

@@ -77,13 +77,13 @@ func staysUndone(change revisions.Lines, later []func() revisions.Lines) bool {
 
 // linesBetween compares the text of two commits. It returns nil if the clone lacks either.
 func (hk *historyKeeper) linesBetween(from, to string) revisions.Lines {
-	earlier, err := hk.agent.source.At(from)
+	earlier, err := hk.source.At(from)
 	if err != nil {
 		return nil
 	}
-	later, err := hk.agent.source.At(to)
+	later, err := hk.source.At(to)
 	if err != nil {
 		return nil
 	}
-	return hk.agent.history.LoadToCompare(later).LinesSince(hk.agent.history.LoadToCompare(earlier), hk.name)
+	return hk.commits.LoadToCompare(later).LinesSince(hk.commits.LoadToCompare(earlier), hk.name)
 }

@@ -47,7 +47,7 @@ func (hk *historyKeeper) traceHolds(state *statefile.State, history []statefile.
 
 // originOf returns the zero origin if the clone or the history no longer has the commit.
 func (hk *historyKeeper) originOf(hash string, history []statefile.HistoryEntry) origin {
-	commit, err := hk.agent.source.At(hash)
+	commit, err := hk.source.At(hash)
 	if err != nil {
 		return origin{}
 	}
@@ -120,7 +120,7 @@ func filesBeforePush(applied []statefile.HistoryEntry, tip string) string {
 func (hk *historyKeeper) explainHolds(ctx context.Context, state *statefile.State, in *core.Input) {
 	if hk.origins == nil && len(trial.SuspectCommits(state.Trial)) > 0 {
 		// Without the history, the advice names the held commit itself until the next pass.
-		if history, err := readJournal(ctx, hk.secrets.state()); err == nil {
+		if history, err := hk.secrets.readJournal(ctx); err == nil {
 			hk.traceHolds(state, history)
 		}
 	}

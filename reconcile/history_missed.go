@@ -31,7 +31,7 @@ func (hk *historyKeeper) missedSteps(history []statefile.HistoryEntry, state *st
 	if len(commits) == 0 {
 		return nil
 	}
-	missed := hk.agent.history.Retrace(hk.name, base, commits, revisions.EvidenceOf(state, state))
+	missed := hk.commits.Retrace(hk.name, base, commits, revisions.EvidenceOf(state, state))
 	if missed[len(missed)-1].Refused() {
 		return nil // The cluster has applied that commit, so these are not the results that it got.
 	}

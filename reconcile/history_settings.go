@@ -46,7 +46,7 @@ func (hk *historyKeeper) changedSettings(c *status.ClusterStatus) *statefile.Cha
 // bounded returns the first lines without secrets, and how many are left.
 func (hk *historyKeeper) bounded(lines []string) (shown []string, more int) {
 	for _, line := range lines[:min(len(lines), maxChangedSettings)] {
-		shown = append(shown, printable.Truncate(printable.Text(hk.agent.scrubber.Text(line)), maxSettingLength))
+		shown = append(shown, printable.Truncate(printable.Text(hk.scrubber.Text(line)), maxSettingLength))
 	}
 	return shown, len(lines) - len(shown)
 }
@@ -56,7 +56,7 @@ func (hk *historyKeeper) bounded(lines []string) (shown []string, more int) {
 func (hk *historyKeeper) describeChanges(step revisions.Step, afterUnchecked bool) *statefile.Changes {
 	base, commit := step.Base, step.Revision
 	change := hk.changeBetween(base.Commit, commit.Commit)
-	before, after := hk.agent.history.LoadToCompare(base), hk.agent.history.Load(commit)
+	before, after := hk.commits.LoadToCompare(base), hk.commits.Load(commit)
 	changes := &statefile.Changes{Machines: plural.List(change.Machines(), maxNamedMachines), Upgrade: hk.describeUpgrade(before, after, change)}
 	var lines []string
 	for _, machine := range samples(after.Cluster(hk.name), change.Config) {
@@ -91,11 +91,11 @@ func samples(cluster Cluster, names []string) (picked []string) {
 
 // settingsOfCommits compares a machine's config before some commits and after them. It returns nil if the clone lacks one.
 func (hk *historyKeeper) settingsOfCommits(commits []string, machine string) []string {
-	newest, err := hk.agent.source.At(commits[0])
+	newest, err := hk.source.At(commits[0])
 	if err != nil {
 		return nil
 	}
-	oldest, err := hk.agent.source.At(commits[len(commits)-1])
+	oldest, err := hk.source.At(commits[len(commits)-1])
 	if err != nil {
 		return nil
 	}
@@ -122,7 +122,7 @@ func (hk *historyKeeper) describeSettings(parent, newest *gitsource.Revision, ma
 		return whole
 	})
 	// Values are shortened below, and the scrubber would not recognize the start of a secret.
-	shown := settingtext.ReadDiff(hk.agent.scrubber.YAML(diff), func(key string) bool { return strings.Contains(whole(), key) })
+	shown := settingtext.ReadDiff(hk.scrubber.YAML(diff), func(key string) bool { return strings.Contains(whole(), key) })
 	for _, change := range meaning.AsWritten(before.Config, after.Config) {
 		lines = append(lines, shown.Describe(change))
 	}
@@ -135,7 +135,7 @@ func (hk *historyKeeper) describeSettings(parent, newest *gitsource.Revision, ma
 
 // declaredAt returns a machine's config at a commit, or nil, and the labels and taints that no config can set.
 func (hk *historyKeeper) declaredAt(commit *gitsource.Revision, machine string) (*talos.Rendered, []string) {
-	contents := hk.agent.history.LoadToCompare(commit)
+	contents := hk.commits.LoadToCompare(commit)
 	cluster := contents.Cluster(hk.name)
 	m := cluster.Machine(machine)
 	if cluster.Object == nil || m == nil {

@@ -20,6 +20,8 @@ type kubeClient struct {
 	*scope
 	secrets *secretsBundle
 
+	connect func(bundle *talos.Bundle, servers []string) (Kubernetes, error)
+
 	// api was opened for servers, with bundle.
 	api     gate.KubernetesAPI
 	servers []string
@@ -63,7 +65,7 @@ const kubernetesLook = 20 * time.Second
 
 // open creates a client that is bound to the cluster's node proxy.
 func (kc *kubeClient) open(ctx context.Context, servers []string) (gate.KubernetesAPI, error) {
-	api, err := kc.agent.config.OpenKubernetes(kc.secrets.bundle(), servers)
+	api, err := kc.connect(kc.secrets.bundle(), servers)
 	if err != nil {
 		return nil, err
 	}
@@ -73,14 +75,14 @@ func (kc *kubeClient) open(ctx context.Context, servers []string) (gate.Kubernet
 
 // client returns a client for the cluster's current API servers, or nil and the reason why there is none.
 func (kc *kubeClient) client(ctx context.Context, desired Cluster) (gate.KubernetesAPI, string) {
-	if kc.agent.config.OpenKubernetes == nil {
+	if !kc.available() {
 		return nil, gate.ErrNoKubernetes.Error()
 	}
 	servers := core.KubernetesServers(desired)
 	if kc.api == nil || !slices.Equal(kc.servers, servers) || kc.bundle != kc.secrets.bundle() {
 		api, err := kc.open(ctx, servers)
 		if err != nil {
-			return nil, kc.agent.scrubber.Text(err.Error())
+			return nil, kc.scrubber.Text(err.Error())
 		}
 		kc.api, kc.servers, kc.bundle = api, servers, kc.secrets.bundle()
 	}
@@ -108,14 +110,14 @@ func (kc *kubeClient) readNodes(ctx context.Context, api gate.KubernetesAPI, in 
 	defer cancel()
 	nodes, err := api.Nodes(ctx)
 	if err != nil {
-		view.Problem = kc.agent.scrubber.Text(err.Error())
+		view.Problem = kc.scrubber.Text(err.Error())
 		return view
 	}
 	core.MatchNodes(view, in, nodes)
 	if s := in.State; s.KubeProxy != nil || s.Intent != nil && s.Intent.Action == string(core.ActDeleteKubeProxy) {
 		view.KubeProxy = &core.KubeProxyView{}
 		if view.KubeProxy.KubeProxy, err = api.KubeProxy(ctx); err != nil {
-			view.KubeProxy.Problem = kc.agent.scrubber.Text(err.Error())
+			view.KubeProxy.Problem = kc.scrubber.Text(err.Error())
 		}
 	}
 	return view
@@ -130,6 +132,9 @@ func (kc *kubeClient) readWorkloads(ctx context.Context, desired Cluster, into *
 	defer cancel()
 	var err error
 	if into.View, err = api.Workloads(ctx, into.Query); err != nil {
-		into.Problem, into.Readable = kc.agent.scrubber.Text(err.Error()), !errors.Is(err, errors.ErrUnsupported)
+		into.Problem, into.Readable = kc.scrubber.Text(err.Error()), !errors.Is(err, errors.ErrUnsupported)
 	}
 }
+
+// available reports whether the agent can reach Kubernetes at all.
+func (kc *kubeClient) available() bool { return kc.connect != nil }

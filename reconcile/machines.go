@@ -7,6 +7,7 @@ import (
 
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
+	"ichor.maesh.dev/reconcile/internal/revisions"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -19,6 +20,11 @@ type machineObserver struct {
 	revision *selectedRevision
 	probes   *pathProbes
 	failures *failureLogs
+
+	source  Source
+	commits *revisions.History
+	keys    *keyring
+	mark    string
 
 	compare *Comparer
 	// compared is when each machine was last compared. It is replaced, never changed: reports share it.
@@ -38,7 +44,7 @@ func (mo *machineObserver) noteStored() { mo.stored = mo.compared }
 
 // look observes the machines, and compares each with what it should run.
 func (mo *machineObserver) look(ctx context.Context, desired Cluster, targets []talos.Target, in *core.Input) error {
-	seen := Observe(ctx, mo.secrets.nodes(), targets, mo.agent.timing)
+	seen := Observe(ctx, mo.secrets.nodes(), targets, mo.timing)
 	var err error
 	mo.compare.successful, err = mo.fleetForLostConfigs(ctx, in.State, seen)
 	if err != nil {
@@ -46,16 +52,16 @@ func (mo *machineObserver) look(ctx context.Context, desired Cluster, targets []
 	}
 	in.Seen = mo.compare.Compare(desired, in.State, seen, mo.revision.earlierFleets)
 	if again := needLinks(targets, in.Seen); len(again) > 0 {
-		maps.Copy(seen, Observe(ctx, mo.secrets.nodes(), again, mo.agent.timing))
+		maps.Copy(seen, Observe(ctx, mo.secrets.nodes(), again, mo.timing))
 		in.Seen = mo.compare.Compare(desired, in.State, seen, mo.revision.earlierFleets)
 	}
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	in.Now = mo.agent.clock.Now()
+	in.Now = mo.clock.Now()
 	for name, s := range in.Seen {
 		if s.Config.Problem != "" {
-			s.Config.Problem = mo.agent.scrubber.Text(s.Config.Problem)
+			s.Config.Problem = mo.scrubber.Text(s.Config.Problem)
 			in.Seen[name] = s
 		}
 	}
@@ -64,7 +70,7 @@ func (mo *machineObserver) look(ctx context.Context, desired Cluster, targets []
 	in.SetOutside(outside)
 	in.Gates.Storage = mo.probes.detectedStorage(outside)
 	// What sealed patches held is known now; nothing of it may reach a log or the state.
-	mo.agent.hideOpened(mo.compare.identities)
+	mo.keys.hideOpened(mo.compare.identities)
 	mo.failures.explain(ctx, in, mo.compare)
 	mo.noteCompared(desired, in)
 	return nil
@@ -91,7 +97,7 @@ func (mo *machineObserver) renewComparer(desired Cluster, identities *sealed.Ide
 		mo.compare.fleet = mo.revision.contents().Fleet // releases the older revision
 		return
 	}
-	compare := NewComparer(mo.revision.contents().Fleet, desired.Object, mo.secrets.bundle(), identities, mo.agent.mark)
+	compare := NewComparer(mo.revision.contents().Fleet, desired.Object, mo.secrets.bundle(), identities, mo.mark)
 	compare.files = files
 	if mo.compare != nil {
 		compare.follow(mo.compare)
@@ -105,11 +111,11 @@ func (mo *machineObserver) previous(state *statefile.State) *core.Previous {
 	if state.Revision.Applied == "" || mo.revision.filesUnchanged(state) {
 		return nil
 	}
-	revision, err := mo.agent.source.At(state.Revision.Applied)
+	revision, err := mo.source.At(state.Revision.Applied)
 	if err != nil {
 		return nil
 	}
-	cluster := mo.agent.history.LoadToCompare(revision).Cluster(mo.name)
+	cluster := mo.commits.LoadToCompare(revision).Cluster(mo.name)
 	if cluster.Object == nil {
 		return nil
 	}

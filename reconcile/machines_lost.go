@@ -16,7 +16,7 @@ func (mo *machineObserver) fleetForLostConfigs(ctx context.Context, state *state
 	if !anyLostOnlyConfig(state, observed) {
 		return nil, nil
 	}
-	entries, err := readJournal(ctx, mo.secrets.state())
+	entries, err := mo.secrets.readJournal(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -24,8 +24,8 @@ func (mo *machineObserver) fleetForLostConfigs(ctx context.Context, state *state
 	if commit == nil {
 		return nil, nil
 	}
-	if revision, err := mo.agent.source.At(commit.Hash); err == nil {
-		return mo.agent.history.LoadToCompare(revision).Fleet, nil
+	if revision, err := mo.source.At(commit.Hash); err == nil {
+		return mo.commits.LoadToCompare(revision).Fleet, nil
 	}
 	return nil, nil
 }

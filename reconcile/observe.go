@@ -84,7 +84,7 @@ func ObserveState(ctx context.Context, config Config, checkout Checkout, stored 
 	status.DropEndedStalls(observed, plan.Waits)
 	redactMessages(observed, agent.scrubber)
 	details := status.DetailsOf(&in, plan.Waits)
-	details.Workloads = status.FailingWorkloads(&in, observed.Trial, w.agent.scrubber.Text)
+	details.Workloads = status.FailingWorkloads(&in, observed.Trial, w.scrubber.Text)
 	return observed, details, nil
 }
 

@@ -14,6 +14,7 @@ import (
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/engine/ops"
+	"ichor.maesh.dev/reconcile/internal/revisions"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -23,8 +24,15 @@ const inboxFull = "the inbox has too many files, so only the newest are read; de
 // operationSource reads a cluster's operation files, and remembers this process's verdicts on them.
 type operationSource struct {
 	*scope
-	secrets *secretsBundle
-	writer  *stateWriter
+	writer *stateWriter
+
+	commits *revisions.History
+	// These are from the agent's Config, and may be nil.
+	bell        *inboxBell
+	listInbox   func(ctx context.Context, cluster string) ([]statefile.InboxFile, bool, error)
+	loadSigners func() (*operation.AllowedSigners, error)
+	skew        func() time.Duration
+	runExisting []string
 
 	// inGit are the files of the newest revision, and inbox those delivered without Git.
 	inGit operationFiles
@@ -80,18 +88,17 @@ type inboxFiles struct {
 
 // gather gathers what this pass knows of operations.
 func (src *operationSource) gather(ctx context.Context, desired Cluster, state *statefile.State, head *gitsource.Revision, gitProblem string) *Operations {
-	config := src.agent.config
 	known := &Operations{Commit: head.Commit, Stale: gitProblem, Nonce: statefile.NewNonce(), Gone: map[string]bool{}, RunExisting: map[string]bool{},
-		Begun: src.begun, Taken: src.taken, Judged: src.judged, Unbegun: src.unbegun, WithoutAgent: src.agent.runner == statefile.RunnerApply}
-	for _, name := range config.RunExisting {
+		Begun: src.begun, Taken: src.taken, Judged: src.judged, Unbegun: src.unbegun, WithoutAgent: src.mode.runner == statefile.RunnerApply}
+	for _, name := range src.runExisting {
 		known.RunExisting[name] = true
 	}
-	if config.Skew != nil {
-		known.Skew = config.Skew()
+	if src.skew != nil {
+		known.Skew = src.skew()
 	}
 	src.signers(known)
 	known.Refused = src.refused.under(head.Commit+" "+desired.Commit, known.Signers)
-	f := src.agent.history.Load(head)
+	f := src.commits.Load(head)
 	if src.inGit.commit != head.Commit {
 		src.inGit = operationFiles{commit: head.Commit, files: ops.FilesInGit(f.Fleet, f.Problems, src.name, desired.Object.Spec.ID)}
 	}
@@ -108,7 +115,7 @@ func (src *operationSource) gather(ctx context.Context, desired Cluster, state *
 			continue
 		}
 		// Nobody has withdrawn a forgotten operation whose file is no longer read. It ends as expired.
-		if operation.Forgotten(op.ExpiresAt, src.agent.clock.Now()) {
+		if operation.Forgotten(op.ExpiresAt, src.clock.Now()) {
 			continue
 		}
 		if op.Source == core.SourceInbox {
@@ -124,10 +131,10 @@ func (src *operationSource) gather(ctx context.Context, desired Cluster, state *
 // queued returns the signed files that were read last and that the state lacks, as during a clock skew.
 func (src *operationSource) queued(state *statefile.State) (queued []QueuedOperation) {
 	// A foreground run reports only the operations of its plan. Unlisted refusals would look as if they waited.
-	if state == nil || src.agent.runner == statefile.RunnerApply || state.RefusedMore > 0 {
+	if state == nil || src.mode.runner == statefile.RunnerApply || state.RefusedMore > 0 {
 		return nil
 	}
-	now := src.agent.clock.Now()
+	now := src.clock.Now()
 	for _, f := range slices.Concat(src.inGit.files, src.inbox.files) {
 		if len(f.Signature) == 0 || !now.Before(f.ExpiresAt) || core.OperationOf(state, f.Digest) != nil {
 			continue
@@ -141,13 +148,13 @@ func (src *operationSource) queued(state *statefile.State) (queued []QueuedOpera
 
 // signers reads who may sign, anew each time, so that a corrected file is used without a restart.
 func (src *operationSource) signers(ops *Operations) {
-	if src.agent.config.Signers == nil {
+	if src.loadSigners == nil {
 		ops.Problem = "this agent runs no operations, because no signers are configured; start it with --allowed-signers FILE"
 		return
 	}
-	signers, err := src.agent.config.Signers()
+	signers, err := src.loadSigners()
 	if err != nil {
-		ops.Unread, ops.Problem = true, "cannot load operation signers: "+src.agent.scrubber.Text(err.Error())
+		ops.Unread, ops.Problem = true, "cannot load operation signers: "+src.scrubber.Text(err.Error())
 		return
 	}
 	ops.Signers = signers
@@ -156,53 +163,36 @@ func (src *operationSource) signers(ops *Operations) {
 // inboxDue says whether the inbox is to be listed in this pass: when somebody rang, in each pass while one of its operations waits for its
 // start, often while Git can't be read, since that is what the inbox is for, and else now and then: files may be put there by hand.
 func (src *operationSource) inboxDue(ctx context.Context, state *statefile.State, gitProblem string) bool {
-	rang, interval := false, src.agent.timing.Inbox
-	if src.agent.config.Bell != nil {
-		rings, err := src.agent.rings(ctx)
+	rang, interval := false, src.timing.Inbox
+	if src.bell != nil {
+		rings, err := src.bell.rings(ctx)
 		rang = rings != src.inbox.rings
 		src.inbox.rings = rings
 		if err == nil && gitProblem == "" && src.inbox.problem == "" {
-			interval = src.agent.timing.InboxList
+			interval = src.timing.InboxList
 		}
 	}
 	waiting := slices.ContainsFunc(state.Operations, func(op *statefile.OperationState) bool {
 		return op.Phase == statefile.OperationPending && op.Source == core.SourceInbox
 	})
-	age := src.agent.clock.Since(src.inbox.at)
+	age := src.clock.Since(src.inbox.at)
 	return rang || waiting || src.inbox.at.IsZero() || age < 0 || age >= interval
-}
-
-// rings asks the bell, now and then and once for all clusters.
-func (a *Agent) rings(ctx context.Context) (uint64, error) {
-	a.bell.Lock()
-	defer a.bell.Unlock()
-	if age := a.clock.Since(a.bell.at); a.bell.at.IsZero() || age < 0 || age >= a.timing.Inbox {
-		rings, err := a.config.Bell(ctx)
-		if ctx.Err() != nil {
-			return a.bell.rings, ctx.Err()
-		}
-		a.bell.at, a.bell.err = a.clock.Now(), err
-		if err == nil {
-			a.bell.rings = rings
-		}
-	}
-	return a.bell.rings, a.bell.err
 }
 
 // readInbox reads the inbox when it is due. A store that went away since this pass read the state is not said twice: the next pass says it
 // of the state, or reads the inbox again.
 func (src *operationSource) readInbox(ctx context.Context, state *statefile.State, gitProblem string) {
-	read := src.agent.config.Inbox
+	read := src.listInbox
 	if read == nil {
 		return
 	}
 	if !src.inboxDue(ctx, state, gitProblem) {
 		return
 	}
-	src.inbox.at, src.inbox.problem = src.agent.clock.Now(), ""
+	src.inbox.at, src.inbox.problem = src.clock.Now(), ""
 	files, more, err := read(ctx, src.name)
 	if err != nil {
-		src.inbox.problem = src.agent.scrubber.Text(err.Error())
+		src.inbox.problem = src.scrubber.Text(err.Error())
 	}
 	before := src.inbox.away
 	if src.inbox.away = errors.Is(err, statefile.ErrUnavailable); src.inbox.away && !before {
@@ -235,7 +225,7 @@ func (src *operationSource) readInbox(ctx context.Context, state *statefile.Stat
 // begin makes the audit/once objects of operations that are about to begin. What came of it is decided on in the next pass.
 func (src *operationSource) begin(ctx context.Context, plan Plan) (settled bool, err error) {
 	for _, b := range plan.Begin {
-		err := src.secrets.state().Begin(ctx, b.Name, b.Digest, b.Nonce)
+		err := src.writer.beginOperation(ctx, b)
 		var before *statefile.AlreadyBegunError
 		switch {
 		case err == nil:
@@ -246,7 +236,7 @@ func (src *operationSource) begin(ctx context.Context, plan Plan) (settled bool,
 		case errors.Is(err, statefile.ErrOtherWriter), errors.Is(err, statefile.ErrNotWriter):
 			return false, src.writer.fenced(err)
 		case errors.Is(err, statefile.ErrPermission), errors.Is(err, statefile.ErrNewerSchema):
-			src.unbegun[core.StartKey(b.Digest, b.Pause)] = src.agent.scrubber.Text(fmt.Sprintf("cannot start operation %s: %v", b.Name, err))
+			src.unbegun[core.StartKey(b.Digest, b.Pause)] = src.scrubber.Text(fmt.Sprintf("cannot start operation %s: %v", b.Name, err))
 		default:
 			return false, trouble("StateUnavailable", "cannot start operation %s: %w", b.Name, err)
 		}

@@ -13,7 +13,7 @@ import (
 func TestReport_ListsAnOperationThatAClockSkewKeepsOut(t *testing.T) {
 	f := newRestingFleet(t)
 	w := f.worker()
-	w.agent.config.Skew = func() time.Duration { return time.Hour }
+	w.operations.skew = func() time.Duration { return time.Hour }
 	file := fmt.Sprintf(`apiVersion: ichor.maesh.dev/v1alpha1
 kind: TalosOperation
 metadata:

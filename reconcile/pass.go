@@ -37,7 +37,7 @@ func (w *worker) pass(ctx context.Context) (time.Duration, error) {
 		wait, err = w.passWith(ctx, false)
 	}
 	if err != nil { // Back off: the next pass may fail too.
-		return w.agent.timing.Busy, err
+		return w.timing.Busy, err
 	}
 	return wait, nil
 }
@@ -92,14 +92,14 @@ func (w *worker) plan(ctx context.Context, from passStart, latest *statefile.Sta
 func (w *worker) complete(state *statefile.State, plan Plan, in core.Input) {
 	w.revision.reportForcePush(state, plan.Next)
 	w.markStalls(state, plan, in)
-	redactMessages(plan.Next, w.agent.scrubber) // The stored messages, with which these are compared, are redacted.
+	redactMessages(plan.Next, w.scrubber) // The stored messages, with which these are compared, are redacted.
 	w.revision.skipWrite(state, plan)
 }
 
 // markStalls records in the plan's next state which waits have outlasted their limit.
 func (w *worker) markStalls(state *statefile.State, plan Plan, in core.Input) {
 	plan.Waits.Preparing = plan.Waits.Preparing || w.calls.awaitsJobs()
-	w.stalls.Mark(state, plan, status.LimitsOf(w.agent.timing, plan.Waits), in.Now)
+	w.stalls.Mark(state, plan, status.LimitsOf(w.timing, plan.Waits), in.Now)
 }
 
 // store writes the decided state, and tells the parts that it stands.
@@ -109,7 +109,7 @@ func (w *worker) store(ctx context.Context, state *statefile.State, plan Plan, i
 	}
 	if !idle && len(plan.Actions) == 0 {
 		// Start new waits now, not a polling interval later. One that precedes a call starts after it.
-		w.known.Update(plan.Next, w.agent.clocks.Now())
+		w.known.Update(plan.Next, w.clocks.Now())
 	}
 	w.reports.logChanges(plan)
 	w.decided = plan
@@ -117,8 +117,8 @@ func (w *worker) store(ctx context.Context, state *statefile.State, plan Plan, i
 	w.promotion.noteStored()
 	w.machines.noteStored()
 	details := status.DetailsOf(in, plan.Waits)
-	details.Workloads = status.FailingWorkloads(in, plan.Next.Trial, w.agent.scrubber.Text)
-	details.Standstill = status.StandstillOf(plan, w.agent.timing)
+	details.Workloads = status.FailingWorkloads(in, plan.Next.Trial, w.scrubber.Text)
+	details.Standstill = status.StandstillOf(plan, w.timing)
 	details.LacksBackup = details.LacksBackup && w.agent.config.Backups != nil // Otherwise the agent would refuse one.
 	details.Revision = w.revision.unstoredDetails()
 	w.backups.addLabels(details)
@@ -146,11 +146,11 @@ func (w *worker) call(ctx context.Context, plan Plan, in core.Input) (acted bool
 // waitForEvidence returns the delay before the machines are observed again, after a pass without a call.
 func (w *worker) waitForEvidence(plan Plan) time.Duration {
 	if plan.Busy {
-		return w.agent.timing.Busy
+		return w.timing.Busy
 	}
-	interval := w.agent.timing.Steady
+	interval := w.timing.Steady
 	if plan.Held {
-		interval = min(interval, w.agent.timing.Held)
+		interval = min(interval, w.timing.Held)
 	}
 	return plan.Waits.Sooner(interval)
 }

@@ -11,7 +11,7 @@ import (
 
 // observe gathers the facts that every decision needs.
 func (w *worker) observe(ctx context.Context, desired Cluster, state, next *statefile.State, operations *Operations) (core.Input, error) {
-	identities, err := w.agent.identities()
+	identities, err := w.agent.keys.identities()
 	if err != nil {
 		return core.Input{}, trouble("IdentityUnusable", "cannot use the age identity: %w", err)
 	}
@@ -22,14 +22,14 @@ func (w *worker) observe(ctx context.Context, desired Cluster, state, next *stat
 	sending := w.calls.stillSending() // Before settleUnsent: a call that ends in between is still awaited.
 	w.calls.settleUnsent(next)
 	age := w.writer.age()
-	in := core.Input{Cluster: desired, State: next, WriterAge: &age, Timing: w.agent.timing, TrustedNetworks: w.agent.trusted, Mark: w.agent.mark,
+	in := core.Input{Cluster: desired, State: next, WriterAge: &age, Timing: w.timing, TrustedNetworks: w.agent.trusted, Mark: w.agent.mark,
 		Sending: sending, Deferred: w.calls.stillDeferred(), Operations: operations, Restore: w.restores.view(), NodeName: nodeNameIn(w.agent.config.NodeName, w.name),
 		LocalAddresses: localAddresses(), RecoverFlags: w.agent.config.RecoverFlags, StateEndpoint: w.agent.config.StateEndpoint}
 	in.NextBundle, in.OnlyOperations = w.secrets.next(w.revision.contents()), w.onlyOperations
-	in.Foreground = w.agent.runner == statefile.RunnerApply
+	in.Foreground = w.mode.runner == statefile.RunnerApply
 	in.Workloads.Readable = w.agent.config.OpenKubernetes != nil
 	w.history.explainHolds(ctx, state, &in)
-	in.SetAges(w.known.Update(state, w.agent.clocks.Now()))
+	in.SetAges(w.known.Update(state, w.clocks.Now()))
 	w.promotion.observe(ctx, &in, identities)
 	in.SetPrevious(w.machines.previous(state))
 	in.Unlisted = w.contract.Refused()

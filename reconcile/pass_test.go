@@ -122,8 +122,8 @@ func TestAFileOfAFullInboxThatWasNotReadIsNotTakenForOneThatIsGone(t *testing.T)
 	f := newRestingFleet(t)
 	w := f.worker()
 	full := true
-	w.agent.config.Inbox = func(context.Context, string) ([]statefile.InboxFile, bool, error) { return nil, full, nil }
-	head, _ := w.agent.head()
+	w.operations.listInbox = func(context.Context, string) ([]statefile.InboxFile, bool, error) { return nil, full, nil }
+	head, _ := w.agent.branch.head()
 	op := &statefile.OperationState{Name: "reboot", Phase: statefile.OperationPending, Source: core.SourceInbox, File: statefile.InboxKey("c-0", "reboot")}
 	op.ExpiresAt = f.clock.Now().Add(time.Hour)
 	state := &statefile.State{Operations: []*statefile.OperationState{op}}
@@ -142,7 +142,7 @@ func TestAFileOfAFullInboxThatWasNotReadIsNotTakenForOneThatIsGone(t *testing.T)
 
 func TestAnInboxIsListedOftenWhileGitCannotBeRead(t *testing.T) {
 	f := newRestingFleet(t)
-	f.agent.gitProblem = "the server is away"
+	f.agent.branch.problem = "the server is away"
 	listed := f.listed
 	f.passes(context.Background())
 	require.Equal(t, listed, f.listed)
@@ -199,7 +199,7 @@ func TestWhatCanNotBeginIsTriedAgainAfterAPause(t *testing.T) {
 			return
 		}
 	}
-	state, _ := w.secrets.state().Known()
+	state, _ := w.secrets.writableState().Known()
 	require.Fail(t, "it begins", "%+v", decidetest.OperationNamed(state, "reboot-w-3"))
 }
 
@@ -209,7 +209,7 @@ func TestWhatMayNotBeginIsPausedAndKeepsNothingElseWaiting(t *testing.T) {
 		_, err := w.pass(ctx)
 		require.NoError(t, err)
 	}
-	state, _ := w.secrets.state().Known()
+	state, _ := w.secrets.writableState().Known()
 	op := decidetest.OperationNamed(state, "reboot-w-3")
 	require.Equal(t, statefile.OperationPaused, op.Phase, op.Message)
 	require.Contains(t, op.FailureReason, "nothing was done")

@@ -21,6 +21,8 @@ type pathProbes struct {
 	secrets *secretsBundle
 	kube    *kubeClient
 
+	cacheDir string
+
 	endpoints map[string]*endpointProbe
 	kubelets  map[string]kubeletCheck
 	leases    nodeLeases
@@ -65,7 +67,7 @@ func (e *endpointProbe) isDown(now statefile.Instant, quiet time.Duration) bool 
 // observeOutside reads the Nodes and probes the paths of clients. It returns nil before the bootstrap,
 // and for an agent without a Kubernetes client.
 func (pp *pathProbes) observeOutside(ctx context.Context, desired Cluster, in *core.Input) *core.Outside {
-	if pp.agent.config.OpenKubernetes == nil || in.State.Bootstrap == nil {
+	if !pp.kube.available() || in.State.Bootstrap == nil {
 		return nil
 	}
 	pp.followEndpoints(in)
@@ -79,7 +81,7 @@ func (pp *pathProbes) observeOutside(ctx context.Context, desired Cluster, in *c
 	if !direct && !blocked {
 		return &core.Outside{Nodes: nodes, EndpointProblem: nodes.Problem, EndpointAnswered: e.answered || e.answeredEarlier}
 	}
-	began := pp.agent.clocks.Now()
+	began := pp.clocks.Now()
 	var probes sync.WaitGroup
 	for url, endpoint := range pp.endpoints {
 		probes.Go(func() { pp.probeEndpoint(ctx, in.Cluster.Object.Spec.ID, url, endpoint) })
@@ -94,10 +96,10 @@ func (pp *pathProbes) observeOutside(ctx context.Context, desired Cluster, in *c
 		api = e.api
 		nodes = pp.kube.readNodes(ctx, api, in)
 	}
-	now := pp.agent.clocks.Now()
+	now := pp.clocks.Now()
 	outside := &core.Outside{
 		Nodes: nodes, Renewed: pp.leases.Update(nodes, began, now), EndpointProblem: e.problem, EndpointAnswered: e.answered || e.answeredEarlier,
-		EndpointDown: e.isDown(now, pp.agent.timing.Quiet),
+		EndpointDown: e.isDown(now, pp.timing.Quiet),
 		Endpoints:    map[string]fact.Fact{},
 	}
 	for url, endpoint := range pp.endpoints {
@@ -135,11 +137,11 @@ func (pp *pathProbes) followEndpoints(in *core.Input) {
 	pp.endpoints = probes
 }
 
-func (pp *pathProbes) memory() endpointMemory { return endpointMemory{pp.agent.config.CacheDir} }
+func (pp *pathProbes) memory() endpointMemory { return endpointMemory{pp.cacheDir} }
 
 // probeEndpoint makes a read through the endpoint that only a working API server can answer.
 func (pp *pathProbes) probeEndpoint(ctx context.Context, clusterID, url string, e *endpointProbe) {
-	began := pp.agent.clocks.Now()
+	began := pp.clocks.Now()
 	if !e.answered && !e.answeredEarlier && e.slow && began.Passed(e.probed) < unroutedRetry {
 		return
 	}
@@ -153,7 +155,7 @@ func (pp *pathProbes) probeEndpoint(ctx context.Context, clusterID, url string, 
 		defer cancel()
 		_, err = e.api.Revision(ctx)
 	}
-	e.probed = pp.agent.clocks.Now()
+	e.probed = pp.clocks.Now()
 	// During a move, only the changed API servers have the new name in their certificates.
 	if err == nil || errors.Is(err, kube.ErrOtherName) {
 		if !e.answered {
@@ -167,5 +169,5 @@ func (pp *pathProbes) probeEndpoint(ctx context.Context, clusterID, url string, 
 	if e.problem == "" {
 		e.failing = began
 	}
-	e.problem, e.slow = pp.agent.scrubber.Text(err.Error()), e.probed.Passed(began) > slowFailure
+	e.problem, e.slow = pp.scrubber.Text(err.Error()), e.probed.Passed(began) > slowFailure
 }

@@ -69,7 +69,7 @@ func kubeletInstance(in *core.Input, outside *core.Outside, name string) string 
 
 // observeKubelets checks the paths that are due, and adds the last results to outside.
 func (pp *pathProbes) observeKubelets(ctx context.Context, in *core.Input, outside *core.Outside) {
-	now := pp.agent.clocks.Now()
+	now := pp.clocks.Now()
 	maps.DeleteFunc(pp.kubelets, func(name string, check kubeletCheck) bool { return check.of != kubeletInstance(in, outside, name) })
 	var changing, routine []string
 	for _, name := range slices.Sorted(maps.Keys(outside.Nodes.Nodes)) {
@@ -95,7 +95,7 @@ func (pp *pathProbes) checkKubelets(ctx context.Context, in *core.Input, outside
 	if len(names) > 0 {
 		servers = pp.readyAPIServers(ctx, in)
 	}
-	began := pp.agent.clocks.Now()
+	began := pp.clocks.Now()
 	paths := make([]core.Path, len(names))
 	var group sync.WaitGroup
 	for n, name := range names {
@@ -117,7 +117,7 @@ func (pp *pathProbes) checkKubelets(ctx context.Context, in *core.Input, outside
 	}
 	for n, name := range names {
 		last := pp.kubelets[name]
-		check := kubeletCheck{path: paths[n], at: pp.agent.clocks.Now(), since: began, of: kubeletInstance(in, outside, name)}
+		check := kubeletCheck{path: paths[n], at: pp.clocks.Now(), since: began, of: kubeletInstance(in, outside, name)}
 		if check.path.Works == fact.Unknown && last.path.Works != fact.Unknown && !core.MustKeep(in, name, core.PathKubelet) {
 			check.path = last.path // Otherwise one lost reply would leave the next change unchecked.
 		}
@@ -205,7 +205,7 @@ func (pp *pathProbes) reachKubelet(ctx context.Context, servers []apiServer, nod
 	}
 	group.Wait()
 	if problem := cmp.Or(problems...); problem != "" {
-		return core.Path{Works: fact.No, Problem: pp.agent.scrubber.Text(problem)}
+		return core.Path{Works: fact.No, Problem: pp.scrubber.Text(problem)}
 	}
 	if !slices.Contains(errs, nil) {
 		return core.Path{Doubt: core.ProbeFailed}

@@ -51,7 +51,7 @@ func (pp *pathProbes) observeNeeds(ctx context.Context, in *core.Input, outside 
 	if outside == nil {
 		return
 	}
-	now := pp.agent.clocks.Now()
+	now := pp.clocks.Now()
 	proofs := map[core.Probe]proof{}
 	var due []core.Probe
 	for need := range pp.probers() {
@@ -65,7 +65,7 @@ func (pp *pathProbes) observeNeeds(ctx context.Context, in *core.Input, outside 
 				last = proof{of: instanceOf(in, probe), at: now}
 			}
 			proofs[probe] = last
-			if last.due(now, pp.agent.timing.Quiet, core.Trying(in.State, name)) {
+			if last.due(now, pp.timing.Quiet, core.Trying(in.State, name)) {
 				due = append(due, probe)
 			}
 		}
@@ -112,12 +112,12 @@ func (pp *pathProbes) checkBeforeChange(ctx context.Context, in *core.Input, pla
 
 // renewBaselines repeats no probe of the last moments, because several passes can plan the same change.
 func (pp *pathProbes) renewBaselines(ctx context.Context, in *core.Input, outside *core.Outside, probes []core.Probe) {
-	now := pp.agent.clocks.Now()
+	now := pp.clocks.Now()
 	fresh := map[core.Probe]proof{}
 	var due []core.Probe
 	for _, probe := range probes {
 		last := pp.baselines[probe]
-		if last.of == instanceOf(in, probe) && now.Passed(last.at) < pp.agent.timing.Quiet/2 {
+		if last.of == instanceOf(in, probe) && now.Passed(last.at) < pp.timing.Quiet/2 {
 			fresh[probe] = last
 		} else {
 			due = append(due, probe)
@@ -151,7 +151,7 @@ func (pp *pathProbes) probe(ctx context.Context, in *core.Input, outside *core.O
 	group.Wait()
 	found := make(map[core.Probe]proof, len(probes))
 	for n, probe := range probes {
-		found[probe] = proof{path: paths[n], of: instanceOf(in, probe), at: pp.agent.clocks.Now(), asked: true}
+		found[probe] = proof{path: paths[n], of: instanceOf(in, probe), at: pp.clocks.Now(), asked: true}
 	}
 	return found
 }

@@ -46,7 +46,7 @@ func (pp *pathProbes) detectedStorage(outside *core.Outside) healthgate.Detected
 func (pp *pathProbes) observeStorage(ctx context.Context, api live.API) *live.Systems {
 	survey := &pp.storage
 	survey.api = api
-	if survey.tried == nil || pp.agent.clocks.Now().Passed(*survey.tried) >= storageInterval {
+	if survey.tried == nil || pp.clocks.Now().Passed(*survey.tried) >= storageInterval {
 		pp.searchStorage(ctx, storageTimeout)
 	}
 	return survey.systems
@@ -66,7 +66,7 @@ func (pp *pathProbes) renewStorage(ctx context.Context, in *core.Input) bool {
 
 // searchStorage updates the survey. A failure keeps the systems that were found, but not their absence.
 func (pp *pathProbes) searchStorage(ctx context.Context, timeout time.Duration) {
-	survey, now := &pp.storage, pp.agent.clocks.Now()
+	survey, now := &pp.storage, pp.clocks.Now()
 	survey.tried = &now
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -78,6 +78,6 @@ func (pp *pathProbes) searchStorage(ctx context.Context, timeout time.Duration) 
 		survey.systems = &live.Systems{}
 	case survey.systems == nil || survey.systems.None():
 		survey.systems = nil
-		survey.problem = pp.agent.scrubber.Text(err.Error())
+		survey.problem = pp.scrubber.Text(err.Error())
 	}
 }

@@ -22,12 +22,17 @@ type promotionWatch struct {
 	*scope
 	revision *selectedRevision
 
+	source  Source
+	commits *revisions.History
+	// openState opens the state of the other cluster, which is only read.
+	openState stateOpener
+
 	// began is when the current pass started to observe, and observed that of the last stored one.
 	began, observed statefile.Instant
 	// upstream was read at readAt from state, which belongs to the cluster named in of.
 	upstream *core.Upstream
 	readAt   statefile.Instant
-	state    StateStore
+	state    stateReader
 	of       string
 
 	// files are the cluster's own, if it is followed, at the commit filesAt.
@@ -42,7 +47,7 @@ type promotionWatch struct {
 // one waits for. That may be another agent's, so its record always comes from the store.
 func (pw *promotionWatch) observe(ctx context.Context, in *core.Input, identities *sealed.Identities) {
 	facts, fleet := in.Promotion(), pw.revision.contents().Fleet
-	pw.began = pw.agent.clocks.Now()
+	pw.began = pw.clocks.Now()
 	facts.SincePass = pw.began.Since(pw.observed)
 	// A mistake in the follower's document must not erase the record.
 	facts.Followed = in.State.Soaks != nil && len(fleet.Broken) > 0 || slices.ContainsFunc(fleet.Clusters, func(c *schema.TalosCluster) bool {
@@ -60,7 +65,7 @@ func (pw *promotionWatch) observe(ctx context.Context, in *core.Input, identitie
 	}
 	// A foreground run would end before the next regular read.
 	urgent := in.Foreground && in.State.SharedWait != nil
-	if pw.upstream == nil || urgent || pw.began.Since(pw.readAt) >= pw.agent.timing.Reread {
+	if pw.upstream == nil || urgent || pw.began.Since(pw.readAt) >= pw.timing.Reread {
 		pw.upstream, pw.readAt = &core.Upstream{}, pw.began
 		if state, err := pw.readUpstream(ctx, identities); err == nil {
 			pw.upstream.Soaks, pw.upstream.Problem = state.Soaks, status.CommitFailure(state)
@@ -107,11 +112,11 @@ func (pw *promotionWatch) sharedChanges(state *statefile.State) (base string, ch
 	if pw.sharedFor == span {
 		return base, pw.shared
 	}
-	revision, err := pw.agent.source.At(base)
+	revision, err := pw.source.At(base)
 	if err != nil { // A force-push has removed that commit.
 		return base, pw.possibleChanges(contents.Fleet, waiting)
 	}
-	pw.shared = revisions.SharedChanges(pw.agent.history.LoadToCompare(revision).Fleet, contents.Fleet, pw.name, waiting)
+	pw.shared = revisions.SharedChanges(pw.commits.LoadToCompare(revision).Fleet, contents.Fleet, pw.name, waiting)
 	pw.sharedFor = span
 	return base, pw.shared
 }
@@ -149,7 +154,7 @@ func (pw *promotionWatch) readUpstream(ctx context.Context, identities *sealed.I
 		if err != nil {
 			return nil, err
 		}
-		if pw.state, err = pw.agent.openState(pw.of, bundle); err != nil {
+		if pw.state, err = pw.openState(pw.of, bundle); err != nil {
 			return nil, err
 		}
 	}
@@ -158,3 +163,8 @@ func (pw *promotionWatch) readUpstream(ctx context.Context, identities *sealed.I
 
 // noteStored records that the current pass has stored its observation.
 func (pw *promotionWatch) noteStored() { pw.observed = pw.began }
+
+// stateReader reads the state of another cluster.
+type stateReader interface {
+	Load(ctx context.Context) (*statefile.State, error)
+}

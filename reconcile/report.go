@@ -65,10 +65,10 @@ type PassCount struct {
 
 // Report returns the latest report.
 func (a *Agent) Report() Report {
-	newest, gitProblem := a.head()
+	newest, gitProblem := a.branch.head()
 	report := Report{Git: gitProblem, Newest: newest}
+	report.Rewound = a.branch.forcePush() != nil
 	a.mu.Lock()
-	report.Rewound = a.rewound != nil
 	if report.Git == "" && len(a.workers) == 0 { // no cluster says it
 		report.Git = a.untrusted
 	}
@@ -84,9 +84,9 @@ func (a *Agent) Report() Report {
 
 func (a *Agent) reportOf(w *worker) ClusterReport {
 	cluster := w.report()
-	cluster.Lease = a.leases[a.shard(w.name)].Status()
+	cluster.Lease = a.leaseOf(w.name).Status()
 	if lease, is := a.leaseOf(w.name).(progressLease); is {
-		cluster.Heartbeat = &statefile.Heartbeat{Progress: w.reports.progress(), Lease: cluster.Lease, RenewedAt: lease.RenewedAt(), Branch: a.branch.Load(), Runner: a.runner}
+		cluster.Heartbeat = &statefile.Heartbeat{Progress: w.reports.progress(), Lease: cluster.Lease, RenewedAt: lease.RenewedAt(), Branch: a.branch.described.Load(), Runner: a.runner}
 	}
 	return cluster
 }

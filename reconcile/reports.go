@@ -21,6 +21,9 @@ type reportBoard struct {
 	*scope
 	secrets *secretsBundle
 
+	branch   *watchedBranch
+	notifier notifier
+
 	// The fields above mu belong to the goroutine that runs the cluster.
 	passes PassCount
 	// observed means that the current pass has stored its observation.
@@ -54,7 +57,7 @@ type reportBoard struct {
 
 func (rb *reportBoard) beginPass() {
 	rb.observed = false
-	if head, _ := rb.agent.head(); head != nil {
+	if head, _ := rb.branch.head(); head != nil {
 		rb.head = head.Commit
 	}
 }
@@ -65,16 +68,16 @@ func (rb *reportBoard) hasObserved() bool { return rb.observed }
 // countPass adds a pass that has ended with err.
 func (rb *reportBoard) countPass(started time.Time, err error) {
 	rb.passes.Count++
-	rb.passes.Spent += rb.agent.clock.Since(started)
+	rb.passes.Spent += rb.clock.Since(started)
 	if err == nil {
-		rb.passes.LastWhole = rb.agent.clock.Now()
+		rb.passes.LastWhole = rb.clock.Now()
 	}
 }
 
 // noteObserved records that the stored state reflects the observations in the input, and publishes their details.
 func (rb *reportBoard) noteObserved(in *core.Input, details *statefile.Details) {
 	rb.sizes.Smooth(details.Etcd, in.Now)
-	details.Reasons = rb.reasons.Update(in, rb.agent.scrubber.Text)
+	details.Reasons = rb.reasons.Update(in, rb.scrubber.Text)
 	rb.mu.Lock()
 	defer rb.mu.Unlock()
 	rb.observed = true
@@ -100,10 +103,10 @@ func (rb *reportBoard) notePass(report ClusterReport, err error) {
 	case errors.As(err, &why):
 		report.Blocked = true
 		report.Ready = statefile.Condition{Reason: why.Reason}
-		report.Ready.SetMessage(diag.Of(why).Redact(rb.agent.scrubber.Text))
+		report.Ready.SetMessage(diag.Of(why).Redact(rb.scrubber.Text))
 	case err != nil:
 		report.Blocked = true
-		report.Ready = statefile.Condition{Reason: "Failed", Message: rb.agent.scrubber.Text(err.Error())}
+		report.Ready = statefile.Condition{Reason: "Failed", Message: rb.scrubber.Text(err.Error())}
 	case report.State != nil:
 		report.Ready = report.State.Ready
 	}
@@ -170,7 +173,7 @@ func (rb *reportBoard) lastSuccessfulCommit() string {
 
 // refresh takes the state that was written since the pass into the report.
 func (rb *reportBoard) refresh() {
-	state, _ := rb.secrets.state().Known()
+	state := rb.secrets.knownState()
 	rb.mu.Lock()
 	defer rb.mu.Unlock()
 	if state != nil {
@@ -199,13 +202,13 @@ func (rb *reportBoard) report() ClusterReport {
 	defer rb.mu.Unlock()
 	report := rb.last
 	if rb.historyErr != nil && !report.Blocked {
-		report.historyProblem = rb.agent.scrubber.Text(rb.historyErr.Error())
+		report.historyProblem = rb.scrubber.Text(rb.historyErr.Error())
 	}
 	return report
 }
 
 func (rb *reportBoard) progress() statefile.Progress {
-	forge := rb.agent.forgeProblem()
+	forge := rb.notifier.forgeProblem()
 	rb.mu.Lock()
 	defer rb.mu.Unlock()
 	p := statefile.Progress{Details: rb.details, LastSuccess: rb.lastSuccess, Suspects: rb.suspects, ForgeProblem: forge, Starts: rb.starts, Stop: rb.stop}
@@ -213,9 +216,9 @@ func (rb *reportBoard) progress() statefile.Progress {
 	p.Pulls = rb.pulls
 	p.Changed = rb.changed
 	p.Blocked = rb.blocked
-	p.Current = !rb.agent.single && rb.failure == "" && rb.agent.clock.Since(rb.observedAt) <= passOverdue
+	p.Current = !rb.mode.single && rb.failure == "" && rb.clock.Since(rb.observedAt) <= passOverdue
 	if !p.Current {
-		p.ObservedAt, p.Once, p.Problem = rb.observedAt.UTC(), rb.agent.single && !rb.observedAt.IsZero(), rb.failure
+		p.ObservedAt, p.Once, p.Problem = rb.observedAt.UTC(), rb.mode.single && !rb.observedAt.IsZero(), rb.failure
 	}
 	return p
 }

@@ -31,8 +31,13 @@ import (
 type restoreDriver struct {
 	*scope
 	secrets  *secretsBundle
+	writer   *stateWriter
 	revision *selectedRevision
 	kube     *kubeClient
+
+	places         *Backups
+	lease          Lease
+	recoveryTiming recovery.Timing
 
 	// current is the restore that this process drives, if any.
 	current *restoration
@@ -141,8 +146,8 @@ func (rd *restoreDriver) advance(ctx context.Context, r *restoration) {
 
 // keep keeps a view. A restore that cannot continue is closed, because a resume starts from the marker.
 func (rd *restoreDriver) keep(r *restoration, view RestoreView) {
-	view.Say, view.Problem = rd.agent.scrubber.Text(view.Say), rd.agent.scrubber.Text(view.Problem)
-	view.Diagnosis = view.Diagnosis.Redact(rd.agent.scrubber.Text)
+	view.Say, view.Problem = rd.scrubber.Text(view.Say), rd.scrubber.Text(view.Problem)
+	view.Diagnosis = view.Diagnosis.Redact(rd.scrubber.Text)
 	if view.Problem != "" || view.Done {
 		r.close()
 	}
@@ -235,7 +240,7 @@ func (rd *restoreDriver) begin(ctx context.Context, desired Cluster, r *restorat
 	case mine && found.Phase == recovery.PhaseDone:
 		rd.end(ctx, r, view, found)
 		return nil
-	case mine && rd.agent.clock.Since(found.Began) > followed && !r.order.Cancel:
+	case mine && rd.clock.Since(found.Began) > followed && !r.order.Cancel:
 		view.Marked, view.Step, view.Undo = true, string(found.Phase), found.Undo()
 		return fmt.Errorf("%w: it was written at %s, and the machines may have changed since", errRestoreOld, found.Began.Format(time.RFC3339))
 	case mine:
@@ -273,13 +278,13 @@ func (rd *restoreDriver) openBackup(ctx context.Context, desired Cluster, name s
 	if err != nil {
 		return nil, err
 	}
-	return rd.agent.backups.Opener.Open(ctx, rd.revision.contents().Fleet, desired.Backups[at], owner)
+	return rd.places.Opener.Open(ctx, rd.revision.contents().Fleet, desired.Backups[at], owner)
 }
 
 // watch reads the marker of a paused restore, and leaves a view only if the restore is over.
 func (rd *restoreDriver) watch(ctx context.Context, desired Cluster, r *restoration, in core.Input) {
-	now := rd.agent.clocks.Now()
-	if r.watched != nil && now.Since(*r.watched) < rd.agent.timing.Steady {
+	now := rd.clocks.Now()
+	if r.watched != nil && now.Since(*r.watched) < rd.timing.Steady {
 		return
 	}
 	r.watched = &now
@@ -293,7 +298,7 @@ func (rd *restoreDriver) watch(ctx context.Context, desired Cluster, r *restorat
 	switch op := core.AcceptedOperation(in.State, r.order.Digest); {
 	case err != nil:
 		rd.logOnce("marker", decide.Stable(err.Error()), func() {
-			rd.log.Warn("cannot read the marker of a paused restore", "error", rd.agent.scrubber.Error(err))
+			rd.log.Warn("cannot read the marker of a paused restore", "error", rd.scrubber.Error(err))
 		})
 	case found == nil || found.Phase != recovery.PhaseDone:
 	case found.Operation == r.order.Digest:
@@ -341,7 +346,7 @@ func (rd *restoreDriver) resume(ctx context.Context, desired Cluster, r *restora
 	}
 	view.Step, view.Say, view.Undo = string(found.Phase), "resuming from the restore marker", found.Undo()
 	if found.Pause != r.order.Pause {
-		found.Resume(rd.agent.clock.Now(), r.order.Pause)
+		found.Resume(rd.clock.Now(), r.order.Pause)
 	}
 	return rd.drive(ctx, desired, r, file, found)
 }
@@ -382,7 +387,7 @@ func (rd *restoreDriver) start(ctx context.Context, desired Cluster, r *restorat
 	if err := ops.SettleTarget(m, spec.Target, recovery.LastTarget(before, r.state.LastRestore), r.order.Releases); err != nil {
 		return err
 	}
-	if err := r.place.Pin(ctx, rd.agent.backups.Spool, spec.Snapshot.Name, spec.Snapshot.SHA256, m.Pinned); err != nil {
+	if err := r.place.Pin(ctx, rd.places.Spool, spec.Snapshot.Name, spec.Snapshot.SHA256, m.Pinned); err != nil {
 		return err
 	}
 	r.ready, err = rd.readyFor(ctx, r.place, m.Pinned, spec.Snapshot.SHA256, listed.Size, func(own int64) (int64, error) {
@@ -425,7 +430,7 @@ func (rd *restoreDriver) readyFor(ctx context.Context, place *keeper.Place, name
 		return nil, err
 	}
 	defer func() { _ = plain.Close() }()
-	ready, err := revision.Prepare(ctx, plain, size, rd.agent.backups.Spool, choose)
+	ready, err := revision.Prepare(ctx, plain, size, rd.places.Spool, choose)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
@@ -435,12 +440,12 @@ func (rd *restoreDriver) readyFor(ctx context.Context, place *keeper.Place, name
 // drive makes this process the driver of a restore.
 func (rd *restoreDriver) drive(ctx context.Context, desired Cluster, r *restoration, file *backup.Marker, m *recovery.Marker) error {
 	drain := desired.Object.Spec.Rollout.Drain
-	state, _ := rd.secrets.state().Known()
+	state := rd.secrets.knownState()
 	nodes := talos.WithFallbacks(rd.secrets.nodes().Recovery(), core.Targets(desired, cmp.Or(state, &statefile.State{})))
 	run := &recovery.Run{DrainLimit: drain.Limit(), DrainForce: drain.Force, Cancel: r.order.Cancel, Nodes: nodes, Marker: file, Fence: rd.fence(r), Prepared: r.ready,
-		Excluded: r.excluded(), StopIfUnhealthy: true, Kubernetes: rd.kubernetes(ctx, desired), Count: recovery.CountIn(rd.agent.backups.Spool),
-		Say:   func(line string) { rd.log.Info("restore", "says", rd.agent.scrubber.Text(line)) },
-		Clock: rd.agent.clock, Clocks: rd.agent.clocks, Timing: rd.agent.config.RecoveryTiming, Scrubber: rd.agent.scrubber}
+		Excluded: r.excluded(), StopIfUnhealthy: true, Kubernetes: rd.kubernetes(ctx, desired), Count: recovery.CountIn(rd.places.Spool),
+		Say:   func(line string) { rd.log.Info("restore", "says", rd.scrubber.Text(line)) },
+		Clock: rd.clock, Clocks: rd.clocks, Timing: rd.recoveryTiming, Scrubber: rd.scrubber}
 	if err := run.Begin(ctx, m); err != nil {
 		return err
 	}
@@ -471,7 +476,7 @@ func (rd *restoreDriver) revisionsElsewhere(ctx context.Context, desired Cluster
 			err = errors.Join(known.AddDestination(ctx, place.Destination), place.Close())
 		}
 		if err != nil {
-			rd.log.Warn("cannot read the revisions of another backup; restoring without them", "backup", name, "error", rd.agent.scrubber.Error(err))
+			rd.log.Warn("cannot read the revisions of another backup; restoring without them", "backup", name, "error", rd.scrubber.Error(err))
 		}
 	}
 	return known
@@ -487,7 +492,7 @@ func (rd *restoreDriver) revisionOfAPI(ctx context.Context, desired Cluster) int
 	defer cancel()
 	at, err := api.Revision(ctx)
 	if err != nil {
-		rd.log.Warn("cannot read the current revision from the Kubernetes API", "problem", rd.agent.scrubber.Text(err.Error()))
+		rd.log.Warn("cannot read the current revision from the Kubernetes API", "problem", rd.scrubber.Text(err.Error()))
 		return 0
 	}
 	return at

@@ -17,13 +17,13 @@ import (
 // restoreFence lets a restore do something only while its operation runs, holds the cluster lock, and this process is the state's writer with
 // a young lease. The state is swapped for each effect, before the marker is.
 type restoreFence struct {
-	*scope
-	secrets *secretsBundle
-	digest  string
+	writer     *stateWriter
+	shardLease Lease
+	digest     string
 }
 
 func (rd *restoreDriver) fence(r *restoration) restoreFence {
-	return restoreFence{scope: rd.scope, secrets: rd.secrets, digest: r.order.Digest}
+	return restoreFence{writer: rd.writer, shardLease: rd.lease, digest: r.order.Digest}
 }
 
 // Hold is for what only the marker changes by: the phases.
@@ -58,7 +58,7 @@ func (f restoreFence) write(ctx context.Context, change func(*statefile.State, *
 	if err := f.lease(); err != nil {
 		return err
 	}
-	err := f.secrets.state().Swap(ctx, func(s *statefile.State) error {
+	err := f.writer.storeRestoreStep(ctx, func(s *statefile.State) error {
 		op := core.AcceptedOperation(s, f.digest)
 		switch {
 		case op == nil || op.Phase != statefile.OperationRunning || op.JudgedEpoch != s.Writer.Epoch:
@@ -82,7 +82,7 @@ func (f restoreFence) write(ctx context.Context, change func(*statefile.State, *
 func (f restoreFence) Check(context.Context) error { return f.lease() }
 
 func (f restoreFence) lease() error {
-	if age, held := f.agent.leaseOf(f.name).Age(); !held || age >= gate.FreshLease {
+	if age, held := f.shardLease.Age(); !held || age >= gate.FreshLease {
 		return &recovery.FenceError{Why: fmt.Sprintf("the lease is not held or is too old (%s)", age)}
 	}
 	return nil

@@ -26,7 +26,7 @@ func (rd *restoreDriver) endSuperseded(ctx context.Context, desired Cluster, sta
 			continue
 		}
 		if err := rd.endMarker(ctx, desired, name, state.RebuiltAt()); err != nil {
-			problem := rd.agent.scrubber.Text(err.Error())
+			problem := rd.scrubber.Text(err.Error())
 			rd.logOnce("marker "+name, problem, func() {
 				rd.log.Warn("cannot end a restore of the previous cluster", "backup", name, "problem", problem)
 			})
@@ -51,7 +51,7 @@ func (rd *restoreDriver) endMarker(ctx context.Context, desired Cluster, backup 
 	}
 	marker.Phase = recovery.PhaseDone
 	marker.Cancelled = true
-	marker.Ended = core.Stamp(rd.agent.clock.Now())
+	marker.Ended = core.Stamp(rd.clock.Now())
 	marker.Recovered = nil // That etcd is gone.
 	marker.Notes = []string{"a signed bootstrap started an empty etcd at " + rebuilt.UTC().Format(time.RFC3339) + ", so this restore was ended"}
 	content, err := json.Marshal(marker)

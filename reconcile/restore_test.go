@@ -22,7 +22,7 @@ func TestEveryFailurePastTheMarkerEndsWithTheCommandThatEndsItByHand(t *testing.
 		"the recovery on cp-1 came to nothing 3 times", "it can't be cancelled any more", errRestoreLost.Error(), errRestoreOld.Error(),
 		"another process drives this restore, and this one has stopped",
 	} {
-		w, r := &restoreDriver{scope: &scope{agent: &Agent{scrubber: scrub.New()}}}, &restoration{order: RestoreOrder{Spec: *s.Spec.EtcdRestore}}
+		w, r := &restoreDriver{scope: &scope{scrubber: scrub.New()}}, &restoration{order: RestoreOrder{Spec: *s.Spec.EtcdRestore}}
 		w.keep(r, RestoreView{Problem: why, Marked: true})
 		r.view.Digest = s.Op.Digest
 		s.In.Restore = r.view

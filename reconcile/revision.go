@@ -24,6 +24,13 @@ type selectedRevision struct {
 	secrets *secretsBundle
 	writer  *stateWriter
 
+	source  Source
+	commits *revisions.History
+	branch  *watchedBranch
+	keys    *keyring
+	// These follow from the agent's Config.
+	singleAgent, takesBackups, verifiesCommits bool
+
 	// good is the newest valid revision, or nil if it must be selected again.
 	good *revisions.Contents
 	// selection is the last result of selecting a revision, for the applied and newest commits in selectedFor.
@@ -72,7 +79,7 @@ func (sr *selectedRevision) choose(ctx context.Context, state, latest *statefile
 	if sr.good != nil && sr.good.Revision.Commit != current.Applied {
 		sr.good = nil
 	}
-	if _, err := sr.agent.identities(); err != nil { // encrypted patches would pass unchecked
+	if _, err := sr.keys.identities(); err != nil { // encrypted patches would pass unchecked
 		return trouble("IdentityUnusable", "cannot use the age identity: %w", err)
 	}
 	if sr.pin != nil {
@@ -81,14 +88,14 @@ func (sr *selectedRevision) choose(ctx context.Context, state, latest *statefile
 	if sr.selection.OutdatedBy(state, latest) || sr.historyUnread {
 		sr.selection = revisions.Selection{}
 	}
-	span, now := [2]string{current.Applied, head.Commit}, state.Time(sr.agent.clock.Now())
-	if sr.selectedFor != span || !sr.agent.history.Settled(sr.selection, now) {
+	span, now := [2]string{current.Applied, head.Commit}, state.Time(sr.clock.Now())
+	if sr.selectedFor != span || !sr.commits.Settled(sr.selection, now) {
 		at := revisions.Position{Applied: current.Applied, Verified: current.Verified, Now: now, Evidence: revisions.EvidenceOf(state, latest)}
 		sr.historyUnread = false
 		at.Earlier = sync.OnceValue(func() []string { return sr.earlierCommits(ctx) })
-		selection, err := sr.agent.history.Select(ctx, sr.name, at, head, sr.selection)
+		selection, err := sr.commits.Select(ctx, sr.name, at, head, sr.selection)
 		switch {
-		case errors.Is(err, revisions.ErrRewound) && gitProblem != "" && sr.agent.forcePush() == nil:
+		case errors.Is(err, revisions.ErrRewound) && gitProblem != "" && sr.branch.forcePush() == nil:
 			// Another agent has applied a commit that this one could not fetch.
 			return trouble("GitUnavailable", "the agent's copy of the repository lacks the applied commit %.12s: %s", current.Applied, gitProblem)
 		case errors.Is(err, revisions.ErrRewound):
@@ -109,7 +116,7 @@ func (sr *selectedRevision) choose(ctx context.Context, state, latest *statefile
 // earlierCommits returns the last commits that changed the cluster's files, newest first.
 func (sr *selectedRevision) earlierCommits(ctx context.Context) (commits []string) {
 	const most = 10
-	entries, err := readJournal(ctx, sr.secrets.state())
+	entries, err := sr.secrets.readJournal(ctx)
 	sr.historyUnread = err != nil
 	for _, entry := range slices.Backward(entries) {
 		if entry.Files != "" && len(commits) < most {
@@ -135,17 +142,10 @@ func (sr *selectedRevision) refuse(ctx context.Context, state *statefile.State, 
 	return why
 }
 
-// forcePush returns what the latest poll found about a rewritten branch, or nil.
-func (a *Agent) forcePush() *gitsource.RewoundError {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return a.rewound
-}
-
 // reportForcePush marks a cluster whose branch was rewritten. The agent keeps managing it at the
 // last revision that it saw, but it no longer follows Git.
 func (sr *selectedRevision) reportForcePush(state, next *statefile.State) {
-	rewound := sr.agent.forcePush()
+	rewound := sr.branch.forcePush()
 	if rewound == nil {
 		return
 	}
@@ -160,7 +160,7 @@ func (sr *selectedRevision) reportForcePush(state, next *statefile.State) {
 func (sr *selectedRevision) notReady(state *statefile.State, reason, message string) statefile.Condition {
 	since := state.Ready.Since
 	if state.Ready.Reason != reason {
-		since = core.Stamp(sr.agent.clock.Now())
+		since = core.Stamp(sr.clock.Now())
 	}
 	return statefile.Condition{Type: "Ready", Reason: reason, Message: message, Since: since}
 }
@@ -180,10 +180,10 @@ func (sr *selectedRevision) desired(ctx context.Context, state *statefile.State,
 	if len(result.Refused) > 0 {
 		next.Revision.Refused = sr.refusal(head)
 	}
-	next.SingleAgent, next.Authorities = sr.agent.config.SingleAgent, maps.Clone(sr.secrets.describeCAs())
+	next.SingleAgent, next.Authorities = sr.singleAgent, maps.Clone(sr.secrets.describeCAs())
 	next.Cluster = statefile.ClusterIdentity{Name: sr.name, ID: schema.ClusterID(sr.secrets.bundle().ClusterID()),
 		BundleFingerprint: sr.secrets.bundle().Fingerprint(), CAs: sr.secrets.bundle().CAs()}
-	if sr.agent.backups == nil {
+	if !sr.takesBackups {
 		// An agent without backups ignores their documents. A suspended one asks for nothing, and permits upgrades without a snapshot.
 		desired.Backups = xslices.Filter(desired.Backups, func(b *schema.TalosEtcdBackup) bool { return b.Spec.Suspend })
 	}
@@ -212,7 +212,7 @@ func (sr *selectedRevision) gone(ctx context.Context, state *statefile.State, he
 		next.Revision.Refused = sr.refusal(head)
 	}
 	if next.Ready.Reason != "NoCluster" {
-		next.Ready = statefile.Condition{Type: "Ready", Reason: "NoCluster", Message: why.Error(), Since: core.Stamp(sr.agent.clock.Now())}
+		next.Ready = statefile.Condition{Type: "Ready", Reason: "NoCluster", Message: why.Error(), Since: core.Stamp(sr.clock.Now())}
 	}
 	if err := sr.writer.store(ctx, state, Plan{Next: next}); err != nil {
 		return err
@@ -231,7 +231,7 @@ func (sr *selectedRevision) approvals(ctx context.Context, desired Cluster, next
 		if memory != nil && !memory.FirstApproved.IsZero() {
 			continue
 		}
-		found, err := sr.agent.source.Approved(ctx, sr.good.Revision, m.Source.File, func(r *gitsource.Revision) (bool, error) {
+		found, err := sr.source.Approved(ctx, sr.good.Revision, m.Source.File, func(r *gitsource.Revision) (bool, error) {
 			fleet, _ := schema.Load(r.Tree, []string{"."})
 			for _, then := range fleet.MachinesOf(sr.name) {
 				if then.Metadata.Name == name {

@@ -18,7 +18,7 @@ type pin struct {
 // selectCommits checks that the source has the commits of a run, and pins its workers if it asks for that.
 func (a *Agent) selectCommits(run Run) error {
 	if run.OperationsFrom == "" {
-		if head, _ := a.head(); head.Commit != run.Commit {
+		if head, _ := a.branch.head(); head.Commit != run.Commit {
 			return fmt.Errorf("the repository has moved from commit %.12s to %.12s", run.Commit, head.Commit)
 		}
 		return nil
@@ -47,7 +47,7 @@ func (sr *selectedRevision) head() (*gitsource.Revision, string) {
 	if sr.pin != nil {
 		return sr.pin.applied, ""
 	}
-	return sr.agent.head()
+	return sr.branch.head()
 }
 
 // selectPinned selects the applied commit. It fails if another process has moved the cluster since the run's plan.
@@ -56,18 +56,18 @@ func (sr *selectedRevision) selectPinned(current statefile.RevisionState) error 
 		sr.pin.outdated = true
 		return trouble("NotDone", "the run was planned for commit %.12s, and the cluster is now on %.12s", sr.pin.applied.Commit, current.Applied)
 	}
-	sr.good = sr.agent.history.Load(sr.pin.applied)
+	sr.good = sr.commits.Load(sr.pin.applied)
 	sr.selection = revisions.Selection{Good: sr.good, Ignored: current.NotYet, Verified: current.Verified}
 	return nil
 }
 
 // movePin pins the stored commit if it has the planned files. An agent that dies may not have stored its last commit.
 func (sr *selectedRevision) movePin(commit string) bool {
-	stored, err := sr.agent.source.At(commit)
+	stored, err := sr.source.At(commit)
 	if err != nil {
 		return false
 	}
-	history := sr.agent.history
+	history := sr.commits
 	if !SameDeclaration(history.Load(stored).Fleet, history.Load(sr.pin.applied).Fleet, sr.name) {
 		return false
 	}

@@ -33,28 +33,28 @@ func (sr *selectedRevision) bundleRevision(ctx context.Context, head *gitsource.
 	if sr.good != nil {
 		return sr.good, nil
 	}
-	now := sr.agent.clock.Now()
+	now := sr.clock.Now()
 	sr.earlier = ""
 	if sr.pin != nil {
-		return sr.agent.history.Load(sr.pin.applied), nil
+		return sr.commits.Load(sr.pin.applied), nil
 	}
-	result := sr.agent.history.Standalone(sr.name, head, now)
+	result := sr.commits.Standalone(sr.name, head, now)
 	if result.Good != nil && result.Good.Cluster(sr.name).Object != nil {
 		return result.Good, nil
 	}
-	if last, err := sr.agent.source.LastGood(); err == nil {
-		if f := sr.agent.history.Load(last); f.Cluster(sr.name).Object != nil {
+	if last, err := sr.source.LastGood(); err == nil {
+		if f := sr.commits.Load(last); f.Cluster(sr.name).Object != nil {
 			return f, nil
 		}
 	}
 	if len(result.Refused) > 0 {
 		// Any bundle of this cluster opens the state, which names the applied revision.
 		var found *revisions.Contents
-		_, err := sr.agent.history.Find(head, func(r *gitsource.Revision) bool {
-			if sr.agent.history.Unsigned(r, now) != "" {
+		_, err := sr.commits.Find(head, func(r *gitsource.Revision) bool {
+			if sr.commits.Unsigned(r, now) != "" {
 				return false // Never parse an unsigned commit.
 			}
-			f := sr.agent.history.Standalone(sr.name, r, now).Good
+			f := sr.commits.Standalone(sr.name, r, now).Good
 			if f == nil || f.Fleet.Cluster(sr.name) == nil {
 				return false
 			}

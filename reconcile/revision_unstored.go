@@ -59,8 +59,8 @@ func (u *unstoredCommit) details() *statefile.RevisionDetails {
 // skipWrite takes the new commit out of a plan that changes nothing else, and remembers it.
 // A verified commit is always stored: after a crash, its key may have expired or been removed.
 func (sr *selectedRevision) skipWrite(state *statefile.State, plan Plan) {
-	stored, next, now := state.Revision, plan.Next.Revision, sr.agent.clock.Now()
-	if sr.agent.single || sr.agent.config.CommitSigners != nil || next.Applied == stored.Applied || next.Refused != nil || !sr.filesUnchanged(state) {
+	stored, next, now := state.Revision, plan.Next.Revision, sr.clock.Now()
+	if sr.mode.single || sr.verifiesCommits || next.Applied == stored.Applied || next.Refused != nil || !sr.filesUnchanged(state) {
 		return
 	}
 	unstored := unstoredCommit{statefile.RevisionDetails{Stored: stored.Applied, Applied: next.Applied}, now}
@@ -87,11 +87,11 @@ func (sr *selectedRevision) filesUnchanged(state *statefile.State) bool {
 		return true
 	}
 	if sr.storedFiles.commit != commit {
-		revision, err := sr.agent.source.At(commit)
+		revision, err := sr.source.At(commit)
 		if err != nil {
 			return false
 		}
-		sr.storedFiles = clusterFiles{commit, sr.agent.history.Load(revision).Digest(sr.name)}
+		sr.storedFiles = clusterFiles{commit, sr.commits.Load(revision).Digest(sr.name)}
 	}
 	return sr.storedFiles.digest == sr.good.Digest(sr.name)
 }
@@ -107,16 +107,12 @@ func (sr *selectedRevision) storeUnstored() {
 	if sr.unstored == nil || !sr.writer.owns() {
 		return
 	}
-	if state, _ := sr.secrets.state().Known(); state == nil || state.Revision.Applied != sr.unstored.Stored {
+	if state := sr.secrets.knownState(); state == nil || state.Revision.Applied != sr.unstored.Stored {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), exitWriteTimeout)
 	defer cancel()
-	err := sr.secrets.state().Swap(ctx, func(s *statefile.State) error {
-		s.Revision = sr.unstored.apply(s.Revision)
-		return nil
-	})
-	if err != nil {
+	if err := sr.writer.storeRevision(ctx, sr.unstored.apply); err != nil {
 		sr.log.Warn("cannot store the applied commit; the next agent validates it again", "error", err)
 	}
 }

@@ -19,6 +19,12 @@ import (
 // secretsBundle is a cluster's decrypted secrets, and the clients of the state and the nodes that they open.
 type secretsBundle struct {
 	*scope
+	source    Source
+	commits   *revisions.History
+	keys      *keyring
+	openState stateOpener
+	openNodes func(*talos.Bundle) Nodes
+
 	// opened is the revision that the bundle was last opened from, and openedWith decrypted it.
 	opened     *revisions.Contents
 	openedWith *sealed.Identities
@@ -40,9 +46,20 @@ func (sb *secretsBundle) declaredBundle() *talos.Bundle      { return sb.declare
 func (sb *secretsBundle) bundle() *talos.Bundle              { return sb.inUse }
 func (sb *secretsBundle) describeCAs() statefile.Authorities { return sb.authorities }
 
-// state is nil until a bundle has been opened, and nodes until one is in use.
-func (sb *secretsBundle) state() StateStore      { return sb.store }
+// nodes is nil until a bundle is in use.
 func (sb *secretsBundle) nodes() gate.TalosNodes { return sb.client }
+
+// writableState is only for stateWriter. It is nil until a bundle has been opened.
+func (sb *secretsBundle) writableState() StateStore { return sb.store }
+
+// knownState returns a copy of the state that was last read or written, or nil.
+func (sb *secretsBundle) knownState() *statefile.State {
+	if sb.store == nil {
+		return nil
+	}
+	state, _ := sb.store.Known()
+	return state
+}
 
 // OpenBundle reads and decrypts a cluster's secrets bundle from the fleet's revision. If the
 // revision has a usable next bundle, the result also reaches machines that use its CA.
@@ -68,7 +85,7 @@ func (sb *secretsBundle) open(f *revisions.Contents) error {
 	case cluster == nil:
 		return trouble("NoCluster", "commit %.12s has no TalosCluster %s", f.Revision.Commit, sb.name)
 	}
-	identities, err := sb.agent.identities()
+	identities, err := sb.keys.identities()
 	if err != nil {
 		return trouble("IdentityUnusable", "cannot use the age identity: %w", err)
 	}
@@ -86,14 +103,14 @@ func (sb *secretsBundle) open(f *revisions.Contents) error {
 		return trouble(reason, "cannot manage %s: cannot decrypt its secrets bundle: %w", sb.name, err)
 	}
 	bundle, nextErr := bundles.WithNext(bundle, f.Fleet, cluster, identities)
-	sb.agent.scrubber.Add(bundle.Scalars()...)
-	sb.agent.hideOpened(identities)
+	sb.scrubber.Add(bundle.Scalars()...)
+	sb.keys.hideOpened(identities)
 	if sb.declared != nil && sb.declared.Fingerprint() != bundle.Fingerprint() {
 		return trouble("WrongBundle", "the secrets bundle of %s has a different cluster ID or cluster secret, which would orphan every backup; "+
 			"restore the previous bundle", sb.name)
 	}
 	if sb.store == nil {
-		if sb.store, err = sb.agent.openState(sb.name, bundle); err != nil {
+		if sb.store, err = sb.openState(sb.name, bundle); err != nil {
 			return trouble("StateUnavailable", "cannot use the state of %s: %w", sb.name, err)
 		}
 	}
@@ -117,8 +134,8 @@ const bundleSearchDepth = 200
 // be decrypted. The state then names the commit to use. Standby and sharded agents, and those with a
 // new cache, know no last good revision, so they search the history.
 func (sb *secretsBundle) openEarlier(head *gitsource.Revision) bool {
-	history := sb.agent.history
-	if last, err := sb.agent.source.LastGood(); err == nil && sb.open(history.Load(last)) == nil {
+	history := sb.commits
+	if last, err := sb.source.LastGood(); err == nil && sb.open(history.Load(last)) == nil {
 		return true
 	}
 	if sb.declared != nil || sb.searchedFrom == head.Commit {
@@ -130,7 +147,7 @@ func (sb *secretsBundle) openEarlier(head *gitsource.Revision) bool {
 		if depth++; depth > bundleSearchDepth {
 			return true
 		}
-		if history.Unsigned(r, sb.agent.clock.Now()) != "" {
+		if history.Unsigned(r, sb.clock.Now()) != "" {
 			return false
 		}
 		failure = sb.open(history.Load(r))
@@ -152,7 +169,7 @@ func (sb *secretsBundle) use(state *statefile.State) (changed bool, err error) {
 	bundle, err := bundles.Select(sb.declared, state)
 	if err != nil && state.Revision.Applied != "" {
 		// After a restart the bundles come from the newest commit, which may be refused for them.
-		if applied, missing := sb.agent.source.At(state.Revision.Applied); missing == nil && sb.open(sb.agent.history.Load(applied)) == nil {
+		if applied, missing := sb.source.At(state.Revision.Applied); missing == nil && sb.open(sb.commits.Load(applied)) == nil {
 			bundle, err = bundles.Select(sb.declared, state)
 		}
 	}
@@ -164,7 +181,7 @@ func (sb *secretsBundle) use(state *statefile.State) (changed bool, err error) {
 	}
 	sb.closeNodes()
 	sb.inUse = bundle
-	sb.client = gate.AdaptNodes(sb.agent.config.OpenNodes(bundle))
+	sb.client = gate.AdaptNodes(sb.openNodes(bundle))
 	sb.authorities = cainfo.Of(bundle)
 	return true, nil
 }
@@ -173,7 +190,7 @@ func (sb *secretsBundle) use(state *statefile.State) (changed bool, err error) {
 func (sb *secretsBundle) next(selected *revisions.Contents) core.NextBundle {
 	next := core.NextBundle{Rotation: sb.declared.Rotation(), Stale: sb.opened.Digest(sb.name) != selected.Digest(sb.name)}
 	if sb.nextErr != nil {
-		next.Problem = sb.agent.scrubber.Text(sb.nextErr.Error())
+		next.Problem = sb.scrubber.Text(sb.nextErr.Error())
 	}
 	return next
 }

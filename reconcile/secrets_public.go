@@ -17,7 +17,7 @@ func (sb *secretsBundle) publishFiles(f *revisions.Contents) {
 		return
 	}
 	sb.published = &files
-	sb.agent.scrubber.SetPublic("files of "+sb.name, plainvalues.OfCluster(f.Fleet, sb.name))
+	sb.scrubber.SetPublic("files of "+sb.name, plainvalues.OfCluster(f.Fleet, sb.name))
 }
 
 // publishMachines makes the recorded names and endpoints public. They came from plain files, and
@@ -28,5 +28,5 @@ func (sb *secretsBundle) publishMachines(state *statefile.State) {
 		values = append(values, name, machine.Address, core.Host(machine.Address))
 	}
 	slices.Sort(values)
-	sb.agent.scrubber.SetPublic("machines of "+sb.name, values)
+	sb.scrubber.SetPublic("machines of "+sb.name, values)
 }

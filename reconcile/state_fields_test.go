@@ -201,7 +201,7 @@ func TestAgent_RedactsStoredMessages(t *testing.T) {
 	require.Equal(t, writes, b.store.writes(), "a redacted message is not a change")
 
 	// The gate, restores and backups write through the same handle.
-	handle := b.agent.current()[0].secrets.state()
+	handle := b.agent.current()[0].secrets.writableState()
 	require.NoError(t, handle.Swap(t.Context(), func(s *statefile.State) error {
 		s.Lock = &statefile.Lock{Holder: "test", Reason: secret}
 		return nil

@@ -30,14 +30,14 @@ func TestAnAgentThatWasOustedByOneWithoutALeaseComesBack(t *testing.T) {
 	require.Equal(t, "OtherWriter", reason())
 	for range 3 { // the other one is not idle
 		w.model.Advance(10 * time.Second)
-		require.NoError(t, frozen.secrets.state().Swap(t.Context(), func(s *statefile.State) error { s.RefusedMore++; return nil }))
+		require.NoError(t, frozen.secrets.writableState().Swap(t.Context(), func(s *statefile.State) error { s.RefusedMore++; return nil }))
 		require.Equal(t, "OtherWriter", reason())
 	}
 	w.model.Advance(statefile.LeaseTTL - time.Second)
 	require.Equal(t, "OtherWriter", reason())
 	w.model.Advance(time.Second)
 	require.Empty(t, reason())
-	require.ErrorIs(t, frozen.secrets.state().Swap(t.Context(), func(s *statefile.State) error { s.RefusedMore++; return nil }), statefile.ErrOtherWriter)
+	require.ErrorIs(t, frozen.secrets.writableState().Swap(t.Context(), func(s *statefile.State) error { s.RefusedMore++; return nil }), statefile.ErrOtherWriter)
 }
 
 // TestAnAgentThatARecoveryOustedWaitsForTheLock keeps it out for as long as the recovery holds the cluster lock, however little that writes.

@@ -237,7 +237,7 @@ func TestAPatchThatCouldNotBeOpenedIsReadOnceTheIdentityIsThere(t *testing.T) {
 	fleet, problems := schema.Load(files, []string{"."})
 	require.Empty(t, problems)
 	desired := forecast.ClusterOf(fleet, "prod", "c1")
-	w := &machineObserver{scope: &scope{agent: &Agent{mark: "mark"}}, secrets: &secretsBundle{inUse: bundle},
+	w := &machineObserver{scope: &scope{}, mark: "mark", secrets: &secretsBundle{inUse: bundle},
 		revision: &selectedRevision{good: revisions.NewContents(&gitsource.Revision{}, fleet, nil)}}
 	look := talos.Observation{Mode: talos.ModeMaintenance}
 

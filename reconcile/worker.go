@@ -14,6 +14,8 @@ import (
 // Unless a part says otherwise, only the goroutine that runs the cluster uses it.
 type worker struct {
 	*scope
+	// agent is for the worker alone. Its parts get only what they need of it.
+	agent *Agent
 	// onlyOperations is set in a run that is for signed operations alone.
 	onlyOperations bool
 
@@ -44,25 +46,35 @@ type worker struct {
 
 // newWorker connects the parts. Each uses only those before it.
 func newWorker(a *Agent, name string) *worker {
-	s := &scope{agent: a, name: name, log: a.log.With("cluster", name), wake: make(chan struct{}, 1), logKeys: map[string]string{}}
+	s := &scope{name: name, log: a.log.With("cluster", name), wake: make(chan struct{}, 1), logKeys: map[string]string{},
+		mode: &a.runMode, clock: a.clock, clocks: a.clocks, timing: a.timing, scrubber: a.scrubber}
+	config, lease := a.config, a.leaseOf(name)
+	openState := stateOpener(config.OpenState).redacting(a.scrubber)
 	starting := statefile.Condition{Reason: "Starting", Message: "the cluster has not been reconciled yet"}
-	w := &worker{scope: s}
-	w.secrets = &secretsBundle{scope: s}
-	w.reports = &reportBoard{scope: s, secrets: w.secrets, last: ClusterReport{Name: name, Blocked: true, Ready: starting}}
-	w.writer = &stateWriter{scope: s, secrets: w.secrets}
-	w.revision = &selectedRevision{scope: s, secrets: w.secrets, writer: w.writer}
-	w.operations = &operationSource{scope: s, secrets: w.secrets, writer: w.writer,
+	w := &worker{scope: s, agent: a}
+	w.secrets = &secretsBundle{scope: s, source: a.source, commits: a.history, keys: a.keys, openState: openState, openNodes: config.OpenNodes}
+	w.reports = &reportBoard{scope: s, secrets: w.secrets, branch: &a.branch, notifier: a.notifier,
+		last: ClusterReport{Name: name, Blocked: true, Ready: starting}}
+	w.writer = &stateWriter{scope: s, secrets: w.secrets, lease: lease, shard: a.shard(name)}
+	w.revision = &selectedRevision{scope: s, secrets: w.secrets, writer: w.writer, source: a.source, commits: a.history, branch: &a.branch, keys: a.keys,
+		singleAgent: config.SingleAgent, takesBackups: a.backups != nil, verifiesCommits: config.CommitSigners != nil}
+	w.operations = &operationSource{scope: s, writer: w.writer, commits: a.history,
+		bell: a.bell, listInbox: config.Inbox, loadSigners: config.Signers, skew: config.Skew, runExisting: config.RunExisting,
 		begun: map[string]string{}, taken: map[string]string{}, judged: map[string]bool{}, unbegun: map[string]string{}}
-	w.kube = &kubeClient{scope: s, secrets: w.secrets}
-	w.probes = &pathProbes{scope: s, secrets: w.secrets, kube: w.kube}
+	w.kube = &kubeClient{scope: s, secrets: w.secrets, connect: config.OpenKubernetes}
+	w.probes = &pathProbes{scope: s, secrets: w.secrets, kube: w.kube, cacheDir: config.CacheDir}
 	w.failures = &failureLogs{scope: s, secrets: w.secrets}
-	w.machines = &machineObserver{scope: s, secrets: w.secrets, revision: w.revision, probes: w.probes, failures: w.failures}
-	w.promotion = &promotionWatch{scope: s, revision: w.revision}
+	w.machines = &machineObserver{scope: s, secrets: w.secrets, revision: w.revision, probes: w.probes, failures: w.failures,
+		source: a.source, commits: a.history, keys: a.keys, mark: a.mark}
+	w.promotion = &promotionWatch{scope: s, revision: w.revision, source: a.source, commits: a.history, openState: openState}
 	w.calls = &callSender{scope: s, secrets: w.secrets, writer: w.writer, revision: w.revision, kube: w.kube, machines: w.machines,
-		deferred: map[string]deferral{}, sending: map[string]bool{}}
-	w.restores = &restoreDriver{scope: s, secrets: w.secrets, revision: w.revision, kube: w.kube}
-	w.backups = &backupRunner{scope: s, secrets: w.secrets, revision: w.revision, restores: w.restores, reports: w.reports}
-	w.history = &historyKeeper{scope: s, secrets: w.secrets, writer: w.writer, revision: w.revision, machines: w.machines, reports: w.reports}
+		keys: a.keys, lease: lease, open: &a.open, deferred: map[string]deferral{}, sending: map[string]bool{}}
+	w.restores = &restoreDriver{scope: s, secrets: w.secrets, writer: w.writer, revision: w.revision, kube: w.kube,
+		places: a.backups, lease: lease, recoveryTiming: config.RecoveryTiming}
+	w.backups = &backupRunner{scope: s, secrets: w.secrets, writer: w.writer, revision: w.revision, restores: w.restores, reports: w.reports,
+		places: a.backups, source: a.source, commits: a.history, keys: a.keys}
+	w.history = &historyKeeper{scope: s, secrets: w.secrets, writer: w.writer, revision: w.revision, machines: w.machines, reports: w.reports,
+		source: a.source, commits: a.history, branch: &a.branch, notifier: a.notifier}
 	return w
 }
 
@@ -79,7 +91,7 @@ func (w *worker) sleep(ctx context.Context, wait time.Duration) {
 	if wait <= 0 {
 		return
 	}
-	timer := w.agent.clock.NewTimer(wait)
+	timer := w.clock.NewTimer(wait)
 	defer timer.Stop()
 	select {
 	case <-ctx.Done():
@@ -100,11 +112,11 @@ func (w *worker) close() {
 // once makes one pass and reports its result. A panic fails only this cluster's pass.
 func (w *worker) once(ctx context.Context) (wait time.Duration) {
 	ctx = nodeproxy.Select(ctx, w.name)
-	wait = w.agent.timing.Busy
-	defer w.agent.scrubber.Recover(func(text string) {
+	wait = w.timing.Busy
+	defer w.scrubber.Recover(func(text string) {
 		w.reportPass(trouble("InternalError", "reconciliation failed: %s", text))
 	})
-	started := w.agent.clock.Now()
+	started := w.clock.Now()
 	w.reports.beginPass()
 	next, err := w.pass(ctx)
 	if !w.writer.owns() { // Another process is the writer, or may soon be.
@@ -131,10 +143,7 @@ func (w *worker) reportPass(err error) {
 		report.History = journal.Entries
 		report.Reverts = journal.Reverts
 	}
-	if store := w.secrets.state(); store != nil {
-		state, _ := store.Known()
-		report.State = w.revision.withCommit(state)
-	}
+	report.State = w.revision.withCommit(w.secrets.knownState())
 	report.queued = w.operations.queued(report.State)
 	w.reports.notePass(report, err)
 }

@@ -3,12 +3,20 @@ package reconcile
 import (
 	"log/slog"
 
+	"k8s.io/utils/clock"
+
 	"ichor.maesh.dev/internal/rule/contract"
+	"ichor.maesh.dev/internal/secret/scrub"
+	"ichor.maesh.dev/statefile"
 )
 
 // scope is what all parts of a worker share.
 type scope struct {
-	agent *Agent
+	mode     *runMode
+	clock    clock.WithTickerAndDelayedExecution
+	clocks   statefile.Clocks
+	timing   Timing
+	scrubber *scrub.Scrubber
 	// name is that of the cluster.
 	name string
 	log  *slog.Logger

@@ -4,20 +4,21 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"reflect"
 	"strings"
 	"time"
 
 	"ichor.maesh.dev/reconcile/internal/engine/core"
-	"ichor.maesh.dev/reconcile/internal/report/events"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
 
-// stateWriter is this process's claim to write a cluster's state.
+// stateWriter is this process's claim to write a cluster's state. No other part writes it.
 type stateWriter struct {
 	*scope
 	secrets *secretsBundle
+
+	lease ShardLease
+	shard int
 
 	// owned means that this process is the writer. token is the lease under which it took over,
 	// lostTo the lease under which it was displaced, and epoch its writer epoch.
@@ -39,17 +40,18 @@ func (sw *stateWriter) writerEpoch() uint64 { return sw.epoch }
 
 // readRecently reports whether the cached state is still fresh.
 func (sw *stateWriter) readRecently() bool {
-	age := sw.agent.clock.Since(sw.readAt)
-	return age >= 0 && age < sw.agent.timing.Reread
+	age := sw.clock.Since(sw.readAt)
+	return age >= 0 && age < sw.timing.Reread
 }
 
 // checkLease returns the token of the agent's lease, or why this process may not write. A new lease
 // ends the ownership, which must then be taken again.
 func (sw *stateWriter) checkLease(ctx context.Context) (token uint64, err error) {
-	token, held := sw.agent.lease(sw.name)
+	_, held := sw.lease.Age()
+	token = sw.lease.Status().Token
 	if !held {
 		sw.owned = false
-		return 0, sw.agent.standby(sw.name)
+		return 0, sw.standby()
 	}
 	if sw.token != token {
 		sw.owned = false
@@ -60,17 +62,31 @@ func (sw *stateWriter) checkLease(ctx context.Context) (token uint64, err error)
 	return token, nil
 }
 
+// standby returns why this agent does nothing for a cluster whose lease it does not hold.
+func (sw *stateWriter) standby() error {
+	status := sw.lease.Status()
+	switch {
+	case status.Problem != "":
+		return trouble("StateUnavailable", "cannot manage %s: cannot acquire the lease of shard %d: %w", sw.name, sw.shard, status.Err)
+	case status.ObserveOnly:
+		return trouble("Standby", "this agent does not serve shard %d (--shard)", sw.shard)
+	case status.Holder == "":
+		return trouble("Standby", "checking the lease of shard %d", sw.shard)
+	}
+	return trouble("Standby", "the lease of shard %d is held by agent %s; this agent is on standby", sw.shard, status.Holder)
+}
+
 // acquire makes this process the writer under a lease. If provisional is set, it creates no state, and gives that as the reason.
 func (sw *stateWriter) acquire(ctx context.Context, token uint64, provisional string) error {
 	if err := sw.claim(ctx, provisional); err != nil {
 		return err
 	}
-	known, _ := sw.secrets.state().Known()
+	known, _ := sw.secrets.writableState().Known()
 	sw.owned = true
 	sw.token = token
 	sw.lostTo = 0
 	sw.quietAt = 0
-	sw.ownedAt = sw.agent.clocks.Now()
+	sw.ownedAt = sw.clocks.Now()
 	sw.epoch = known.Writer.Epoch
 	return nil
 }
@@ -91,12 +107,12 @@ func (sw *stateWriter) readOwn(ctx context.Context, cached bool) (*statefile.Sta
 // read gives the state, as it is in the store or as it is remembered.
 func (sw *stateWriter) read(ctx context.Context, remembered bool) (*statefile.State, error) {
 	if remembered {
-		if state, _ := sw.secrets.state().Known(); state != nil {
+		if state, _ := sw.secrets.writableState().Known(); state != nil {
 			return state, nil
 		}
 	}
-	sw.readAt = sw.agent.clock.Now()
-	state, err := sw.secrets.state().Load(ctx)
+	sw.readAt = sw.clock.Now()
+	state, err := sw.secrets.writableState().Load(ctx)
 	if errors.Is(err, statefile.ErrNotFound) {
 		// The next pass makes it anew, as one that was lost.
 		sw.owned = false
@@ -114,12 +130,12 @@ func (sw *stateWriter) read(ctx context.Context, remembered bool) (*statefile.St
 // nothing more, and if this one did nothing either nobody would, for ever. So this one comes back once the other has written nothing for as long as
 // a lease lives. Who recovers the cluster by hand holds the cluster lock meanwhile, and is left alone.
 func (sw *stateWriter) ousted(ctx context.Context) error {
-	state, err := sw.secrets.state().Load(ctx)
+	state, err := sw.secrets.writableState().Load(ctx)
 	if err != nil {
 		return stateTrouble(sw.name, err)
 	}
-	now := sw.agent.clocks.Now()
-	if _, generation := sw.secrets.state().Known(); generation != sw.quietAt {
+	now := sw.clocks.Now()
+	if _, generation := sw.secrets.writableState().Known(); generation != sw.quietAt {
 		sw.quietAt, sw.quietSince = generation, now
 	}
 	switch {
@@ -136,19 +152,19 @@ func (sw *stateWriter) ousted(ctx context.Context) error {
 
 // age is how long this process has been the writer, by the clock that nobody can set.
 func (sw *stateWriter) age() time.Duration {
-	return sw.agent.clocks.Now().Monotonic - sw.ownedAt.Monotonic
+	return sw.clocks.Now().Monotonic - sw.ownedAt.Monotonic
 }
 
 // claim swaps this process in as the writer, and makes the state where there is none.
 func (sw *stateWriter) claim(ctx context.Context, provisional string) error {
-	_, err := sw.secrets.state().TakeOver(ctx)
+	_, err := sw.secrets.writableState().TakeOver(ctx)
 	if !errors.Is(err, statefile.ErrNotFound) {
 		return err
 	}
 	if provisional != "" {
 		return trouble("RevisionRefused", "%s", provisional)
 	}
-	traces, err := sw.secrets.state().Traces(ctx)
+	traces, err := sw.secrets.writableState().Traces(ctx)
 	if err != nil {
 		return err
 	}
@@ -158,7 +174,7 @@ func (sw *stateWriter) claim(ctx context.Context, provisional string) error {
 			BundleFingerprint: sw.secrets.declaredBundle().Fingerprint(), CAs: sw.secrets.declaredBundle().CAs()},
 	}
 	message := "the state backend had no data for this cluster"
-	if known, _ := sw.secrets.state().Known(); known != nil {
+	if known, _ := sw.secrets.writableState().Known(); known != nil {
 		traces = append(traces, "this agent's cached state")
 	}
 	if len(traces) > 0 {
@@ -167,7 +183,7 @@ func (sw *stateWriter) claim(ctx context.Context, provisional string) error {
 		message = "the state was lost; traces of an earlier state: " + strings.Join(traces, ", ")
 		sw.log.Warn("the cluster's state was lost", "traces", strings.Join(traces, ", "))
 	}
-	return sw.secrets.state().Create(ctx, state, statefile.Event{Action: "StateCreated", Message: message})
+	return sw.secrets.writableState().Create(ctx, state, statefile.Event{Action: "StateCreated", Message: message})
 }
 
 // fenced notes that another writer was found; this process then stops for the cluster until it takes the lease again.
@@ -195,43 +211,4 @@ func stateTrouble(cluster string, err error) error {
 		reason = "OtherWriter"
 	}
 	return trouble(reason, "cannot manage %s: %w", cluster, err)
-}
-
-// store writes the decided state if it differs from the one that was read. Its audit events are
-// part of the same write, so a crash keeps both or neither.
-func (sw *stateWriter) store(ctx context.Context, state *statefile.State, plan Plan) error {
-	if core.SameState(state, plan.Next) {
-		return nil
-	}
-	next := core.CloneState(plan.Next)
-	stampReconciled(state, next, core.Stamp(sw.agent.clock.Now()))
-	err := sw.secrets.state().Swap(ctx, func(s *statefile.State) error {
-		if !core.SameState(s, state) {
-			return core.ErrStale
-		}
-		audit, latest, writer, backups := s.Audit, s.Latest, s.Writer, s.Backups
-		keep := core.CloneState(next)
-		*s = *keep
-		s.Audit, s.Latest, s.Writer, s.Backups = audit, latest, writer, backups
-		for _, order := range plan.Backups {
-			if err := core.RecordBackupOrder(order, s); err != nil {
-				return err
-			}
-		}
-		return nil
-	}, events.Audit(events.Between(state, plan.Next, append(plan.ResolvedInWave, plan.Resolved)...))...)
-	if err != nil {
-		return sw.fenced(err)
-	}
-	return nil
-}
-
-// stampReconciled sets LastReconciled of Ready machines whose entry changes anyway, so that the
-// timestamp causes no write of its own.
-func stampReconciled(before, next *statefile.State, now time.Time) {
-	for name, m := range next.Machines {
-		if m.Ready.Status && (before.Machines[name] == nil || !reflect.DeepEqual(before.Machines[name], m)) {
-			m.LastReconciled = now
-		}
-	}
 }
