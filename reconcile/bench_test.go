@@ -21,6 +21,7 @@ import (
 	"ichor.maesh.dev/internal/testing/cputime"
 	"ichor.maesh.dev/internal/testing/fleettest"
 	"ichor.maesh.dev/internal/testing/gittest"
+	"ichor.maesh.dev/reconcile/compare"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/schema"
@@ -169,7 +170,7 @@ func (w *settledWorld) settle(tb testing.TB, fleet *schema.Fleet, cluster *schem
 	tb.Helper()
 	name := cluster.Metadata.Name
 	bundle := w.bundles[name]
-	compare := NewComparer(fleet, cluster, bundle, w.identities, mark)
+	comparer := compare.New(fleet, cluster, bundle, w.identities, mark)
 	nodes := &settledNodes{seen: map[string]talos.Observation{}, calls: &w.calls}
 	var members []talos.EtcdMember
 	for _, m := range fleet.MachinesOf(name) {
@@ -178,7 +179,7 @@ func (w *settledWorld) settle(tb testing.TB, fleet *schema.Fleet, cluster *schem
 		}
 	}
 	for _, m := range fleet.MachinesOf(name) {
-		rendered, err := compare.Render(m, nil, true)
+		rendered, err := comparer.Render(m, nil, true)
 		require.NoError(tb, err)
 		o := talos.Observation{Mode: talos.ModeConfigured, UUID: m.Spec.UUID, BootID: "boot-" + m.Metadata.Name, Stage: "running", Ready: true,
 			Hostname: m.Spec.Hostname, Addresses: []string{m.Spec.Endpoint}, TalosVersion: "v1.13.6", MachineType: string(m.Spec.Role),

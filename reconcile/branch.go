@@ -7,8 +7,7 @@ import (
 
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/fleet/teamfile"
-	"ichor.maesh.dev/internal/secret/scrub"
-	"ichor.maesh.dev/internal/text/printable"
+	"ichor.maesh.dev/reconcile/internal/journal"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -65,7 +64,7 @@ func (a *Agent) describeBranch(head *gitsource.Revision) {
 			branch.Commits = append(branch.Commits, known.Commits[:min(len(known.Commits), publishedCommits-len(branch.Commits))]...)
 			break
 		}
-		branch.Commits = append(branch.Commits, describeCommit(at, a.scrubber))
+		branch.Commits = append(branch.Commits, journal.DescribeCommit(at, a.scrubber))
 		if len(at.Parents) == 0 {
 			break
 		}
@@ -75,9 +74,4 @@ func (a *Agent) describeBranch(head *gitsource.Revision) {
 		}
 	}
 	a.branch.described.Store(branch)
-}
-
-func describeCommit(commit *gitsource.Revision, scrubber *scrub.Scrubber) statefile.Commit {
-	text := func(s string) string { return printable.Truncate(printable.Text(scrubber.Text(s)), 120) }
-	return statefile.Commit{Hash: commit.Commit, Subject: text(commit.Subject), Author: text(commit.Author)}
 }

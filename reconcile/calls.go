@@ -31,6 +31,8 @@ type callSender struct {
 
 	keys  *keyring
 	lease Lease
+	// configFor renders the config that an action sends.
+	configFor func(*schema.TalosMachine, Action, Seen) (*talos.Rendered, error)
 	// open counts the agent's calls that are under way.
 	open *atomic.Int64
 
@@ -177,8 +179,8 @@ func (cs *callSender) call(desired Cluster, action Action, in core.Input, base *
 	case action.Kind == ActBootstrap:
 		c.Objection = converge.BootstrapObjection(in, base, action.Operation != "").String()
 	case action.Kind == core.ActCreateManifests:
-		c.Manifests = initialmanifest.Load(cs.revision.contents().Fleet, desired.Object, cs.machines.comparer().identities)
-		cs.keys.hideOpened(cs.machines.comparer().identities)
+		c.Manifests = initialmanifest.Load(cs.revision.contents().Fleet, desired.Object, cs.machines.identities())
+		cs.keys.hideOpened(cs.machines.identities())
 	case action.Kind == core.ActSetImage:
 		// Editing the active config keeps other changes from skipping try mode.
 		edited := &talos.Rendered{Config: in.Seen[action.Machine].Active}
@@ -206,7 +208,7 @@ func (cs *callSender) call(desired Cluster, action Action, in core.Input, base *
 		if target == nil {
 			return gate.Call{}, trouble("NotDone", "%s on %s: the machine is no longer in Git", action.Kind, action.Machine)
 		}
-		rendered, err := cs.machines.configFor(target, action, in.Seen[action.Machine])
+		rendered, err := cs.configFor(target, action, in.Seen[action.Machine])
 		if err != nil {
 			return gate.Call{}, trouble("RenderFailed", "%w", err)
 		}

@@ -25,6 +25,7 @@
 //	gate       the checks, intent and delivery of a mutating call
 //	forecast   repeated decisions on modelled machines, for plans
 //	revisions  the commit that each cluster is on, and its validation
+//	journal    what commits have changed, and which may be behind a failure
 //
 // Restores make their calls through package recovery.
 package reconcile

@@ -11,6 +11,7 @@ import (
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/rule/health"
 	"ichor.maesh.dev/internal/text/printable"
+	"ichor.maesh.dev/reconcile/compare"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/engine/exitcause"
 	"ichor.maesh.dev/talos"
@@ -63,7 +64,7 @@ type knownFailure struct {
 
 // explain reads the log of what fails on the machines that are being changed. It must
 // precede the decision: a rollback replaces a static pod, and the kubelet deletes its log.
-func (fl *failureLogs) explain(ctx context.Context, in *core.Input, compare *Comparer) {
+func (fl *failureLogs) explain(ctx context.Context, in *core.Input, comparer *compare.Comparer) {
 	before := fl.known
 	fl.known = map[string]knownFailure{}
 	for _, name := range changingMachines(in) {
@@ -73,7 +74,7 @@ func (fl *failureLogs) explain(ctx context.Context, in *core.Input, compare *Com
 			if instance := seen.BootID + seen.ActiveDigest; known.instance != instance {
 				known = knownFailure{instance: instance}
 			}
-			known = fl.read(ctx, in, compare, name, known)
+			known = fl.read(ctx, in, comparer, name, known)
 			in.SetFailure(name, known.Failure)
 		}
 		fl.known[name] = known
@@ -82,7 +83,7 @@ func (fl *failureLogs) explain(ctx context.Context, in *core.Input, compare *Com
 
 // read logs the last lines of a machine's first failing component, unless it already has.
 // It reads the log again at each exit, because the first may have had another cause.
-func (fl *failureLogs) read(ctx context.Context, in *core.Input, compare *Comparer, name string, known knownFailure) knownFailure {
+func (fl *failureLogs) read(ctx context.Context, in *core.Input, comparer *compare.Comparer, name string, known knownFailure) knownFailure {
 	seen, _ := in.Observed(name)
 	problems := core.Problems(seen)
 	m := in.Cluster.Machine(name)
@@ -117,7 +118,7 @@ func (fl *failureLogs) read(ctx context.Context, in *core.Input, compare *Compar
 	}
 	fl.log.Warn(componentFailed, "machine", name, "problem", problem.Message, "log", log.Name, "cause", cmp.Or(cause, "not recognized"))
 	excerpt := ComponentLog{Machine: name, Component: log.Name}
-	unknown := fl.scrubber.ForPrivate(compare.unknownValues(m, seen.Observation)...)
+	unknown := fl.scrubber.ForPrivate(comparer.UnknownValues(m, seen.Observation)...)
 	for _, line := range lines[max(0, len(lines)-failureLines):] {
 		line = printable.Truncate(unknown.String(fl.scrubber.Text(line)), failureLineLength)
 		fl.log.Warn("component log", "machine", name, "log", log.Name, "line", line)

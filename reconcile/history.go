@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"ichor.maesh.dev/reconcile/internal/engine/core"
+	"ichor.maesh.dev/reconcile/internal/journal"
 	"ichor.maesh.dev/reconcile/internal/report/announce"
 	"ichor.maesh.dev/reconcile/internal/report/status"
-	"ichor.maesh.dev/reconcile/internal/revisions"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -20,7 +20,7 @@ const journalTimeout = 5 * time.Second
 // journalStore is a StateStore that keeps a journal; *statefile.Cluster is one.
 type journalStore interface {
 	LoadJournal(ctx context.Context) (statefile.Journal, error)
-	StoreJournal(ctx context.Context, journal statefile.Journal) error
+	StoreJournal(ctx context.Context, stored statefile.Journal) error
 }
 
 // journalStore returns the store without its redaction, because the journal is built from redacted text.
@@ -37,11 +37,11 @@ func (sb *secretsBundle) readJournal(ctx context.Context) ([]statefile.HistoryEn
 	if !keeps {
 		return nil, nil
 	}
-	journal, err := store.LoadJournal(ctx)
+	stored, err := store.LoadJournal(ctx)
 	if _, forged := errors.AsType[*statefile.StateForgedError](err); err != nil && !forged {
 		return nil, fmt.Errorf("reading the history: %w", err)
 	}
-	return journal.Entries, nil
+	return stored.Entries, nil
 }
 
 // historyLog is a worker's copy of its cluster's journal.
@@ -58,28 +58,23 @@ type historyKeeper struct {
 	secrets  *secretsBundle
 	writer   *stateWriter
 	revision *selectedRevision
-	machines *machineObserver
 	reports  *reportBoard
 
-	source   Source
-	commits  *revisions.History
+	tracer   *journal.Tracer
 	branch   *watchedBranch
 	notifier notifier
 
-	journal  historyLog
-	unproved unproved
-	// changes caches the result of changeBetween.
-	changes map[[2]string]revisions.Change
-	// fates caches the result of fatesOf while the newest entry is that of fatesAt.
-	fates   map[string]status.Fate
-	fatesAt string
-	// origins caches what brought the change of each commit that the workloads hold.
-	origins map[string]origin
-	// described caches the result of changedSettings.
-	described *statefile.ChangedSettings
+	journal historyLog
 }
 
 func (hk *historyKeeper) entries() statefile.Journal { return hk.journal.Journal }
+
+func (hk *historyKeeper) recorded() []statefile.HistoryEntry { return hk.journal.Entries }
+
+// explainHolds tells a decision which commits are behind each hold.
+func (hk *historyKeeper) explainHolds(ctx context.Context, state *statefile.State, in *core.Input) {
+	hk.tracer.ExplainHolds(state, in, func() ([]statefile.HistoryEntry, error) { return hk.secrets.readJournal(ctx) })
+}
 
 // record updates the journal after a pass, and sends the notifications that follow from it.
 // They are sent first, so that a crash repeats a message instead of losing it. A failure is retried
@@ -109,7 +104,7 @@ func (hk *historyKeeper) load(ctx context.Context, store journalStore) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, journalTimeout)
 	defer cancel()
-	journal, err := store.LoadJournal(ctx)
+	stored, err := store.LoadJournal(ctx)
 	if _, forged := errors.AsType[*statefile.StateForgedError](err); forged {
 		hk.log.Warn("the history failed authentication, so a new one replaces it", "error", err)
 	} else if err != nil {
@@ -120,7 +115,7 @@ func (hk *historyKeeper) load(ctx context.Context, store journalStore) error {
 		hk.journal.epoch = hk.writer.writerEpoch()
 		return nil
 	}
-	hk.journal = historyLog{Journal: journal, epoch: hk.writer.writerEpoch()}
+	hk.journal = historyLog{Journal: stored, epoch: hk.writer.writerEpoch()}
 	return nil
 }
 
@@ -142,13 +137,13 @@ func (hk *historyKeeper) advance(state *statefile.State) {
 	var applied status.Applied
 	if hk.reports.hasObserved() {
 		head := hk.revision.contents().Revision
-		next.Entries = status.AddCommits(next.Entries, hk.newCommits(next.Entries, state), head.Commit, now)
-		applied = status.Applied{Files: hk.filesOf(head), Versions: describeVersions(hk.revision.contents().Cluster(hk.name))}
-		applied.Fates = hk.fatesOf(next.Entries)
-		applied.InheritsRefusal = hk.inheritsRefusal(state.Revision.Refused)
-		hk.traceHolds(state, next.Entries)
-		c.Suspects = hk.suspects(next.Entries)
-		applied.Held = hk.heldCommits(state)
+		next.Entries = status.AddCommits(next.Entries, hk.tracer.NewCommits(next.Entries, state), head.Commit, now)
+		applied = status.Applied{Files: hk.tracer.FilesOf(head), Versions: journal.DescribeVersions(hk.revision.contents().Cluster(hk.name))}
+		applied.Fates = hk.tracer.FatesOf(next.Entries)
+		applied.InheritsRefusal = hk.tracer.InheritsRefusal(state.Revision.Refused)
+		hk.tracer.TraceHolds(state, next.Entries)
+		c.Suspects = hk.tracer.Suspects(next.Entries)
+		applied.Held = hk.tracer.HeldCommits(state)
 		applied.Workloads = hk.revision.contents().Cluster(hk.name).Object.Spec.Rollout.Workloads
 		status.AddProblemDetails(&c, hk.reports.lastDetails())
 		next.Reverts = status.AdvanceReverts(next.Reverts, &c, now)
@@ -159,11 +154,11 @@ func (hk *historyKeeper) advance(state *statefile.State) {
 	c.History, c.Reverts, c.Sync.LastSuccessful = next.Entries, next.Reverts, lastSuccess
 	c.Freshness, c.ForgeProblem = &status.Freshness{ConfirmedAt: status.OptionalTime(now)}, hk.notifier.forgeProblem()
 	c.Runner = status.RunnerOf(hk.mode.runner, c.Branch)
-	c.Suspects = hk.suspects(next.Entries)
-	c.HeldChanges = hk.revertsOfHolds()
-	c.Pulls = pullsOf(next.Entries)
+	c.Suspects = hk.tracer.Suspects(next.Entries)
+	c.HeldChanges = hk.tracer.RevertsOfHolds()
+	c.Pulls = journal.PullsOf(next.Entries)
 	c.Assess()
-	changed := hk.changedSettings(&c)
+	changed := hk.tracer.ChangedSettings(&c)
 	if hk.notifier.send != nil {
 		var messages []Notification
 		next.Notices, messages = announce.Cluster(next.Notices, announce.Observation{Status: &c, State: state, Current: hk.reports.hasObserved(), Now: now})

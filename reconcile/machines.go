@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/internal/secret/sealed"
+	"ichor.maesh.dev/reconcile/compare"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/revisions"
 	"ichor.maesh.dev/schema"
@@ -26,14 +27,16 @@ type machineObserver struct {
 	keys    *keyring
 	mark    string
 
-	compare *Comparer
+	compare *compare.Comparer
+	// files identifies the cluster's files for which it was made.
+	files revisions.Digest
 	// compared is when each machine was last compared. It is replaced, never changed: reports share it.
 	compared map[string]time.Time
 	// stored is compared as of the last stored decision.
 	stored map[string]time.Time
 }
 
-func (mo *machineObserver) comparer() *Comparer              { return mo.compare }
+func (mo *machineObserver) comparer() *compare.Comparer      { return mo.compare }
 func (mo *machineObserver) comparedAt() map[string]time.Time { return mo.compared }
 
 // forgetComparer drops the configs that were rendered with another bundle.
@@ -45,11 +48,11 @@ func (mo *machineObserver) noteStored() { mo.stored = mo.compared }
 // look observes the machines, and compares each with what it should run.
 func (mo *machineObserver) look(ctx context.Context, desired Cluster, targets []talos.Target, in *core.Input) error {
 	seen := Observe(ctx, mo.secrets.nodes(), targets, mo.timing)
-	var err error
-	mo.compare.successful, err = mo.fleetForLostConfigs(ctx, in.State, seen)
+	successful, err := mo.fleetForLostConfigs(ctx, in.State, seen)
 	if err != nil {
 		return err
 	}
+	mo.compare.UseSuccessful(successful)
 	in.Seen = mo.compare.Compare(desired, in.State, seen, mo.revision.earlierFleets)
 	if again := needLinks(targets, in.Seen); len(again) > 0 {
 		maps.Copy(seen, Observe(ctx, mo.secrets.nodes(), again, mo.timing))
@@ -70,7 +73,7 @@ func (mo *machineObserver) look(ctx context.Context, desired Cluster, targets []
 	in.SetOutside(outside)
 	in.Gates.Storage = mo.probes.detectedStorage(outside)
 	// What sealed patches held is known now; nothing of it may reach a log or the state.
-	mo.keys.hideOpened(mo.compare.identities)
+	mo.keys.hideOpened(mo.compare.Identities())
 	mo.failures.explain(ctx, in, mo.compare)
 	mo.noteCompared(desired, in)
 	return nil
@@ -93,16 +96,16 @@ func (mo *machineObserver) noteCompared(desired Cluster, in *core.Input) {
 // renewComparer replaces the comparer when the cluster's files or the identities have changed.
 func (mo *machineObserver) renewComparer(desired Cluster, identities *sealed.Identities) {
 	files := mo.revision.contents().Digest(mo.name)
-	if mo.compare != nil && mo.compare.files == files && mo.compare.identities == identities {
-		mo.compare.fleet = mo.revision.contents().Fleet // releases the older revision
+	if mo.compare != nil && mo.files == files && mo.compare.Identities() == identities {
+		mo.compare.UseFleet(mo.revision.contents().Fleet)
 		return
 	}
-	compare := NewComparer(mo.revision.contents().Fleet, desired.Object, mo.secrets.bundle(), identities, mo.mark)
-	compare.files = files
+	next := compare.New(mo.revision.contents().Fleet, desired.Object, mo.secrets.bundle(), identities, mo.mark)
 	if mo.compare != nil {
-		compare.follow(mo.compare)
+		next.Follow(mo.compare)
 	}
-	mo.compare = compare
+	mo.compare = next
+	mo.files = files
 }
 
 // previous returns the cluster at the applied commit if a newer one changes it, or nil. Without
@@ -124,8 +127,13 @@ func (mo *machineObserver) previous(state *statefile.State) *core.Previous {
 
 // configFor renders the config that an action sends.
 func (mo *machineObserver) configFor(m *schema.TalosMachine, action Action, seen Seen) (*talos.Rendered, error) {
-	if p := mo.compare.previous[action.Machine]; (seen.Previous != nil || seen.Config.Earlier) && p.digest == action.Digest {
-		return p.compare.Desired(p.machine, seen.Observation)
+	return mo.compare.ConfigFor(m, action, seen)
+}
+
+// identities returns those of the last comparison, or nil if there was none.
+func (mo *machineObserver) identities() *sealed.Identities {
+	if mo.compare == nil {
+		return nil
 	}
-	return mo.compare.Desired(m, seen.Observation)
+	return mo.compare.Identities()
 }

@@ -6,6 +6,7 @@ import (
 
 	"ichor.maesh.dev/internal/network/nodeproxy"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
+	"ichor.maesh.dev/reconcile/internal/journal"
 	"ichor.maesh.dev/reconcile/internal/report/status"
 	"ichor.maesh.dev/statefile"
 )
@@ -68,13 +69,16 @@ func newWorker(a *Agent, name string) *worker {
 		source: a.source, commits: a.history, keys: a.keys, mark: a.mark}
 	w.promotion = &promotionWatch{scope: s, revision: w.revision, source: a.source, commits: a.history, openState: openState}
 	w.calls = &callSender{scope: s, secrets: w.secrets, writer: w.writer, revision: w.revision, kube: w.kube, machines: w.machines,
-		keys: a.keys, lease: lease, open: &a.open, deferred: map[string]deferral{}, sending: map[string]bool{}}
+		keys: a.keys, lease: lease, open: &a.open, configFor: w.machines.configFor, deferred: map[string]deferral{}, sending: map[string]bool{}}
 	w.restores = &restoreDriver{scope: s, secrets: w.secrets, writer: w.writer, revision: w.revision, kube: w.kube,
 		places: a.backups, lease: lease, recoveryTiming: config.RecoveryTiming}
 	w.backups = &backupRunner{scope: s, secrets: w.secrets, writer: w.writer, revision: w.revision, restores: w.restores, reports: w.reports,
 		places: a.backups, source: a.source, commits: a.history, keys: a.keys}
-	w.history = &historyKeeper{scope: s, secrets: w.secrets, writer: w.writer, revision: w.revision, machines: w.machines, reports: w.reports,
-		source: a.source, commits: a.history, branch: &a.branch, notifier: a.notifier}
+	tracer := &journal.Tracer{Cluster: name, Source: a.source, Commits: a.history, Scrubber: a.scrubber,
+		Applied: w.revision.contents, Steps: w.revision.steps, Bundle: w.secrets.bundle, Identities: w.machines.identities}
+	w.history = &historyKeeper{scope: s, secrets: w.secrets, writer: w.writer, revision: w.revision, reports: w.reports,
+		tracer: tracer, branch: &a.branch, notifier: a.notifier}
+	tracer.Recorded = w.history.recorded
 	return w
 }
 
@@ -139,9 +143,9 @@ func (w *worker) once(ctx context.Context) (wait time.Duration) {
 func (w *worker) reportPass(err error) {
 	report := ClusterReport{Name: w.name, Compared: w.machines.comparedAt()}
 	if w.writer.owns() {
-		journal := w.history.entries()
-		report.History = journal.Entries
-		report.Reverts = journal.Reverts
+		kept := w.history.entries()
+		report.History = kept.Entries
+		report.Reverts = kept.Reverts
 	}
 	report.State = w.revision.withCommit(w.secrets.knownState())
 	report.queued = w.operations.queued(report.State)

@@ -169,21 +169,16 @@ func (m *mortal) once(ctx context.Context) error {
 	if !m.world.configs { // whether one is due is not what is tried there
 		plan.Actions = slices.DeleteFunc(plan.Actions, func(a Action) bool { return a.Kind == ActTry || a.Kind == ActStage || a.Kind == ActFirstConfig })
 	}
-	m.machines.compare = m.world.rendered()
+	m.calls.configFor = m.world.wantedConfig
 	if _, err := m.calls.act(ctx, in.Cluster, plan, in); err != nil {
 		return err
 	}
 	return m.keep(ctx)
 }
 
-// rendered knows the config that each machine should run, which is its own digest.
-func (w *world) rendered() *Comparer {
-	c := NewComparer(nil, w.story.Drive.Cluster.Object, w.bundle, nil, "mark")
-	for _, name := range w.model.Names() {
-		config := &talos.Rendered{Bytes: []byte(w.story.Drive.Wanted), Digest: w.story.Drive.Wanted}
-		c.rendered[renderKey{machine: name, marked: true}] = renderResult{config: config}
-	}
-	return c
+// wantedConfig is the config that each machine should run, which is its own digest.
+func (w *world) wantedConfig(*schema.TalosMachine, Action, Seen) (*talos.Rendered, error) {
+	return &talos.Rendered{Bytes: []byte(w.story.Drive.Wanted), Digest: w.story.Drive.Wanted}, nil
 }
 
 // keep is what the keeper of the backups does about a request, in the writes in which it does it.

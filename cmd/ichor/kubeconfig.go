@@ -16,7 +16,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/userconfig"
 	"ichor.maesh.dev/internal/network/nodeproxy"
 	"ichor.maesh.dev/internal/secret/sealed"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/compare"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )
@@ -157,7 +157,7 @@ func (a *app) issueKubernetes(cmd *cobra.Command, f *kubeconfigFlags, name strin
 	if err != nil {
 		return nil, cannot(err, "")
 	}
-	return a.mintKubernetes(f, reconcile.NewComparer(fleet, cluster, bundle, identities, "").Endpoint(), bundle)
+	return a.mintKubernetes(f, compare.New(fleet, cluster, bundle, identities, "").Endpoint(), bundle)
 }
 
 func (a *app) mintKubernetes(f *kubeconfigFlags, endpoint string, bundle *talos.Bundle) (*kubernetesAccess, error) {

@@ -13,6 +13,7 @@ import (
 	"ichor.maesh.dev/internal/network/nodeproxy"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/compare"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )
@@ -33,7 +34,7 @@ func (a *app) downloadKubeconfig(f *uiFlags) operator.Download {
 			bundle = a.bundleInUse(ctx, w.Fleet.MachinesOf(name), bundle)
 		}
 		options := &kubeconfigFlags{user: whoIsHere(), groups: []string{talos.GroupMasters}, life: time.Hour}
-		issued, err := a.mintKubernetes(options, reconcile.NewComparer(w.Fleet, cluster, bundle, identities, "").Endpoint(), bundle)
+		issued, err := a.mintKubernetes(options, compare.New(w.Fleet, cluster, bundle, identities, "").Endpoint(), bundle)
 		if err != nil {
 			return operator.File{}, err
 		}

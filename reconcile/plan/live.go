@@ -11,6 +11,7 @@ import (
 
 	"ichor.maesh.dev/internal/network/nodeproxy"
 	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/compare"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/gate"
 	"ichor.maesh.dev/schema"
@@ -96,7 +97,7 @@ func (c *clusterPlan) remember(in *reconcile.Input, seen map[string]talos.Observ
 	}
 	found := slices.Sorted(maps.Keys(marks))
 	in.Mark, c.stateUnknown = found[0], true
-	c.after.compare = reconcile.NewComparer(c.change.Proposed, c.after.cluster.Object, c.bundle, c.options.Identities, in.Mark)
+	c.after.compare = compare.New(c.change.Proposed, c.after.cluster.Object, c.bundle, c.options.Identities, in.Mark)
 	c.note("the state of %s is unknown without --state; this plan assumes that the agent manages the machines with state ID %s", c.name, in.Mark)
 }
 

@@ -17,6 +17,7 @@ import (
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/compare"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/healthgate"
 	"ichor.maesh.dev/schema"
@@ -242,7 +243,7 @@ type clusterPlan struct {
 // side is a cluster in one of the two fleets, with what renders its configs.
 type side struct {
 	cluster reconcile.Cluster
-	compare *reconcile.Comparer
+	compare *compare.Comparer
 	// closed are the sealed patches of each machine that can't be opened here: their names and digests.
 	closed map[string][]string
 	// byUUID has the machines by their UUID in lower case.
@@ -289,7 +290,7 @@ func (c *clusterPlan) plan(ctx context.Context, before *schema.TalosCluster) err
 		c.before = c.side(c.change.Base, c.change.BaseCommit, oldBundle, mark)
 	}
 	if c.options.Look == nil {
-		reconcile.ShareWork(c.before.compare, c.after.compare)
+		compare.ShareWork(c.before.compare, c.after.compare)
 		c.sharedChanges = map[talos.SharedChange]configChange{}
 	}
 	c.after.cluster.RenderedEndpoint = c.after.compare.Endpoint()
@@ -410,7 +411,7 @@ func (c *clusterPlan) side(fleet *schema.Fleet, commit string, bundle *talos.Bun
 	for _, m := range s.cluster.Machines {
 		s.byUUID[strings.ToLower(m.Spec.UUID)] = m
 	}
-	s.compare = reconcile.NewComparer(fleet, s.cluster.Object, bundle, c.options.Identities, mark)
+	s.compare = compare.New(fleet, s.cluster.Object, bundle, c.options.Identities, mark)
 	return s
 }
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/internal/machineconfig/meaning"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/compare"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/validate"
@@ -61,8 +61,8 @@ func (c *clusterPlan) findRunning(ctx context.Context) (running []*schema.TalosM
 	return running, changing
 }
 
-func keepsSettings(compare *reconcile.Comparer, m *schema.TalosMachine, seen talos.Observation) bool {
-	wanted, err := compare.Desired(m, seen)
+func keepsSettings(comparer *compare.Comparer, m *schema.TalosMachine, seen talos.Observation) bool {
+	wanted, err := comparer.Desired(m, seen)
 	if err != nil {
 		return false
 	}

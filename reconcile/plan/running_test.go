@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/compare"
 	"ichor.maesh.dev/reconcile/plan"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -26,10 +26,10 @@ func (runningNodes) Close() error                                               
 // running returns machines that another state has configured from the repository.
 func (r *repository) running() runningNodes {
 	fleet, _ := r.fleet()
-	compare := reconcile.NewComparer(fleet, fleet.Cluster("prod"), r.bundle, r.identities, "lost")
+	comparer := compare.New(fleet, fleet.Cluster("prod"), r.bundle, r.identities, "lost")
 	nodes := runningNodes{}
 	for _, m := range fleet.Machines {
-		rendered, err := compare.Render(m, nil, true)
+		rendered, err := comparer.Render(m, nil, true)
 		require.NoError(r.t, err)
 		nodes[m.Metadata.Name] = talos.Observation{Mode: talos.ModeConfigured, UUID: m.Spec.UUID, TalosVersion: "v1.13.6",
 			Active: rendered.Config, ActiveDigest: rendered.Digest}

@@ -17,6 +17,7 @@ import (
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/compare"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )
@@ -266,7 +267,7 @@ func (c *Cluster) kubernetes(ctx context.Context) (*kube.Client, error) {
 			servers = append(servers, net.JoinHostPort(m.Spec.Host(), "6443"))
 		}
 	}
-	endpoint := reconcile.NewComparer(c.fleet, c.object, c.bundle, c.identities, "").Endpoint()
+	endpoint := compare.New(c.fleet, c.object, c.bundle, c.identities, "").Endpoint()
 	api, err := reconcile.OpenKubernetes(time.Now)(c.bundle, append(servers, endpoint))
 	nodeproxy.Bind(ctx, api)
 	client, _ := api.(*kube.Client)

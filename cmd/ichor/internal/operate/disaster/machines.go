@@ -19,6 +19,7 @@ import (
 	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/internal/rule/restorecheck"
 	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/compare"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
@@ -135,14 +136,14 @@ func (r *Recovery) fallbacks() (targets []talos.Target) {
 
 // comparer renders the checkout's configs. A running cluster may have patches that exceed the
 // agent's limits, and must remain recoverable.
-func (r *Recovery) comparer(cluster *schema.TalosCluster) *reconcile.Comparer {
-	comparer := reconcile.NewComparer(r.source.Fleet, cluster, r.source.Bundle, r.source.Identities, r.mark)
+func (r *Recovery) comparer(cluster *schema.TalosCluster) *compare.Comparer {
+	comparer := compare.New(r.source.Fleet, cluster, r.source.Bundle, r.source.Identities, r.mark)
 	comparer.AllowLargePatches()
 	return comparer
 }
 
 // patchesEncryption reports whether a control plane may encrypt Secrets with keys outside the bundle.
-func patchesEncryption(comparer *reconcile.Comparer, m *schema.TalosMachine, bundle *talos.Bundle) bool {
+func patchesEncryption(comparer *compare.Comparer, m *schema.TalosMachine, bundle *talos.Bundle) bool {
 	if m.Spec.Role != schema.RoleControlPlane {
 		return false
 	}
@@ -155,7 +156,7 @@ func patchesEncryption(comparer *reconcile.Comparer, m *schema.TalosMachine, bun
 }
 
 // firstConfigs renders first configs under the agent's rules for trust and install disks.
-func (r *Recovery) firstConfigs(cluster *schema.TalosCluster, comparer *reconcile.Comparer) func(string, talos.Observation) (recovery.Config, string) {
+func (r *Recovery) firstConfigs(cluster *schema.TalosCluster, comparer *compare.Comparer) func(string, talos.Observation) (recovery.Config, string) {
 	var warned sync.Map
 	return func(name string, seen talos.Observation) (recovery.Config, string) {
 		m := r.declared[name]

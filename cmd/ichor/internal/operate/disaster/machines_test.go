@@ -13,7 +13,7 @@ import (
 	"ichor.maesh.dev/internal/testing/fleettest"
 	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/internal/yaml/yamllimit"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/compare"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
@@ -31,7 +31,7 @@ func TestFirstConfig_DHCPAddressAndBootImage(t *testing.T) {
 	c := model.NewScripted("prod", time.Now)
 	m := c.Add("cp-1", schema.RoleControlPlane, "10.0.9.1", uuid)
 	nodes := talos.WithFallbacks(model.Nodes[recovery.Session]{Client: model.Client{Cluster: c}}, r.fallbacks())
-	config := r.firstConfigs(fleet.Clusters[0], reconcile.NewComparer(fleet, fleet.Clusters[0], bundle, nil, "mark"))
+	config := r.firstConfigs(fleet.Clusters[0], compare.New(fleet, fleet.Clusters[0], bundle, nil, "mark"))
 	observe := func() recovery.Seen {
 		return recovery.LookAt(t.Context(), nodes, []recovery.Machine{{Name: "cp-1", Endpoint: "10.0.0.1"}}, config)["cp-1"]
 	}
@@ -59,7 +59,7 @@ func TestComparer_RendersPatchesThatTheAgentRefuses(t *testing.T) {
 	}
 	fleet, problems := schema.Load(tree, []string{"."})
 	require.Empty(t, problems)
-	_, err := reconcile.NewComparer(fleet, fleet.Clusters[0], bundle, nil, "").Render(fleet.Machines[0], nil, false)
+	_, err := compare.New(fleet, fleet.Clusters[0], bundle, nil, "").Render(fleet.Machines[0], nil, false)
 	require.ErrorContains(t, err, "the YAML expands to more than")
 
 	r := &Recovery{source: &snapshots.Source{}}
@@ -80,6 +80,6 @@ func TestPatchesEncryption(t *testing.T) {
 			"  patches: {controlPlane: [{inline: "+patch+"}]}\n---\n"+
 			fleettest.Machine("prod", "cp-1", "10.0.0.1", "4c4c4544-0039-3510-8052-b4c04f4e3732", fleettest.Approved(0))))
 		require.Empty(t, problems)
-		require.Equal(t, want, patchesEncryption(reconcile.NewComparer(fleet, fleet.Clusters[0], bundle, nil, "mark"), fleet.Machines[0], bundle), patch)
+		require.Equal(t, want, patchesEncryption(compare.New(fleet, fleet.Clusters[0], bundle, nil, "mark"), fleet.Machines[0], bundle), patch)
 	}
 }

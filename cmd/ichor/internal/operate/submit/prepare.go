@@ -19,6 +19,7 @@ import (
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/compare"
 	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -212,7 +213,7 @@ func (p *preparer) renderedEndpoint() string {
 	if err != nil {
 		return ""
 	}
-	return reconcile.NewComparer(p.Workspace.Fleet, p.target.Cluster.Object, bundle, identities, "").Endpoint()
+	return compare.New(p.Workspace.Fleet, p.target.Cluster.Object, bundle, identities, "").Endpoint()
 }
 
 // plan returns the plan for a draft, redacted because it quotes machines.

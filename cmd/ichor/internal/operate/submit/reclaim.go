@@ -7,6 +7,7 @@ import (
 	"ichor.maesh.dev/internal/network/nodeproxy"
 	"ichor.maesh.dev/internal/problem/failure"
 	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/compare"
 	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -28,7 +29,7 @@ func (p *preparer) prepareReclaim(ctx context.Context) error {
 		facts.Mark = statefile.LocationHash(p.store)
 	}
 	if bundle != nil && facts.Seen.Mode == talos.ModeMaintenance {
-		if view := reconcile.NewComparer(p.Workspace.Fleet, p.target.Cluster.Object, bundle, identities, facts.Mark).View(m, facts.Seen); view.DiskProblem != "" {
+		if view := compare.New(p.Workspace.Fleet, p.target.Cluster.Object, bundle, identities, facts.Mark).View(m, facts.Seen); view.DiskProblem != "" {
 			facts.RefusedDisk = view.Disk
 		}
 	}

@@ -9,7 +9,7 @@ import (
 
 	"ichor.maesh.dev/internal/machineconfig/installdisk"
 	"ichor.maesh.dev/internal/rule/storage/live"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/compare"
 	"ichor.maesh.dev/talos"
 )
 
@@ -62,7 +62,7 @@ func (p *preparer) renderTarget() config.Provider {
 	if err != nil {
 		return nil
 	}
-	rendered, err := reconcile.NewComparer(p.Workspace.Fleet, p.target.Cluster.Object, bundle, identities, "").Render(p.target.Machine, nil, false)
+	rendered, err := compare.New(p.Workspace.Fleet, p.target.Cluster.Object, bundle, identities, "").Render(p.target.Machine, nil, false)
 	if err != nil {
 		return nil
 	}

@@ -1,4 +1,4 @@
-package reconcile
+package journal
 
 import (
 	"slices"
@@ -18,9 +18,9 @@ type edit struct {
 	revisions.Change
 }
 
-func (hk *historyKeeper) editOf(commit *gitsource.Revision) edit {
-	parent := hk.mainlineOf(commit)
-	return edit{commit.Commit, parent, hk.changeBetween(parent, commit.Commit)}
+func (t *Tracer) editOf(commit *gitsource.Revision) edit {
+	parent := t.mainlineOf(commit)
+	return edit{commit.Commit, parent, t.changeBetween(parent, commit.Commit)}
 }
 
 // unproved caches the edits between the files that last succeeded and the applied ones.
@@ -29,17 +29,17 @@ type unproved struct {
 	edits         []edit
 }
 
-// suspects returns the commits that may cause a failure, or nil. They are published before any
+// Suspects returns the commits that may cause a failure, or nil. They are published before any
 // failure, because a reader sees the state sooner than the heartbeat.
-func (hk *historyKeeper) suspects(history []statefile.HistoryEntry) *statefile.Suspects {
+func (t *Tracer) Suspects(history []statefile.HistoryEntry) *statefile.Suspects {
 	var found statefile.Suspects
-	for _, e := range hk.unprovedEdits(history) {
+	for _, e := range t.unprovedEdits(history) {
 		landed := slices.ContainsFunc(history, func(h statefile.HistoryEntry) bool { return h.Hash == e.commit && !h.LandedAt.IsZero() })
-		if parts := hk.partsOf(e.Change); len(parts) > 0 && !landed {
+		if parts := t.partsOf(e.Change); len(parts) > 0 && !landed {
 			found.Commits = append(found.Commits, statefile.SuspectCommit{Commit: e.commit, Parts: parts})
 		}
 	}
-	found.Held = hk.causesOfHolds()
+	found.Held = t.causesOfHolds()
 	if found.Commits == nil && found.Held == nil {
 		return nil
 	}
@@ -47,8 +47,8 @@ func (hk *historyKeeper) suspects(history []statefile.HistoryEntry) *statefile.S
 }
 
 // partsOf returns the value of SuspectCommit.Parts.
-func (hk *historyKeeper) partsOf(change revisions.Change) map[statefile.PartKind][]string {
-	all := hk.revision.contents().Cluster(hk.name).Machines
+func (t *Tracer) partsOf(change revisions.Change) map[statefile.PartKind][]string {
+	all := t.Applied().Cluster(t.Cluster).Machines
 	parts := map[statefile.PartKind][]string{}
 	for kind, names := range map[statefile.PartKind][]string{
 		statefile.PartConfig: change.Config, statefile.PartTalos: change.Talos, statefile.PartKubernetes: change.Kubernetes,
@@ -65,19 +65,19 @@ func (hk *historyKeeper) partsOf(change revisions.Change) map[statefile.PartKind
 }
 
 // unprovedEdits returns the edits since the last success, the newest first.
-func (hk *historyKeeper) unprovedEdits(history []statefile.HistoryEntry) []edit {
-	if hk.revision.contents() == nil {
+func (t *Tracer) unprovedEdits(history []statefile.HistoryEntry) []edit {
+	if t.Applied() == nil {
 		return nil
 	}
-	head := hk.revision.contents().Revision
-	good, applied := lastGoodFiles(history), hk.filesOf(head)
+	head := t.Applied().Revision
+	good, applied := lastGoodFiles(history), t.FilesOf(head)
 	if good == "" || applied == "" || good == applied {
 		return nil
 	}
-	if hk.unproved.good != good || hk.unproved.applied != applied {
-		hk.unproved = unproved{good, applied, hk.withoutReverts(hk.editsSince(good, head))}
+	if t.unproved.good != good || t.unproved.applied != applied {
+		t.unproved = unproved{good, applied, t.withoutReverts(t.editsSince(good, head))}
 	}
-	return hk.unproved.edits
+	return t.unproved.edits
 }
 
 // lastGoodFiles returns the files that last succeeded, or "".
@@ -92,15 +92,15 @@ func lastGoodFiles(history []statefile.HistoryEntry) string {
 
 // editsSince returns the commits that have changed the cluster's files since they were good, from
 // commit backwards. It returns nil if it does not find those files.
-func (hk *historyKeeper) editsSince(good string, commit *gitsource.Revision) (edits []edit) {
+func (t *Tracer) editsSince(good string, commit *gitsource.Revision) (edits []edit) {
 	for range maxSuspectSearch {
-		parent := hk.parentOf(commit)
+		parent := t.parentOf(commit)
 		if parent == nil {
 			return nil
 		}
-		before := hk.filesOf(parent)
-		if before != hk.filesOf(commit) {
-			edits = append(edits, hk.editOf(commit))
+		before := t.FilesOf(parent)
+		if before != t.FilesOf(commit) {
+			edits = append(edits, t.editOf(commit))
 		}
 		if before == good {
 			return edits
@@ -111,10 +111,10 @@ func (hk *historyKeeper) editsSince(good string, commit *gitsource.Revision) (ed
 }
 
 // withoutReverts drops each commit that a later one has undone, together with that one. Both lists have the newest first.
-func (hk *historyKeeper) withoutReverts(edits []edit) (left []edit) {
+func (t *Tracer) withoutReverts(edits []edit) (left []edit) {
 	for _, e := range slices.Backward(edits) {
 		n := slices.IndexFunc(left, func(earlier edit) bool { return core.ContainsAny(earlier.Edits(), e.Edits()) })
-		if n >= 0 && slices.Equal(left[n].Edits(), e.Edits()) && hk.restores(e.commit, left[n].parent, e.Edits()) {
+		if n >= 0 && slices.Equal(left[n].Edits(), e.Edits()) && t.restores(e.commit, left[n].parent, e.Edits()) {
 			left = slices.Delete(left, n, n+1)
 			continue
 		}
@@ -124,6 +124,6 @@ func (hk *historyKeeper) withoutReverts(edits []edit) (left []edit) {
 }
 
 // restores reports whether a commit has none of some edits that were made since an earlier one.
-func (hk *historyKeeper) restores(commit, earlier string, edits []string) bool {
-	return !core.ContainsAny(hk.changeBetween(earlier, commit).Edits(), edits)
+func (t *Tracer) restores(commit, earlier string, edits []string) bool {
+	return !core.ContainsAny(t.changeBetween(earlier, commit).Edits(), edits)
 }

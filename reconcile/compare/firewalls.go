@@ -1,4 +1,4 @@
-package reconcile
+package compare
 
 import (
 	"cmp"
@@ -95,7 +95,7 @@ func (c *Comparer) firewallSources(in *core.Input, state *statefile.State) []ing
 }
 
 // awaitsAddress reports whether a booting machine has yet to get an address that its config selects, such as a VPN's.
-func awaitsAddress(seen Seen) bool {
+func awaitsAddress(seen core.Seen) bool {
 	return seen.Stage == "booting" && len(nodeaddress.Mismatches(seen.Active, seen.Observation)) > 0
 }
 
@@ -128,7 +128,7 @@ func (c *Comparer) withholdEncrypted(in *core.Input, source *ingress.Machine) {
 }
 
 // desiredHost returns nil if the config cannot be rendered. The machine's view has that problem.
-func (c *Comparer) desiredHost(m *schema.TalosMachine, seen Seen) *ingress.Host {
+func (c *Comparer) desiredHost(m *schema.TalosMachine, seen core.Seen) *ingress.Host {
 	wanted, err := c.Desired(m, seen.Observation)
 	if err != nil {
 		return nil
@@ -137,7 +137,7 @@ func (c *Comparer) desiredHost(m *schema.TalosMachine, seen Seen) *ingress.Host 
 }
 
 // refuseFirewall describes the needed ports that the desired config would close, or returns "".
-func (c *Comparer) refuseFirewall(m ingress.Machine, state *statefile.State, seen Seen, cluster *ingress.Cluster) string {
+func (c *Comparer) refuseFirewall(m ingress.Machine, state *statefile.State, seen core.Seen, cluster *ingress.Cluster) string {
 	view := seen.Config
 	if view.Unsafe != view.Networks.Refusal {
 		return "" // It is refused already.
@@ -161,7 +161,7 @@ func (c *Comparer) refuseFirewall(m ingress.Machine, state *statefile.State, see
 
 // undoesChange reports whether the desired config is the one from before a machine's last change. A
 // revert must get through, even if that change has opened a port.
-func undoesChange(s *statefile.State, name string, view ConfigView) bool {
+func undoesChange(s *statefile.State, name string, view core.ConfigView) bool {
 	if record := s.Machines[name]; record != nil && record.PreviousSettings == view.WantedSettings {
 		return true
 	}

@@ -1,8 +1,8 @@
-package reconcile
+// Package compare renders the configs that Git declares, and compares them with those of the machines.
+package compare
 
 import (
 	"cmp"
-	"context"
 	"crypto/sha256"
 	"fmt"
 	"maps"
@@ -17,7 +17,6 @@ import (
 	"ichor.maesh.dev/internal/machineconfig/kernelsettings"
 	"ichor.maesh.dev/internal/machineconfig/meaning"
 	"ichor.maesh.dev/internal/machineconfig/transition"
-	"ichor.maesh.dev/internal/network/nodeproxy"
 	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/internal/secret/sealed"
@@ -26,7 +25,6 @@ import (
 	"ichor.maesh.dev/reconcile/internal/engine/effect"
 	"ichor.maesh.dev/reconcile/internal/engine/nodeaddress"
 	"ichor.maesh.dev/reconcile/internal/engine/upgrade"
-	"ichor.maesh.dev/reconcile/internal/revisions"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -44,8 +42,6 @@ type Comparer struct {
 	largePatches bool
 	// assumedTalos, if not nil, replaces the version that a machine reports. "" keeps the installer tag of its active config.
 	assumedTalos *string
-	// files identifies the cluster's files in fleet. Only the worker uses it.
-	files revisions.Digest
 	// shared and batch are set by ShareWork.
 	shared *sharedWork
 	batch  *talos.Batch
@@ -53,7 +49,7 @@ type Comparer struct {
 	mu       sync.Mutex
 	rendered map[renderKey]renderResult
 	digests  map[[sha256.Size]byte]string
-	views    map[viewKey]ConfigView
+	views    map[viewKey]core.ConfigView
 	// otherDisks has the results of otherDisk.
 	otherDisks map[diskKey]string
 	// earlier is what was rendered for the revision before, if it was of the same cluster, and earlierDigests what was hashed then.
@@ -64,7 +60,7 @@ type Comparer struct {
 
 	// previous has the target of each machine's rollback. Compare sets it.
 	previous map[string]*previousConfig
-	// successful is the fleet of the last successful commit, or nil. Only a lost config needs it.
+	// successful is set by UseSuccessful.
 	successful *schema.Fleet
 	// join has the versions of first configs.
 	join upgrade.Versions
@@ -105,16 +101,16 @@ type viewKey struct {
 	installation                                                talos.Installation
 }
 
-// NewComparer returns a Comparer for a cluster. The mark is the state annotation of its managed
+// New returns a Comparer for a cluster. The mark is the state annotation of its managed
 // machines.
-func NewComparer(fleet *schema.Fleet, cluster *schema.TalosCluster, bundle *talos.Bundle, identities *sealed.Identities, mark string) *Comparer {
+func New(fleet *schema.Fleet, cluster *schema.TalosCluster, bundle *talos.Bundle, identities *sealed.Identities, mark string) *Comparer {
 	return &Comparer{fleet: fleet, cluster: cluster, bundle: bundle, identities: identities, mark: mark, state: &statefile.State{},
-		rendered: map[renderKey]renderResult{}, digests: map[[sha256.Size]byte]string{}, views: map[viewKey]ConfigView{},
+		rendered: map[renderKey]renderResult{}, digests: map[[sha256.Size]byte]string{}, views: map[viewKey]core.ConfigView{},
 		settings: map[string]string{}, otherDisks: map[diskKey]string{}}
 }
 
-// follow takes over from the comparer of the revision before: what a commit doesn't touch is not rendered again.
-func (c *Comparer) follow(before *Comparer) {
+// Follow takes over from the comparer of the revision before: what a commit doesn't touch is not rendered again.
+func (c *Comparer) Follow(before *Comparer) {
 	before.mu.Lock()
 	defer before.mu.Unlock()
 	c.earlierDigests = maps.Clone(before.digests)
@@ -123,6 +119,15 @@ func (c *Comparer) follow(before *Comparer) {
 		c.earlier = maps.Clone(before.rendered)
 	}
 }
+
+// UseFleet replaces the fleet with one that has the same files for the cluster, which releases the older revision.
+func (c *Comparer) UseFleet(fleet *schema.Fleet) { c.fleet = fleet }
+
+// UseSuccessful sets the fleet of the last successful commit, or nil. Only a lost config needs it.
+func (c *Comparer) UseSuccessful(fleet *schema.Fleet) { c.successful = fleet }
+
+// Identities returns those that decrypt the cluster's patches.
+func (c *Comparer) Identities() *sealed.Identities { return c.identities }
 
 // stands says whether a config of the revision before is the one that would be rendered for a machine now: it is made of the machine's
 // document, the cluster's and the files that they name.
@@ -240,18 +245,18 @@ func (c *Comparer) render(m *schema.TalosMachine, key renderKey) (*talos.Rendere
 
 // seen is what is known of a machine by a look at it. One that isn't approved, or that Git doesn't have any more (m is nil), is compared with nothing,
 // and may be removed all the same: whose it is counts.
-func (c *Comparer) seen(m *schema.TalosMachine, o talos.Observation) Seen {
+func (c *Comparer) seen(m *schema.TalosMachine, o talos.Observation) core.Seen {
 	if m == nil || o.Mode == talos.ModeUnknown || !m.Spec.Approved {
-		return Seen{Observation: o, Config: ConfigView{Owner: talos.StateAnnotationOf(o.Active)}}
+		return core.Seen{Observation: o, Config: core.ConfigView{Owner: talos.StateAnnotationOf(o.Active)}}
 	}
 	view := c.View(m, o)
 	view.VersionIsConfig = c.versionIsConfig || c.joinsLate(m)
-	return Seen{Observation: o, Config: view}
+	return core.Seen{Observation: o, Config: view}
 }
 
 // View compares an observed machine with its desired config.
-func (c *Comparer) View(m *schema.TalosMachine, o talos.Observation) ConfigView {
-	var v ConfigView
+func (c *Comparer) View(m *schema.TalosMachine, o talos.Observation) core.ConfigView {
+	var v core.ConfigView
 	v.Owner = talos.StateAnnotationOf(o.Active)
 	v.Active, v.Persistent = c.digest(o.Active), c.digest(o.Persistent)
 	v.ActiveSettings = c.settingsDigest(v.Active, o.Active)
@@ -319,7 +324,7 @@ func (c *Comparer) View(m *schema.TalosMachine, o talos.Observation) ConfigView 
 	return known
 }
 
-func (c *Comparer) compare(v *ConfigView, m *schema.TalosMachine, o talos.Observation, wanted *talos.Rendered) {
+func (c *Comparer) compare(v *core.ConfigView, m *schema.TalosMachine, o talos.Observation, wanted *talos.Rendered) {
 	before, after := meaning.Of(o.Active), meaning.Of(wanted.Config)
 	always, withData := transition.Refusals(c.cluster, before, after)
 	v.Unsafe = cmp.Or(v.Unsafe, talos.FilesProblem(wanted.Config), always)
@@ -442,60 +447,6 @@ func (c *Comparer) digest(provider config.Provider) string {
 	c.digests[key] = digest
 	delete(c.earlierDigests, key)
 	return digest
-}
-
-// Observer reads a machine's state until ctx is done. Unreadable parts are left unknown.
-type Observer interface {
-	Observe(ctx context.Context, target talos.Target) talos.Observation
-}
-
-// lookedAtOnce is how many machines of one cluster are looked at side by side.
-const lookedAtOnce = 64
-
-// Observe observes machines concurrently, each with its own timeout.
-func Observe(ctx context.Context, nodes Observer, targets []talos.Target, timing Timing) map[string]talos.Observation {
-	found := make(map[string]talos.Observation, len(targets))
-	var mu sync.Mutex
-	var group sync.WaitGroup
-	slots := make(chan struct{}, lookedAtOnce)
-	for _, target := range targets {
-		slots <- struct{}{}
-		group.Go(func() {
-			defer func() { <-slots }()
-			o := talos.Locate(target, func(target talos.Target) talos.Observation {
-				bounded, cancel := context.WithTimeout(ctx, timing.Observe)
-				defer cancel()
-				return nodes.Observe(bounded, target)
-			})
-			mu.Lock()
-			defer mu.Unlock()
-			found[target.Name] = o
-		})
-	}
-	group.Wait()
-	markUnwitnessed(ctx, found)
-	return found
-}
-
-// markUnwitnessed marks the silent machines behind a proxy through which nothing else responds. A
-// tunnel that has lost its far end looks like machines that are off.
-func markUnwitnessed(ctx context.Context, found map[string]talos.Observation) {
-	proxy, _ := nodeproxy.Of(ctx) // The observations have the error.
-	if proxy == nil {
-		return
-	}
-	for _, o := range found {
-		if o.Mode != talos.ModeUnknown {
-			return
-		}
-	}
-	if proxy.Works(ctx) {
-		return
-	}
-	for name, o := range found {
-		o.Unwitnessed = true
-		found[name] = o
-	}
 }
 
 // maxDriftFields is how many fields the condition Drifted names.

@@ -1,4 +1,4 @@
-package reconcile
+package compare
 
 import (
 	"cmp"
@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/reconcile/internal/engine/core"
+	"ichor.maesh.dev/reconcile/internal/engine/forecast"
 	"ichor.maesh.dev/reconcile/internal/engine/upgrade"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -17,11 +18,11 @@ import (
 // searched for the config to which a rollback returns.
 //
 // It must not be called concurrently with other methods.
-func (c *Comparer) Compare(cluster Cluster, state *statefile.State, observed map[string]talos.Observation, fleets iter.Seq[*schema.Fleet]) map[string]Seen {
+func (c *Comparer) Compare(cluster core.Cluster, state *statefile.State, observed map[string]talos.Observation, fleets iter.Seq[*schema.Fleet]) map[string]core.Seen {
 	c.FollowMembers(observed)
 	c.FollowState(state)
 	c.versionIsConfig = upgrade.VersionIsConfig(c.cluster, state, observed)
-	in := &core.Input{Cluster: cluster, State: state, Seen: make(map[string]Seen, len(observed))}
+	in := &core.Input{Cluster: cluster, State: state, Seen: make(map[string]core.Seen, len(observed))}
 	for name, o := range observed {
 		in.Seen[name] = c.seen(cluster.Machine(name), o)
 	}
@@ -37,6 +38,14 @@ func (c *Comparer) Compare(cluster Cluster, state *statefile.State, observed map
 		c.addSettings(in)
 	}
 	return in.Seen
+}
+
+// ConfigFor renders the config that an action sends.
+func (c *Comparer) ConfigFor(m *schema.TalosMachine, action core.Action, seen core.Seen) (*talos.Rendered, error) {
+	if p := c.previous[action.Machine]; (seen.Previous != nil || seen.Config.Earlier) && p.digest == action.Digest {
+		return p.compare.Desired(p.machine, seen.Observation)
+	}
+	return c.Desired(m, seen.Observation)
 }
 
 // previousConfig renders a machine's config as of an earlier commit.
@@ -120,12 +129,12 @@ func (c *Comparer) at(fleet *schema.Fleet, machine string) *previousConfig {
 	if fleet == nil {
 		return nil
 	}
-	cluster := ClusterOf(fleet, c.cluster.Metadata.Name, "")
+	cluster := forecast.ClusterOf(fleet, c.cluster.Metadata.Name, "")
 	m := cluster.Machine(machine)
 	if m == nil {
 		return nil
 	}
-	compare := NewComparer(fleet, cluster.Object, c.bundle, c.identities, c.mark)
+	compare := New(fleet, cluster.Object, c.bundle, c.identities, c.mark)
 	compare.FollowState(c.state)
 	compare.join = c.join
 	return &previousConfig{compare: compare, machine: m}

@@ -1,4 +1,4 @@
-package reconcile
+package journal
 
 import (
 	"maps"
@@ -12,39 +12,39 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
-// fatesOf returns what the applied commit has left of each commit that has yet to land.
-func (hk *historyKeeper) fatesOf(history []statefile.HistoryEntry) map[string]status.Fate {
+// FatesOf returns what the applied commit has left of each commit that has yet to land.
+func (t *Tracer) FatesOf(history []statefile.HistoryEntry) map[string]status.Fate {
 	// A commit that was passed over has no fate, but it may have undone another.
 	applied := xslices.Filter(history, func(e statefile.HistoryEntry) bool { return e.Files != "" || e.WasPassedOver() })
 	newest := applied[len(applied)-1]
-	if hk.fatesAt == newest.Hash {
-		return hk.fates
+	if t.fatesAt == newest.Hash {
+		return t.fates
 	}
-	hk.fatesAt = newest.Hash
-	hk.fates = map[string]status.Fate{}
+	t.fatesAt = newest.Hash
+	t.fates = map[string]status.Fate{}
 	lines := make([]func() revisions.Lines, len(applied))
 	for n := 1; n < len(applied); n++ {
-		lines[n] = sync.OnceValue(func() revisions.Lines { return hk.linesBetween(applied[n-1].Hash, applied[n].Hash) })
+		lines[n] = sync.OnceValue(func() revisions.Lines { return t.linesBetween(applied[n-1].Hash, applied[n].Hash) })
 	}
 	for n := len(applied) - 2; n > 0 && applied[n].Result != statefile.ResultSuccess; n-- {
 		e := applied[n]
 		if !e.LandedAt.IsZero() || e.Result == statefile.ResultObserved || e.WasPassedOver() {
 			continue
 		}
-		fate := hk.fateOf(applied[n-1].Hash, e.Hash, newest.Hash)
+		fate := t.fateOf(applied[n-1].Hash, e.Hash, newest.Hash)
 		// A file that another commit has edited too does not show a revert as a whole.
 		if fate == status.Edited && staysUndone(lines[n](), lines[n+1:]) {
 			fate = status.Reverted
 		}
-		hk.fates[e.Hash] = fate
+		t.fates[e.Hash] = fate
 	}
-	return hk.fates
+	return t.fates
 }
 
 // fateOf compares the change from before to commit with a later commit.
-func (hk *historyKeeper) fateOf(before, commit, later string) status.Fate {
+func (t *Tracer) fateOf(before, commit, later string) status.Fate {
 	edits := func(from, to string) []string {
-		change := hk.changeBetween(from, to)
+		change := t.changeBetween(from, to)
 		return append(change.Edits(), change.Management...)
 	}
 	own := edits(before, commit)
@@ -55,7 +55,7 @@ func (hk *historyKeeper) fateOf(before, commit, later string) status.Fate {
 		return status.Reverted
 	}
 	// A freeze or pause that came with a change may outlast it.
-	ofMachines := hk.changeBetween(before, commit).Edits()
+	ofMachines := t.changeBetween(before, commit).Edits()
 	if len(ofMachines) > 0 && !core.ContainsAny(edits(before, later), ofMachines) {
 		return status.Reverted
 	}
@@ -76,14 +76,14 @@ func staysUndone(change revisions.Lines, later []func() revisions.Lines) bool {
 }
 
 // linesBetween compares the text of two commits. It returns nil if the clone lacks either.
-func (hk *historyKeeper) linesBetween(from, to string) revisions.Lines {
-	earlier, err := hk.source.At(from)
+func (t *Tracer) linesBetween(from, to string) revisions.Lines {
+	earlier, err := t.Source.At(from)
 	if err != nil {
 		return nil
 	}
-	later, err := hk.source.At(to)
+	later, err := t.Source.At(to)
 	if err != nil {
 		return nil
 	}
-	return hk.commits.LoadToCompare(later).LinesSince(hk.commits.LoadToCompare(earlier), hk.name)
+	return t.Commits.LoadToCompare(later).LinesSince(t.Commits.LoadToCompare(earlier), t.Cluster)
 }

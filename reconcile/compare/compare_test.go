@@ -1,7 +1,8 @@
-package reconcile
+package compare
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"testing"
 	"testing/fstest"
@@ -16,17 +17,25 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
+func clusterDocument(name, id string, count int) string {
+	return fleettest.Cluster(name, id, name+".example.com", count)
+}
+
+func machineDocument(cluster, name, address string, number int) string {
+	return fleettest.Machine(cluster, name, address, fmt.Sprintf("4c4c4544-0039-4210-8052-%012x", number), fleettest.Approved(0))
+}
+
 // TestOnlyWhatACommitTouchesIsRenderedAgain follows one revision with another, and looks at whose configs are the very same object.
 func TestOnlyWhatACommitTouchesIsRenderedAgain(t *testing.T) {
 	bundle := fleettest.Bundle()
 	const folder = "clusters/prod/"
-	cluster := benchCluster("prod", schema.ClusterID(bundle.ClusterID()), 1) + "  patches: {worker: [{file: worker.yaml}]}\n"
+	cluster := clusterDocument("prod", schema.ClusterID(bundle.ClusterID()), 1) + "  patches: {worker: [{file: worker.yaml}]}\n"
 	files := map[string]string{
 		folder + "cluster.yaml":       cluster,
 		folder + "worker.yaml":        "machine: {sysctls: {vm.overcommit_memory: \"1\"}}\n",
-		folder + "machines/cp-1.yaml": benchMachine("prod", "cp-1", "10.0.0.1", 1),
-		folder + "machines/w-1.yaml":  benchMachine("prod", "w-1", "10.0.0.2", 2),
-		folder + "machines/w-2.yaml":  benchMachine("prod", "w-2", "10.0.0.3", 3) + "  patches: [{file: own.yaml}]\n",
+		folder + "machines/cp-1.yaml": machineDocument("prod", "cp-1", "10.0.0.1", 1),
+		folder + "machines/w-1.yaml":  machineDocument("prod", "w-1", "10.0.0.2", 2),
+		folder + "machines/w-2.yaml":  machineDocument("prod", "w-2", "10.0.0.3", 3) + "  patches: [{file: own.yaml}]\n",
 		folder + "machines/own.yaml":  "machine: {sysctls: {vm.swappiness: \"1\"}}\n",
 	}
 	comparer := func(changed map[string]string, bundle *talos.Bundle, mark string) *Comparer {
@@ -38,7 +47,7 @@ func TestOnlyWhatACommitTouchesIsRenderedAgain(t *testing.T) {
 		}
 		fleet, problems := schema.Load(tree, []string{"."})
 		require.Empty(t, problems)
-		return NewComparer(fleet, fleet.Cluster("prod"), bundle, nil, mark)
+		return New(fleet, fleet.Cluster("prod"), bundle, nil, mark)
 	}
 	configs := func(c *Comparer) map[string]*talos.Rendered {
 		found := map[string]*talos.Rendered{}
@@ -57,7 +66,7 @@ func TestOnlyWhatACommitTouchesIsRenderedAgain(t *testing.T) {
 		again   []string
 	}{
 		{name: "a file that no config is made of", changed: map[string]string{"README.md": "a change"}},
-		{name: "the machine", changed: map[string]string{folder + "machines/w-1.yaml": benchMachine("prod", "w-1", "10.0.0.9", 2)}, again: []string{"w-1"}},
+		{name: "the machine", changed: map[string]string{folder + "machines/w-1.yaml": machineDocument("prod", "w-1", "10.0.0.9", 2)}, again: []string{"w-1"}},
 		{name: "a patch of one machine", changed: map[string]string{folder + "machines/own.yaml": "machine: {sysctls: {vm.swappiness: \"2\"}}\n"}, again: []string{"w-2"}},
 		{name: "a patch of all workers", changed: map[string]string{folder + "worker.yaml": "machine: {sysctls: {vm.overcommit_memory: \"2\"}}\n"}, again: []string{"w-1", "w-2"}},
 		{name: "the cluster", changed: map[string]string{folder + "cluster.yaml": cluster + "  network: {cni: none}\n"}, again: all},
@@ -66,7 +75,7 @@ func TestOnlyWhatACommitTouchesIsRenderedAgain(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			before, after, fresh := comparer(nil, bundle, "mark"), comparer(c.changed, bundle, cmp.Or(c.mark, "mark")), comparer(c.changed, bundle, cmp.Or(c.mark, "mark"))
 			was := configs(before)
-			after.follow(before)
+			after.Follow(before)
 			is, right := configs(after), configs(fresh)
 			var again []string
 			for _, name := range all {
@@ -81,7 +90,7 @@ func TestOnlyWhatACommitTouchesIsRenderedAgain(t *testing.T) {
 	t.Run("the secrets", func(t *testing.T) {
 		before, after := comparer(nil, bundle, "mark"), comparer(nil, fleettest.Bundle(), "mark")
 		was := configs(before)
-		after.follow(before)
+		after.Follow(before)
 		for name, config := range configs(after) {
 			require.NotSame(t, was[name], config)
 		}
@@ -93,15 +102,15 @@ func TestOnlyWhatACommitTouchesIsRenderedAgain(t *testing.T) {
 func TestTheMarkOfAnotherIchorIsReadOnEveryMachine(t *testing.T) {
 	bundle := fleettest.Bundle()
 	tree := fstest.MapFS{"prod/secrets.age": {}}
-	for name, text := range map[string]string{"cluster.yaml": benchCluster("prod", schema.ClusterID(bundle.ClusterID()), 1), "cp-3.yaml": benchMachine("prod", "cp-3", "10.0.0.13", 3)} {
+	for name, text := range map[string]string{"cluster.yaml": clusterDocument("prod", schema.ClusterID(bundle.ClusterID()), 1), "cp-3.yaml": machineDocument("prod", "cp-3", "10.0.0.13", 3)} {
 		tree["prod/"+name] = &fstest.MapFile{Data: []byte(text)}
 	}
 	fleet, problems := schema.Load(tree, []string{"."})
 	require.Empty(t, problems)
 	m := fleet.MachinesOf("prod")[0]
-	rendered, err := NewComparer(fleet, fleet.Cluster("prod"), bundle, nil, "another").Render(m, nil, true)
+	rendered, err := New(fleet, fleet.Cluster("prod"), bundle, nil, "another").Render(m, nil, true)
 	require.NoError(t, err)
-	comparer := NewComparer(fleet, fleet.Cluster("prod"), bundle, nil, "mine")
+	comparer := New(fleet, fleet.Cluster("prod"), bundle, nil, "mine")
 	unapproved := *m
 	unapproved.Spec.Approved = false
 	for name, in := range map[string]*schema.TalosMachine{"not in Git": nil, "not approved": &unapproved} {

@@ -1,8 +1,7 @@
-package reconcile
+package journal
 
 import (
 	"cmp"
-	"context"
 	"slices"
 
 	"ichor.maesh.dev/internal/helper/xslices"
@@ -26,43 +25,43 @@ type origin struct {
 	revert revert
 }
 
-// traceHolds finds the origin of each commit that has a finding. It does so before the status shows
+// TraceHolds finds the origin of each commit that has a finding. It does so before the status shows
 // the hold, because a reader sees the state sooner than the heartbeat.
-func (hk *historyKeeper) traceHolds(state *statefile.State, history []statefile.HistoryEntry) {
-	known := hk.origins
-	hk.origins = map[string]origin{}
+func (t *Tracer) TraceHolds(state *statefile.State, history []statefile.HistoryEntry) {
+	known := t.origins
+	t.origins = map[string]origin{}
 	for _, commit := range trial.SuspectCommits(state.Trial) {
 		found, traced := known[commit]
 		if !traced {
-			found = hk.originOf(commit, history)
+			found = t.originOf(commit, history)
 		}
 		causes := causesAmong(found.candidates, trial.MachinesHolding(state.Trial, commit), status.UpgradeWaits(state))
 		if !slices.Equal(commitsOf(causes), commitsOf(found.causes)) {
 			found.causes = causes
 			found.revert = revert{}
 		}
-		hk.origins[commit] = hk.withRevert(found)
+		t.origins[commit] = t.withRevert(found)
 	}
 }
 
 // originOf returns the zero origin if the clone or the history no longer has the commit.
-func (hk *historyKeeper) originOf(hash string, history []statefile.HistoryEntry) origin {
-	commit, err := hk.source.At(hash)
+func (t *Tracer) originOf(hash string, history []statefile.HistoryEntry) origin {
+	commit, err := t.Source.At(hash)
 	if err != nil {
 		return origin{}
 	}
-	found := origin{files: hk.filesOf(commit)}
+	found := origin{files: t.FilesOf(commit)}
 	previous, good := filesBefore(history, found.files)
 	if previous == "" {
 		return found
 	}
-	pushed := hk.editsSince(previous, commit)
-	edits := hk.editsSince(good, commit)
+	pushed := t.editsSince(previous, commit)
+	edits := t.editsSince(good, commit)
 	if edits == nil {
 		edits = pushed
 	}
 	// If nothing else is left, the held commit is a revert that has not repaired the workloads.
-	if left := hk.withoutReverts(edits); slices.ContainsFunc(left, func(e edit) bool { return len(e.Edits()) > 0 }) {
+	if left := t.withoutReverts(edits); slices.ContainsFunc(left, func(e edit) bool { return len(e.Edits()) > 0 }) {
 		edits = left
 	}
 	found.candidates = xslices.Filter(edits, func(e edit) bool {
@@ -116,18 +115,19 @@ func filesBeforePush(applied []statefile.HistoryEntry, tip string) string {
 	return ""
 }
 
-// explainHolds tells a decision which commits its advice is to name, and which of them Git has reverted.
-func (hk *historyKeeper) explainHolds(ctx context.Context, state *statefile.State, in *core.Input) {
-	if hk.origins == nil && len(trial.SuspectCommits(state.Trial)) > 0 {
+// ExplainHolds tells a decision which commits its advice is to name, and which of them Git has reverted.
+// read returns the stored history.
+func (t *Tracer) ExplainHolds(state *statefile.State, in *core.Input, read func() ([]statefile.HistoryEntry, error)) {
+	if t.origins == nil && len(trial.SuspectCommits(state.Trial)) > 0 {
 		// Without the history, the advice names the held commit itself until the next pass.
-		if history, err := hk.secrets.readJournal(ctx); err == nil {
-			hk.traceHolds(state, history)
+		if history, err := read(); err == nil {
+			t.TraceHolds(state, history)
 		}
 	}
 	in.Workloads.Origins = map[string]string{}
-	for commit, found := range hk.origins {
-		hk.origins[commit] = hk.withRevert(found)
-		if hk.origins[commit].revert.done {
+	for commit, found := range t.origins {
+		t.origins[commit] = t.withRevert(found)
+		if t.origins[commit].revert.done {
 			in.Workloads.Reverted = append(in.Workloads.Reverted, commit)
 		}
 		if len(found.causes) > 0 {
@@ -136,10 +136,10 @@ func (hk *historyKeeper) explainHolds(ctx context.Context, state *statefile.Stat
 	}
 }
 
-// heldCommits returns the commits that the status shows as held, if their files are known.
-func (hk *historyKeeper) heldCommits(state *statefile.State) (held []status.HeldCommit) {
+// HeldCommits returns the commits that the status shows as held, if their files are known.
+func (t *Tracer) HeldCommits(state *statefile.State) (held []status.HeldCommit) {
 	for _, commit := range trial.HeldCommits(state) {
-		if digest := hk.origins[commit].files; digest != "" {
+		if digest := t.origins[commit].files; digest != "" {
 			held = append(held, status.HeldCommit{Hash: commit, Files: digest})
 		}
 	}
@@ -147,9 +147,9 @@ func (hk *historyKeeper) heldCommits(state *statefile.State) (held []status.Held
 }
 
 // causesOfHolds returns the value of Suspects.Held.
-func (hk *historyKeeper) causesOfHolds() map[string][]string {
+func (t *Tracer) causesOfHolds() map[string][]string {
 	causes := map[string][]string{}
-	for commit, found := range hk.origins {
+	for commit, found := range t.origins {
 		if len(found.causes) > 0 {
 			causes[commit] = commitsOf(found.causes)
 		}
@@ -160,10 +160,10 @@ func (hk *historyKeeper) causesOfHolds() map[string][]string {
 	return causes
 }
 
-// revertsOfHolds returns the commits to revert for each hold, or nil if there are none.
-func (hk *historyKeeper) revertsOfHolds() *statefile.HeldChanges {
+// RevertsOfHolds returns the commits to revert for each hold, or nil if there are none.
+func (t *Tracer) RevertsOfHolds() *statefile.HeldChanges {
 	changes := statefile.HeldChanges{}
-	for commit, found := range hk.origins {
+	for commit, found := range t.origins {
 		if len(found.revert.commits) > 0 {
 			changes[commit] = found.revert.commits
 		}

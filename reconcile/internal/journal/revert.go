@@ -1,4 +1,4 @@
-package reconcile
+package journal
 
 import (
 	"slices"
@@ -18,8 +18,8 @@ type revert struct {
 }
 
 // withRevert returns an origin whose revert is for the applied commit.
-func (hk *historyKeeper) withRevert(o origin) origin {
-	head := hk.revision.contents().Revision
+func (t *Tracer) withRevert(o origin) origin {
+	head := t.Applied().Revision
 	if len(o.causes) == 0 || o.revert.at == head.Commit {
 		return o
 	}
@@ -27,7 +27,7 @@ func (hk *historyKeeper) withRevert(o origin) origin {
 	reverted := slices.Clone(o.causes)
 	// A later commit that edits the same files, such as a failed correction, would make the revert conflict.
 	separable := true
-	for _, later := range slices.Backward(hk.editsAfter(o.causes[0].commit)) {
+	for _, later := range slices.Backward(t.editsAfter(o.causes[0].commit)) {
 		if slices.ContainsFunc(reverted, later.conflictsWith) {
 			reverted = slices.Insert(reverted, 0, later)
 			separable = separable && len(later.Management) == 0
@@ -40,7 +40,7 @@ func (hk *historyKeeper) withRevert(o origin) origin {
 	for _, e := range reverted {
 		edits = append(edits, e.Edits()...)
 	}
-	o.revert.done = hk.restores(head.Commit, o.causes[len(o.causes)-1].parent, edits)
+	o.revert.done = t.restores(head.Commit, o.causes[len(o.causes)-1].parent, edits)
 	return o
 }
 
@@ -50,17 +50,17 @@ func (e edit) conflictsWith(other edit) bool {
 }
 
 // editsAfter returns the applied commit and those before it, back to but without the given one. It returns nil if that is too old.
-func (hk *historyKeeper) editsAfter(hash string) (later []edit) {
-	commit := hk.revision.contents().Revision
+func (t *Tracer) editsAfter(hash string) (later []edit) {
+	commit := t.Applied().Revision
 	for range maxSuspectSearch {
 		if commit.Commit == hash {
 			return later
 		}
-		parent := hk.parentOf(commit)
+		parent := t.parentOf(commit)
 		if parent == nil {
 			return nil
 		}
-		later = append(later, hk.editOf(commit))
+		later = append(later, t.editOf(commit))
 		commit = parent
 	}
 	return nil

@@ -1,4 +1,4 @@
-package reconcile
+package compare
 
 import (
 	"fmt"
@@ -71,7 +71,7 @@ func endpointOf(provider config.Provider) string {
 }
 
 // undoesUnfinished is undoesChange until that change has succeeded. After that, the cluster depends on the new config.
-func undoesUnfinished(s *statefile.State, name string, view ConfigView) bool {
+func undoesUnfinished(s *statefile.State, name string, view core.ConfigView) bool {
 	record := s.Machines[name]
 	if record == nil {
 		return false

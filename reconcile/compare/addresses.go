@@ -1,4 +1,4 @@
-package reconcile
+package compare
 
 import (
 	"slices"
@@ -6,6 +6,7 @@ import (
 
 	"ichor.maesh.dev/internal/machineconfig/meaning"
 	"ichor.maesh.dev/internal/machineconfig/transition"
+	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/talos"
 )
 
@@ -31,7 +32,7 @@ func changesPathToRegistry(c meaning.Change) bool {
 }
 
 // misfit returns why the desired config does not fit the addresses and links that a machine shows, or "".
-func (c *Comparer) misfit(name string, v ConfigView, o talos.Observation, wanted *talos.Rendered) string {
+func (c *Comparer) misfit(name string, v core.ConfigView, o talos.Observation, wanted *talos.Rendered) string {
 	// New addresses are only known once the config is active. A try can show them without harm.
 	triesAddresses := v.ChangesAddresses && !v.NeedsReboot
 	// That includes a mistake that the machine already has, because any change may be followed by a reboot.
@@ -43,15 +44,4 @@ func (c *Comparer) misfit(name string, v ConfigView, o talos.Observation, wanted
 		return ""
 	}
 	return o.CheckVirtualIP(name, wanted)
-}
-
-// needLinks returns the targets that must be observed again with their links, which an ordinary pass does not read.
-func needLinks(targets []talos.Target, seen map[string]Seen) (again []talos.Target) {
-	for _, target := range targets {
-		if target.ControlPlane && seen[target.Name].Config.ChangesAddresses {
-			target.Links = true
-			again = append(again, target)
-		}
-	}
-	return again
 }

@@ -1,4 +1,4 @@
-package reconcile
+package compare
 
 import (
 	"crypto/hmac"
@@ -12,8 +12,8 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
-// unknownValues returns what logs must hide of the values that only a machine's active config has.
-func (c *Comparer) unknownValues(m *schema.TalosMachine, o talos.Observation) []string {
+// UnknownValues returns what logs must hide of the values that only a machine's active config has.
+func (c *Comparer) UnknownValues(m *schema.TalosMachine, o talos.Observation) []string {
 	wanted, err := c.Desired(m, o)
 	if err != nil {
 		return nil // The machine's status reports it.

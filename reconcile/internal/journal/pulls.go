@@ -1,4 +1,4 @@
-package reconcile
+package journal
 
 import (
 	"slices"
@@ -9,17 +9,17 @@ import (
 )
 
 // mainlineOf returns the parent through which the cluster has reached a commit, which must have one.
-func (hk *historyKeeper) mainlineOf(commit *gitsource.Revision) string {
+func (t *Tracer) mainlineOf(commit *gitsource.Revision) string {
 	recorded := func(e statefile.HistoryEntry) bool { return e.Pull && e.Hash == commit.Commit }
 	current := func(s revisions.Step) bool { return s.Pull && s.Revision.Commit == commit.Commit }
-	if len(commit.Parents) > 1 && (slices.ContainsFunc(hk.journal.Entries, recorded) || slices.ContainsFunc(hk.revision.steps(), current)) {
+	if len(commit.Parents) > 1 && (slices.ContainsFunc(t.Recorded(), recorded) || slices.ContainsFunc(t.Steps(), current)) {
 		return commit.Parents[1]
 	}
 	return commit.Parents[0]
 }
 
-// pullsOf returns the value of Progress.Pulls.
-func pullsOf(history []statefile.HistoryEntry) *[]string {
+// PullsOf returns the value of Progress.Pulls.
+func PullsOf(history []statefile.HistoryEntry) *[]string {
 	var pulls []string
 	for _, e := range history {
 		if e.Pull {

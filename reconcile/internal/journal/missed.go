@@ -1,4 +1,4 @@
-package reconcile
+package journal
 
 import (
 	"slices"
@@ -14,24 +14,24 @@ const maxMissedCommits = 200
 
 // missedSteps returns the steps between the history's last applied commit and the current selection. They are
 // missing if a process has ended after it stored the state, and before it stored the history.
-func (hk *historyKeeper) missedSteps(history []statefile.HistoryEntry, state *statefile.State) []revisions.Step {
+func (t *Tracer) missedSteps(history []statefile.HistoryEntry, state *statefile.State) []revisions.Step {
 	last := status.LastApplied(history)
-	steps := hk.revision.steps()
+	steps := t.Steps()
 	if last == nil || slices.ContainsFunc(steps, func(s revisions.Step) bool { return s.Revision.Commit == last.Hash }) {
 		return nil
 	}
-	reached := hk.revision.contents().Revision
+	reached := t.Applied().Revision
 	if len(steps) > 0 {
 		reached = steps[0].Base
 	}
-	if files := hk.filesOf(reached); files == last.Files || files == "" {
+	if files := t.FilesOf(reached); files == last.Files || files == "" {
 		return nil
 	}
-	base, commits := hk.commitsBetween(last.Hash, reached)
+	base, commits := t.commitsBetween(last.Hash, reached)
 	if len(commits) == 0 {
 		return nil
 	}
-	missed := hk.commits.Retrace(hk.name, base, commits, revisions.EvidenceOf(state, state))
+	missed := t.Commits.Retrace(t.Cluster, base, commits, revisions.EvidenceOf(state, state))
 	if missed[len(missed)-1].Refused() {
 		return nil // The cluster has applied that commit, so these are not the results that it got.
 	}
@@ -40,8 +40,8 @@ func (hk *historyKeeper) missedSteps(history []statefile.HistoryEntry, state *st
 
 // commitsBetween returns the commit from, and those after it up to to, oldest first. It returns nil if from is not a
 // recent ancestor.
-func (hk *historyKeeper) commitsBetween(from string, to *gitsource.Revision) (base *gitsource.Revision, commits []*gitsource.Revision) {
-	for at := to; at != nil && len(commits) <= maxMissedCommits; at = hk.parentOf(at) {
+func (t *Tracer) commitsBetween(from string, to *gitsource.Revision) (base *gitsource.Revision, commits []*gitsource.Revision) {
+	for at := to; at != nil && len(commits) <= maxMissedCommits; at = t.parentOf(at) {
 		if at.Commit == from {
 			slices.Reverse(commits)
 			return at, commits

@@ -1,4 +1,4 @@
-package reconcile
+package compare
 
 import (
 	"cmp"
@@ -6,12 +6,13 @@ import (
 
 	"ichor.maesh.dev/internal/machineconfig/installdisk"
 	"ichor.maesh.dev/internal/problem/diag"
+	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )
 
 // viewDisks adds what the first config would do to the disks of a machine in maintenance mode.
-func (c *Comparer) viewDisks(v *ConfigView, m *schema.TalosMachine, wanted *talos.Rendered, disks []talos.Disk) {
+func (c *Comparer) viewDisks(v *core.ConfigView, m *schema.TalosMachine, wanted *talos.Rendered, disks []talos.Disk) {
 	install := wanted.InstallDisk(c.cluster, m)
 	predicted := installdisk.Predict(m, install, disks)
 	v.DiskOutcome = predicted.Outcome

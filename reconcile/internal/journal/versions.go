@@ -1,4 +1,4 @@
-package reconcile
+package journal
 
 import (
 	"fmt"
@@ -10,13 +10,14 @@ import (
 	"ichor.maesh.dev/internal/machineconfig/schematic"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/internal/text/printable"
+	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/report/settingtext"
 	"ichor.maesh.dev/reconcile/internal/revisions"
 	"ichor.maesh.dev/schema"
 )
 
-// describeVersions names the versions that Git declares, including those of single machines.
-func describeVersions(c Cluster) string {
+// DescribeVersions names the versions that Git declares, including those of single machines.
+func DescribeVersions(c core.Cluster) string {
 	spec := c.Object.Spec
 	overrides := map[string][]string{}
 	others := len(c.Machines) == 0
@@ -41,8 +42,8 @@ func describeVersions(c Cluster) string {
 }
 
 // describeUpgrade returns the value of Changes.Upgrade.
-func (hk *historyKeeper) describeUpgrade(before, after *revisions.Contents, change revisions.Change) (phrases []string) {
-	was, is := before.Cluster(hk.name), after.Cluster(hk.name)
+func (t *Tracer) describeUpgrade(before, after *revisions.Contents, change revisions.Change) (phrases []string) {
+	was, is := before.Cluster(t.Cluster), after.Cluster(t.Cluster)
 	described := map[[2]schema.InstallTarget]bool{}
 	for _, name := range change.Talos {
 		from, to := was.Object.Spec.Target(was.Machine(name).Spec), is.Object.Spec.Target(is.Machine(name).Spec)
@@ -79,7 +80,7 @@ func describeInstaller(from, to schema.InstallTarget, had, has []string) (phrase
 }
 
 // extensionsOf returns the extensions in the file of a machine's schematic, if it has one.
-func extensionsOf(contents *revisions.Contents, c Cluster, machine string) []string {
+func extensionsOf(contents *revisions.Contents, c core.Cluster, machine string) []string {
 	file, declared := installs.SchematicOf(c.Object, c.Machine(machine))
 	if !declared {
 		return nil

@@ -1,4 +1,4 @@
-package reconcile
+package journal
 
 import (
 	"fmt"
@@ -11,6 +11,8 @@ import (
 	"ichor.maesh.dev/internal/machineconfig/noderestriction"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/internal/text/printable"
+	"ichor.maesh.dev/reconcile/compare"
+	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/report/settingtext"
 	"ichor.maesh.dev/reconcile/internal/report/status"
 	"ichor.maesh.dev/reconcile/internal/revisions"
@@ -26,41 +28,41 @@ const (
 	maxSamples         = 5
 )
 
-// changedSettings returns what the suspected commits have changed for the machine that shows their
+// ChangedSettings returns what the suspected commits have changed for the machine that shows their
 // failure, or nil. It renders two configs for each failure, and none while there is no failure.
-func (hk *historyKeeper) changedSettings(c *status.ClusterStatus) *statefile.ChangedSettings {
+func (t *Tracer) ChangedSettings(c *status.ClusterStatus) *statefile.ChangedSettings {
 	machine, commits := status.FailingMachine(c)
-	if machine == "" || len(commits) == 0 || hk.machines.comparer() == nil {
+	if machine == "" || len(commits) == 0 || t.Identities() == nil {
 		return nil
 	}
-	if hk.described == nil || hk.described.Machine != machine || !slices.Equal(hk.described.Commits, commits) {
-		hk.described = &statefile.ChangedSettings{Commits: commits, Machine: machine}
-		hk.described.Settings, hk.described.More = hk.bounded(hk.settingsOfCommits(commits, machine))
+	if t.described == nil || t.described.Machine != machine || !slices.Equal(t.described.Commits, commits) {
+		t.described = &statefile.ChangedSettings{Commits: commits, Machine: machine}
+		t.described.Settings, t.described.More = t.bounded(t.settingsOfCommits(commits, machine))
 	}
-	if len(hk.described.Settings) == 0 {
+	if len(t.described.Settings) == 0 {
 		return nil
 	}
-	return hk.described
+	return t.described
 }
 
 // bounded returns the first lines without secrets, and how many are left.
-func (hk *historyKeeper) bounded(lines []string) (shown []string, more int) {
+func (t *Tracer) bounded(lines []string) (shown []string, more int) {
 	for _, line := range lines[:min(len(lines), maxChangedSettings)] {
-		shown = append(shown, printable.Truncate(printable.Text(hk.scrubber.Text(line)), maxSettingLength))
+		shown = append(shown, printable.Truncate(printable.Text(t.Scrubber.Text(line)), maxSettingLength))
 	}
 	return shown, len(lines) - len(shown)
 }
 
 // describeChanges returns what a commit has changed since the one that was applied before it.
 // afterUnchecked is set if that includes the changes of commits that were passed over.
-func (hk *historyKeeper) describeChanges(step revisions.Step, afterUnchecked bool) *statefile.Changes {
+func (t *Tracer) describeChanges(step revisions.Step, afterUnchecked bool) *statefile.Changes {
 	base, commit := step.Base, step.Revision
-	change := hk.changeBetween(base.Commit, commit.Commit)
-	before, after := hk.commits.LoadToCompare(base), hk.commits.Load(commit)
-	changes := &statefile.Changes{Machines: plural.List(change.Machines(), maxNamedMachines), Upgrade: hk.describeUpgrade(before, after, change)}
+	change := t.changeBetween(base.Commit, commit.Commit)
+	before, after := t.Commits.LoadToCompare(base), t.Commits.Load(commit)
+	changes := &statefile.Changes{Machines: plural.List(change.Machines(), maxNamedMachines), Upgrade: t.describeUpgrade(before, after, change)}
 	var lines []string
-	for _, machine := range samples(after.Cluster(hk.name), change.Config) {
-		lines = append(lines, settingtext.Without(hk.describeSettings(base, commit, machine), lines)...)
+	for _, machine := range samples(after.Cluster(t.Cluster), change.Config) {
+		lines = append(lines, settingtext.Without(t.describeSettings(base, commit, machine), lines)...)
 	}
 	for _, setting := range change.Management {
 		lines = append(lines, setting+" is changed")
@@ -68,13 +70,13 @@ func (hk *historyKeeper) describeChanges(step revisions.Step, afterUnchecked boo
 	if afterUnchecked {
 		lines = slices.Insert(lines, 0, fmt.Sprintf("together with the other commits since %.12s:", base.Commit))
 	}
-	changes.Settings, changes.More = hk.bounded(lines)
+	changes.Settings, changes.More = t.bounded(lines)
 	return changes
 }
 
 // samples returns the first few of the named machines that differ in their role or their own patches,
 // because rendering every machine twice would delay a large cluster.
-func samples(cluster Cluster, names []string) (picked []string) {
+func samples(cluster core.Cluster, names []string) (picked []string) {
 	seen := map[string]bool{}
 	for _, name := range names {
 		m := cluster.Machine(name)
@@ -90,26 +92,26 @@ func samples(cluster Cluster, names []string) (picked []string) {
 }
 
 // settingsOfCommits compares a machine's config before some commits and after them. It returns nil if the clone lacks one.
-func (hk *historyKeeper) settingsOfCommits(commits []string, machine string) []string {
-	newest, err := hk.source.At(commits[0])
+func (t *Tracer) settingsOfCommits(commits []string, machine string) []string {
+	newest, err := t.Source.At(commits[0])
 	if err != nil {
 		return nil
 	}
-	oldest, err := hk.source.At(commits[len(commits)-1])
+	oldest, err := t.Source.At(commits[len(commits)-1])
 	if err != nil {
 		return nil
 	}
-	return hk.describeSettings(hk.parentOf(oldest), newest, machine)
+	return t.describeSettings(t.parentOf(oldest), newest, machine)
 }
 
 // describeSettings compares a machine's config at two commits. It returns nil if parent is nil, or if either
 // config cannot be rendered.
-func (hk *historyKeeper) describeSettings(parent, newest *gitsource.Revision, machine string) (lines []string) {
-	if parent == nil || hk.machines.comparer() == nil {
+func (t *Tracer) describeSettings(parent, newest *gitsource.Revision, machine string) (lines []string) {
+	if parent == nil || t.Identities() == nil {
 		return nil
 	}
-	before, had := hk.declaredAt(parent, machine)
-	after, has := hk.declaredAt(newest, machine)
+	before, had := t.declaredAt(parent, machine)
+	after, has := t.declaredAt(newest, machine)
 	if before == nil || after == nil {
 		return nil
 	}
@@ -122,7 +124,7 @@ func (hk *historyKeeper) describeSettings(parent, newest *gitsource.Revision, ma
 		return whole
 	})
 	// Values are shortened below, and the scrubber would not recognize the start of a secret.
-	shown := settingtext.ReadDiff(hk.scrubber.YAML(diff), func(key string) bool { return strings.Contains(whole(), key) })
+	shown := settingtext.ReadDiff(t.Scrubber.YAML(diff), func(key string) bool { return strings.Contains(whole(), key) })
 	for _, change := range meaning.AsWritten(before.Config, after.Config) {
 		lines = append(lines, shown.Describe(change))
 	}
@@ -134,14 +136,14 @@ func (hk *historyKeeper) describeSettings(parent, newest *gitsource.Revision, ma
 }
 
 // declaredAt returns a machine's config at a commit, or nil, and the labels and taints that no config can set.
-func (hk *historyKeeper) declaredAt(commit *gitsource.Revision, machine string) (*talos.Rendered, []string) {
-	contents := hk.commits.LoadToCompare(commit)
-	cluster := contents.Cluster(hk.name)
+func (t *Tracer) declaredAt(commit *gitsource.Revision, machine string) (*talos.Rendered, []string) {
+	contents := t.Commits.LoadToCompare(commit)
+	cluster := contents.Cluster(t.Cluster)
 	m := cluster.Machine(machine)
 	if cluster.Object == nil || m == nil {
 		return nil, nil
 	}
-	rendered, err := NewComparer(contents.Fleet, cluster.Object, hk.secrets.bundle(), hk.machines.comparer().identities, "").Render(m, nil, false)
+	rendered, err := compare.New(contents.Fleet, cluster.Object, t.Bundle(), t.Identities(), "").Render(m, nil, false)
 	if err != nil {
 		return nil, nil
 	}

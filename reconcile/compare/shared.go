@@ -1,10 +1,11 @@
-package reconcile
+package compare
 
 import (
 	"sync"
 
 	"github.com/siderolabs/talos/pkg/machinery/config"
 
+	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )
@@ -13,7 +14,7 @@ import (
 type sharedWork struct {
 	mu       sync.Mutex
 	rendered map[config.Provider]*talos.Rendered
-	views    map[sharedViewKey]ConfigView
+	views    map[sharedViewKey]core.ConfigView
 }
 
 // sharedViewKey has the inputs of Comparer.compare.
@@ -29,7 +30,7 @@ type sharedViewKey struct {
 // must precede their other methods. A view's diff then shows the public values of base, and its context
 // lines can be those of another machine. base may be nil.
 func ShareWork(base, proposed *Comparer) {
-	shared := &sharedWork{rendered: map[config.Provider]*talos.Rendered{}, views: map[sharedViewKey]ConfigView{}}
+	shared := &sharedWork{rendered: map[config.Provider]*talos.Rendered{}, views: map[sharedViewKey]core.ConfigView{}}
 	for _, c := range []*Comparer{base, proposed} {
 		if c != nil {
 			c.shared = shared
@@ -63,7 +64,7 @@ func (s *sharedWork) origin(provider config.Provider) *talos.Rendered {
 }
 
 // compareOnce is compare, unless a machine with the same change has been compared.
-func (c *Comparer) compareOnce(v *ConfigView, m *schema.TalosMachine, o talos.Observation, wanted *talos.Rendered) {
+func (c *Comparer) compareOnce(v *core.ConfigView, m *schema.TalosMachine, o talos.Observation, wanted *talos.Rendered) {
 	change, isShared := wanted.ChangeFrom(c.shared.origin(o.Active))
 	if !isShared {
 		c.compare(v, m, o, wanted)
