@@ -14,6 +14,7 @@ import (
 
 	"k8s.io/utils/clock"
 
+	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/helper/sleep"
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/internal/secret/sealed"
@@ -21,6 +22,7 @@ import (
 	"ichor.maesh.dev/reconcile/internal/engine/activity"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/revisions"
+	"ichor.maesh.dev/reconcile/setup"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -31,6 +33,8 @@ import (
 type Config struct {
 	Source    Source
 	Validator Validator
+	// OtherCommits, if set, makes [Open] find the commits that are no longer on the branch.
+	OtherCommits func(commit string) (*gitsource.Revision, error)
 	// Paths are the repository directories to load. Empty means the entire repository.
 	Paths []string
 	// AllowRewind lets each cluster accept one revision that does not descend from its current one.
@@ -47,7 +51,7 @@ type Config struct {
 	// drained before a reboot.
 	OpenKubernetes func(bundle *talos.Bundle, servers []string) (Kubernetes, error)
 	// Identities returns the identities that decrypt files. It is called on every use, so changes
-	// take effect without a restart. [LoadIdentities] makes such a function.
+	// take effect without a restart.
 	Identities func() (*sealed.Identities, error)
 	// Backups enables backups. If it is nil, the agent rejects backup documents.
 	Backups *Backups
@@ -124,6 +128,8 @@ type Agent struct {
 	clocks   statefile.Clocks
 	log      *slog.Logger
 	scrubber *scrub.Scrubber
+	// resources is nil unless Open has made the agent.
+	resources *setup.Resources
 	// open counts calls to nodes that are under way.
 	open atomic.Int64
 	// Workers share these.
@@ -151,22 +157,28 @@ type Agent struct {
 	poll      chan struct{}     // asks for a poll now
 }
 
-// New returns an Agent without starting it.
+func (c *Config) setDefaults() {
+	if c.Timing == (Timing{}) {
+		c.Timing = core.DefaultTiming()
+	}
+	if c.RecoveryTiming == (recovery.Timing{}) {
+		c.RecoveryTiming = recovery.DefaultTiming()
+	}
+	if c.PollInterval <= 0 {
+		c.PollInterval = time.Minute
+	}
+	if c.Clock == nil {
+		c.Clock = clock.RealClock{}
+	}
+	if c.Scrubber == nil {
+		c.Scrubber = scrub.New()
+		c.Log = slog.New(c.Scrubber.Handler(cmp.Or(c.Log, slog.Default()).Handler()))
+	}
+}
+
+// New returns an Agent that works with given parts, such as the fakes of a test. Programs use [Open].
 func New(config Config) *Agent {
-	if config.Timing == (Timing{}) {
-		config.Timing = core.DefaultTiming()
-	}
-	if config.RecoveryTiming == (recovery.Timing{}) {
-		config.RecoveryTiming = recovery.DefaultTiming()
-	}
-	if config.PollInterval <= 0 {
-		config.PollInterval = time.Minute
-	}
-	if config.Scrubber == nil {
-		config.Scrubber = scrub.New()
-		config.Log = slog.New(config.Scrubber.Handler(cmp.Or(config.Log, slog.Default()).Handler()))
-		config.Backups = config.Backups.withScrubber(config.Scrubber)
-	}
+	config.setDefaults()
 	a := &Agent{runMode: runMode{runner: statefile.RunnerAgent}, config: config, source: config.Source, leases: config.Leases, backups: config.Backups, mark: config.Mark,
 		trusted: config.TrustedNetworks, timing: config.Timing, clock: config.Clock, clocks: config.Clocks, log: config.Log,
 		scrubber: config.Scrubber, workers: map[string]*worker{}, on: map[string]string{}, polled: make(chan struct{}), poll: make(chan struct{}, 1)}

@@ -8,7 +8,6 @@ import (
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/backup/keeper"
 	"ichor.maesh.dev/internal/rule/exclusion"
-	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/engine/decide"
 	"ichor.maesh.dev/reconcile/internal/engine/ops"
@@ -24,22 +23,6 @@ type Backups struct {
 	Opener keeper.Opener
 	Spool  *backup.Spool
 	Limits *keeper.Limits
-}
-
-// withScrubber returns a copy that tells the scrubber the keys of each destination, unless b has its own. b may be nil.
-func (b *Backups) withScrubber(scrubber *scrub.Scrubber) *Backups {
-	if b == nil {
-		return nil
-	}
-	places, ok := b.Opener.(*keeper.Places)
-	if !ok || places.Scrubber != nil {
-		return b
-	}
-	opener := *places
-	opener.Scrubber = scrubber
-	changed := *b
-	changed.Opener = &opener
-	return &changed
 }
 
 // list lists the destinations of a cluster's backups: a snapshot, or a destination that can't be listed, keeps the cluster from being

@@ -1,7 +1,13 @@
 // Package reconcile is the agent. It fetches revisions, holds leases, and runs one loop per
 // cluster: observe the machines, decide, store the next state, make at most one disruptive call.
 //
-// Another program can run the agent; see the example of [LoadIdentities].
+// Another program can run the agent; see the example of [Open]. These names are stable:
+//
+//   - [Open], [RunIfChild], and [Options] without Setup and Config
+//   - [Agent.Run], [Agent.Once], [Agent.Report] and [Agent.Close]
+//   - Clusters of [Report], and Name and Ready of [ClusterReport]
+//
+// All other Go names in this module may change in any release.
 //
 // This package has the loop and its I/O. The rest is in internal packages, most of them in the groups
 // engine and report. These are the main ones, and each imports only those before it:

@@ -17,9 +17,9 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
-// WithCommits returns a source that also finds the commits that at returns, such as those that an
+// withCommits returns a source that also finds the commits that at returns, such as those that an
 // amendment or a squash has removed from the branch.
-func WithCommits(source Source, at func(commit string) (*gitsource.Revision, error)) Source {
+func withCommits(source Source, at func(commit string) (*gitsource.Revision, error)) Source {
 	return extraCommits{source, at}
 }
 
@@ -94,7 +94,7 @@ func newObserver(config Config, checkout Checkout, revision *gitsource.Revision,
 	if fleet, _ := decode(revision); fleet.Cluster(cluster) == nil && fleet.Incomplete {
 		return nil, fmt.Errorf("cannot read all of commit %.12s: %w", revision.Commit, ErrIncompleteFleet)
 	}
-	config.Source = WithCommits(nil, checkout.Revision)
+	config.Source = withCommits(nil, checkout.Revision)
 	agent := New(config)
 	agent.history = revisions.New(revisions.Config{Source: config.Source, Identities: config.Identities, Decode: decode})
 	return agent, nil

@@ -8,31 +8,18 @@ import (
 	"io"
 	"log/slog"
 	"net/netip"
-	"net/url"
-	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"ichor.maesh.dev/backup"
-	"ichor.maesh.dev/backup/keeper"
-	"ichor.maesh.dev/cmd/ichor/internal/agent/fileloader"
-	"ichor.maesh.dev/cmd/ichor/internal/checkout/access"
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/setting"
-	"ichor.maesh.dev/cmd/ichor/internal/checkout/watched"
 	"ichor.maesh.dev/cmd/ichor/internal/screen"
 	"ichor.maesh.dev/gitsource"
-	"ichor.maesh.dev/internal/file/userfile"
 	"ichor.maesh.dev/internal/secret/scrub"
-	"ichor.maesh.dev/internal/secret/sealed"
-	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile"
-	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
 )
 
 // agentFlags are the agent's command line.
@@ -143,34 +130,31 @@ func (a *app) runAgent(ctx context.Context, f *agentFlags, once func(context.Con
 	if err != nil {
 		return err
 	}
-	if f.git.Cache, err = cacheFolder(f.git.Cache); err != nil {
-		return err
-	}
 	reporter, err := f.newReporter(a.clock, log, scrubber)
 	if err != nil {
 		return err
 	}
-	requests := &statefile.Requests{}
-	f.state.requests, f.web.config.Requests = requests, requests
-	f.git.AllowRewind = f.allowRewind
-	f.hideGitSecrets(scrubber)
-	start := &startup{flags: f, app: a, log: log, scrubber: scrubber, page: &page{}}
-	defer start.close()
-	if started, err := start.run(ctx); !started {
+	start := &agentStart{flags: f, app: a, log: log, scrubber: scrubber, page: &page{}}
+	options, err := start.options(networks)
+	if err != nil {
 		return err
 	}
-	config, store, source := start.config, start.store, start.source
-	config.Source, config.TrustedNetworks = source, networks
-	if f.checkout != nil {
-		config.Source = reconcile.WithCommits(source, f.checkout.Revision)
+	f.connectReporter(reporter, &options.Config)
+	agent, err := reconcile.Open(ctx, options)
+	if err != nil {
+		start.page.close()
+		if ctx.Err() != nil && !f.once {
+			return nil // The agent was stopped while it waited.
+		}
+		return err
 	}
-	f.connectReporter(reporter, &config)
-	agent := reconcile.New(config)
+	defer agent.Close()
+	defer start.page.close()
 	defer f.startReporter(ctx, reporter, agent.Report)()
 	if f.once {
 		return once(ctx, agent)
 	}
-	start.page.attach(agent, store, source)
+	start.page.attach(agent, start.store, start.source)
 	return agent.Run(ctx)
 }
 
@@ -204,37 +188,6 @@ func (f *agentFlags) checkServedShards() error {
 	return nil
 }
 
-// config is what the agent works with, but for its source.
-func (f *agentFlags) config(ctx context.Context, a *app, store statefile.Store, log *slog.Logger, scrubber *scrub.Scrubber) (reconcile.Config, error) {
-	engine, err := a.engine()
-	if err != nil {
-		return reconcile.Config{}, err
-	}
-	if _, err := f.signers.load(); err != nil {
-		return reconcile.Config{}, err
-	}
-	if _, err := f.commits.load(); err != nil {
-		return reconcile.Config{}, err
-	}
-	config := reconcile.Config{
-		Validator: engine, Paths: f.git.Paths, AllowRewind: f.allowRewind, PollInterval: f.interval,
-		Identities: f.identities(), StateEndpoint: access.StoreHost(store), Mark: statefile.LocationHash(store), SingleAgent: f.single,
-		Timing: reconcile.DefaultTiming().Scaled(f.timeScale), RecoveryTiming: recovery.DefaultTiming().Scaled(f.timeScale), RecoverFlags: f.recoverFlags(),
-		Clock: a.clock, Clocks: statefile.SystemClocks(), Log: log, Scrubber: scrubber,
-		WatchesCheckout: watched.Checkout(f.git.URL) != nil, CacheDir: f.git.Cache,
-		OpenNodes: func(bundle *talos.Bundle) reconcile.Nodes {
-			return reconcile.TalosNodes(talos.NewClient(bundle, talos.ClientOptions{Clock: a.clock, Scrubber: scrubber}))
-		},
-		OpenKubernetes: reconcile.OpenKubernetes(a.clock.Now),
-	}
-	if err := f.work(ctx, a, &config, store); err != nil {
-		return reconcile.Config{}, err
-	}
-	f.operate(&config, store)
-	config.Backups, err = f.keep(scrubber, store)
-	return config, err
-}
-
 // recoverFlags are those with which 'ichor restore --recover-cluster' reaches the same state and opens the same files.
 func (f *agentFlags) recoverFlags() string {
 	checkout := "CHECKOUT"
@@ -246,104 +199,6 @@ func (f *agentFlags) recoverFlags() string {
 		text += " --time-scale " + strconv.FormatFloat(f.timeScale, 'g', -1, 64)
 	}
 	return text
-}
-
-// hideGitSecrets makes what opens the repository known to the scrubber, as far as it can be read; the source reads it by itself.
-func (f *agentFlags) hideGitSecrets(scrubber *scrub.Scrubber) {
-	if parsed, err := url.Parse(f.git.URL); err == nil && parsed.User != nil {
-		password, _ := parsed.User.Password()
-		scrubber.Add(password)
-	}
-	for _, file := range []string{f.git.TokenFile, f.git.PasswordFile, f.git.SSHPassphraseFile} {
-		if text, err := readAtMost(file, 1<<16); file != "" && err == nil {
-			whole, _ := userfile.Secret(text) // The source reports a mistake.
-			token, _ := userfile.Token(text)
-			scrubber.Add(whole, token)
-		}
-	}
-}
-
-// work puts the leases and the handles on the states into the config.
-func (f *agentFlags) work(ctx context.Context, a *app, config *reconcile.Config, store statefile.Store) error {
-	if err := statefile.AgreeShards(ctx, store, f.shards); err != nil {
-		return cannot(config.Scrubber.Error(err), "")
-	}
-	writer := statefile.NewNonce()
-	for shard := range f.shards {
-		lease, err := statefile.NewLease(store, statefile.LeaseOptions{Shard: shard, Holder: writer, Clock: a.clock,
-			ObserveOnly: len(f.served) > 0 && !slices.Contains(f.served, shard)})
-		if err != nil {
-			return cannot(config.Scrubber.Error(err), "")
-		}
-		config.Leases = append(config.Leases, lease)
-	}
-	states := statefile.InTurn(store, statefile.AtOnce)
-	config.OpenState = func(cluster string, bundle *talos.Bundle) (reconcile.StateStore, error) {
-		sealer, err := access.Sealer(bundle)
-		if err != nil {
-			return nil, err
-		}
-		return statefile.OpenCluster(states, statefile.Options{Name: cluster, Sealer: sealer, WriterID: writer,
-			CacheDir: filepath.Join(f.git.Cache, "state"), Clock: a.clock})
-	}
-	return nil
-}
-
-// operate puts what operations need into the config.
-func (f *agentFlags) operate(config *reconcile.Config, store statefile.Store) {
-	config.RunExisting, config.NodeName = f.existing, f.node
-	if f.signers.allowed != "" {
-		config.Signers = f.signers.loader().Load
-	}
-	if f.commits.verify {
-		config.CommitSigners = f.commits.loader(f.signers).Load
-	}
-	config.Inbox = func(ctx context.Context, cluster string) ([]statefile.InboxFile, bool, error) {
-		return statefile.ReadInbox(ctx, store, cluster, operation.OldestRemembered(config.Clock.Now()))
-	}
-	config.Bell = statefile.NewBell(store).Rings
-	if clock, is := store.(interface{ Skew() time.Duration }); is {
-		config.Skew = clock.Skew
-	}
-}
-
-// takesAtOnce is how many snapshots an agent takes at the same time, over all clusters: few enough that their memory stays small (some
-// 20 MiB each), enough that a few members that hang delay nobody else's.
-const takesAtOnce = 8
-
-// keep makes what the agent takes backups with.
-func (f *agentFlags) keep(scrubber *scrub.Scrubber, store statefile.Store) (*reconcile.Backups, error) {
-	places := &keeper.Places{Identities: f.identities(), Scrubber: scrubber, StateLocation: store.Location(), Requests: f.state.requests, Root: f.backupRoot}
-	var err error
-	if places.Own, err = keeper.ParseOwn(f.backups); err != nil {
-		return nil, usageError(fmt.Errorf("--backup-destination: %w", err), "")
-	}
-	if where, err := statefile.ParseStoreURL(f.state.url); err == nil && where.Bucket != "" {
-		for _, own := range places.Own {
-			if own.Bucket == where.Bucket && keeper.Within(own.Prefix, where.Prefix) {
-				return nil, usageError(fmt.Errorf("--backup-destination s3://%s/%s overlaps the state, so snapshot "+
-					"writers could modify the state",
-					own.Bucket, own.Prefix), "use another bucket or prefix")
-			}
-		}
-	}
-	if f.state.credentials != "" {
-		if places.Keys, err = f.state.keys(scrubber); err != nil {
-			return nil, cannot(fmt.Errorf("--state-credentials %s: %w", f.state.credentials, err), "")
-		}
-	}
-	f.spool = cmp.Or(f.spool, filepath.Join(f.git.Cache, "spool"))
-	spool, err := backup.OpenSpool(f.spool)
-	if err != nil {
-		return nil, cannot(err, "set --spool to a private directory on disk")
-	}
-	return &reconcile.Backups{Opener: places, Spool: spool, Limits: keeper.NewLimits(takesAtOnce)}, nil
-}
-
-// identities reads the identity files anew each time they changed, so that a corrected one is used without a restart.
-func (f *agentFlags) identities() func() (*sealed.Identities, error) {
-	loader := &fileloader.Loader[*sealed.Identities]{What: "--age-identity", Files: f.state.identities, Read: f.state.load}
-	return loader.Load
 }
 
 func (a *app) agentOnce(ctx context.Context, agent *reconcile.Agent) error {
@@ -401,15 +256,4 @@ func parseNetworks(list []string) ([]netip.Prefix, error) {
 		networks = append(networks, network)
 	}
 	return slices.Compact(networks), nil
-}
-
-func cacheFolder(given string) (string, error) {
-	if given != "" {
-		return filepath.Abs(given)
-	}
-	base, err := os.UserCacheDir()
-	if err != nil {
-		return "", cannot(fmt.Errorf("cannot find a cache directory: %w", err), "set --cache DIR")
-	}
-	return filepath.Join(base, "ichor"), nil
 }

@@ -13,11 +13,11 @@ import (
 	"github.com/spf13/pflag"
 	"k8s.io/utils/clock"
 
-	"ichor.maesh.dev/cmd/ichor/internal/agent/fileloader"
 	"ichor.maesh.dev/cmd/ichor/internal/agent/forge"
 	"ichor.maesh.dev/cmd/ichor/internal/agent/notify"
 	"ichor.maesh.dev/cmd/ichor/internal/agent/reporter"
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/userconfig"
+	"ichor.maesh.dev/internal/file/fileloader"
 	"ichor.maesh.dev/internal/file/userfile"
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/reconcile"

@@ -1,105 +1,83 @@
 package main
 
 import (
-	"cmp"
 	"context"
-	"errors"
-	"fmt"
 	"log/slog"
-	"path/filepath"
+	"net/netip"
 	"slices"
 	"time"
 
-	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/access"
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/watched"
-	"ichor.maesh.dev/cmd/ichor/internal/operate/preflight"
 	"ichor.maesh.dev/gitsource"
-	"ichor.maesh.dev/internal/helper/sleep"
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/setup"
+	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/statefile"
 )
 
 // startRetry is the time between the attempts at a step of the agent's start.
 const startRetry = 5 * time.Second
 
-// startup opens what an agent works with. Each step can be repeated after it has failed.
-type startup struct {
+// agentStart turns the flags into the options of reconcile.Open, and has the command's part in the start.
+type agentStart struct {
 	flags    *agentFlags
 	app      *app
 	log      *slog.Logger
 	scrubber *scrub.Scrubber
 
+	// The hooks set these.
 	page   *page
 	store  statefile.Store
 	source *gitsource.Source
-	config reconcile.Config
 }
 
-// run returns false and no error if the agent was stopped meanwhile.
-func (s *startup) run(ctx context.Context) (started bool, err error) {
-	// A second agent must learn that the state is in use, rather than that the port is.
-	if err := s.openStore(ctx); err != nil && !s.retries(err) {
-		return false, err
+func (s *agentStart) options(trusted []netip.Prefix) (reconcile.Options, error) {
+	f := s.flags
+	engine, err := s.app.engine()
+	if err != nil {
+		return reconcile.Options{}, err
 	}
-	if err := s.serve(ctx); err != nil {
-		return false, err
+	config := reconcile.Config{
+		Validator: engine, PollInterval: f.interval, TrustedNetworks: trusted, RunExisting: f.existing, NodeName: f.node,
+		Timing: reconcile.DefaultTiming().Scaled(f.timeScale), RecoveryTiming: recovery.DefaultTiming().Scaled(f.timeScale), RecoverFlags: f.recoverFlags(),
+		Clock: s.app.clock, Scrubber: s.scrubber, WatchesCheckout: watched.Checkout(f.git.URL) != nil,
 	}
-	for _, step := range []func(context.Context) error{s.openStore, s.probeStore, s.pinBranch, s.openSource, s.checkProxy, s.configure} {
-		err := s.persist(ctx, step)
-		if ctx.Err() != nil && !s.flags.once {
-			return false, nil
-		}
-		if err != nil {
-			return false, err
-		}
+	if f.signers.allowed != "" {
+		config.Signers = f.signers.loader().Load
 	}
-	return true, nil
+	if f.commits.verify {
+		config.CommitSigners = f.commits.loader(f.signers).Load
+	}
+	if f.checkout != nil {
+		config.OtherCommits = f.checkout.Revision
+	}
+	return reconcile.Options{Repository: f.git.URL, State: f.state.url, Identities: f.state.identities, Cache: f.git.Cache, BackupRoot: f.backupRoot,
+		Log: s.log, Setup: s.settings(), Config: config}, nil
 }
 
-// retries reports whether the agent waits for a failure to pass. A mistake in its settings ends it
-// instead, and so does any failure of a single run.
-func (s *startup) retries(err error) bool {
-	passing := []error{statefile.ErrUnavailable, statefile.ErrUnacknowledged, statefile.ErrConflict, context.DeadlineExceeded}
-	mayPass := backup.DiskFull(err) || slices.ContainsFunc(passing, func(kind error) bool { return errors.Is(err, kind) })
-	return mayPass && !s.flags.once
-}
-
-// persist repeats a step until it succeeds, fails permanently, or ctx ends. It logs only the first failure.
-func (s *startup) persist(ctx context.Context, step func(context.Context) error) error {
-	for first := true; ; first = false {
-		err := step(ctx)
-		if !s.retries(err) || ctx.Err() != nil {
-			return err
-		}
-		s.page.waiting("waiting to start: " + err.Error())
-		if first {
-			s.log.Error("waiting to start; reconciliation has not started", "problem", err)
-		}
-		if err := sleep.For(ctx, s.app.clock, time.Duration(float64(startRetry)/max(s.flags.timeScale, 1))); err != nil {
-			return err
-		}
+func (s *agentStart) settings() setup.Settings {
+	f := s.flags
+	settings := setup.Settings{Git: f.git, Clone: f.clone, Backend: f.state.backend(), Shards: f.shards, Served: f.served, SingleAgent: f.single,
+		Spool: f.spool, BackupDestinations: f.backups, Hooks: setup.Hooks{AfterSource: s.check}}
+	settings.Git.AllowRewind = f.allowRewind
+	if f.checkout == nil {
+		settings.Hooks.BeforeSource = s.pinBranch
 	}
-}
-
-func (s *startup) close() {
-	if s.source != nil {
-		_ = s.source.Close()
+	if f.once {
+		return settings
 	}
-	if s.page.stop != nil {
-		s.page.stop()
-	}
-	if s.store != nil {
-		_ = s.store.Close()
-	}
+	f.web.config.Requests = &statefile.Requests{}
+	settings.Backend.Requests = f.web.config.Requests
+	settings.RetryAfter = time.Duration(float64(startRetry) / max(f.timeScale, 1))
+	settings.Hooks.BeforeWaiting = s.serve
+	settings.Hooks.Waiting = func(err error) { s.page.waiting(err) }
+	return settings
 }
 
 // serve comes before every wait, so that health checks are answered meanwhile.
-func (s *startup) serve(ctx context.Context) error {
-	if s.flags.once {
-		return nil
-	}
+func (s *agentStart) serve(ctx context.Context) error {
 	s.flags.web.config.CommitURL = s.flags.commitURL()
 	served, err := s.flags.web.serve(ctx, s.app.clock, s.log, s.scrubber)
 	if err == nil {
@@ -108,54 +86,20 @@ func (s *startup) serve(ctx context.Context) error {
 	return err
 }
 
-func (s *startup) openStore(ctx context.Context) (err error) {
-	if s.store == nil {
-		s.store, err = s.flags.state.open(ctx, s.scrubber, true)
+func (s *agentStart) pinBranch(ctx context.Context, store statefile.Store, git *gitsource.Config) error {
+	return watched.PinBranch(ctx, git, slices.Contains(s.app.configured, "repo"), store, s.log)
+}
+
+// check refuses a mistake in the node proxies or the signers, and keeps what the status page reads.
+func (s *agentStart) check(ctx context.Context, store statefile.Store, source *gitsource.Source) error {
+	s.store = store
+	s.source = source
+	if err := access.CheckProxyClusters(ctx, store, source, s.flags.git.Paths); err != nil {
+		return err
 	}
-	return err
-}
-
-// probeStore refuses a store without conditional writes, or emulates them for a single agent.
-func (s *startup) probeStore(ctx context.Context) error {
-	result, err := statefile.Probe(ctx, s.store)
-	switch {
-	case err == nil:
-		if skew := result.LocalTime.Sub(result.StoreTime); !result.StoreTime.IsZero() && skew.Abs() > 5*time.Minute {
-			s.log.Warn("the local clock and the state backend's clock differ by more than 5 minutes", "difference", skew.Round(time.Second))
-		}
-		return nil
-	case errors.Is(err, statefile.ErrNoConditions) && s.flags.single:
-		s.store = statefile.EmulateConditions(s.store)
-		s.log.Warn("the state backend does not support conditional writes; no other agent may use this state (--single-agent)")
-		return nil
-	case errors.Is(err, statefile.ErrNoConditions):
-		return cannot(s.scrubber.Error(err), preflight.NoConditionsFix)
+	if _, err := s.flags.signers.load(); err != nil {
+		return err
 	}
-	return cannot(s.scrubber.Error(fmt.Errorf("cannot use the state backend: %w", err)), "")
-}
-
-func (s *startup) pinBranch(ctx context.Context) error {
-	if s.flags.checkout != nil {
-		return nil
-	}
-	return watched.PinBranch(ctx, &s.flags.git, slices.Contains(s.app.configured, "repo"), s.store, s.log)
-}
-
-func (s *startup) openSource(context.Context) (err error) {
-	config := s.flags.git
-	config.Cache = cmp.Or(s.flags.clone, filepath.Join(config.Cache, "git"))
-	s.source, err = gitsource.Open(config, s.app.clock)
-	if err != nil {
-		return cannot(s.scrubber.Error(err), "")
-	}
-	return nil
-}
-
-func (s *startup) checkProxy(ctx context.Context) error {
-	return access.CheckProxyClusters(ctx, s.store, s.source, s.flags.git.Paths)
-}
-
-func (s *startup) configure(ctx context.Context) (err error) {
-	s.config, err = s.flags.config(ctx, s.app, s.store, s.log, s.scrubber)
+	_, err := s.flags.commits.load()
 	return err
 }

@@ -4,14 +4,12 @@ package main
 
 import (
 	"fmt"
-	"io/fs"
 	"net/http"
 	"os"
 	"path"
 	"strings"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -19,7 +17,6 @@ import (
 	"ichor.maesh.dev/internal/testing/s3gateway"
 	"ichor.maesh.dev/internal/testing/s3quirks"
 	"ichor.maesh.dev/internal/testing/tier"
-	"ichor.maesh.dev/statefile"
 )
 
 func TestAgentStart_OutlastsFailedRequests(t *testing.T) {
@@ -48,14 +45,4 @@ func TestAgentStart_OutlastsFailedRequests(t *testing.T) {
 	b.eventually(func() bool { return !strings.Contains(b.get("readyz"), "waiting to start") }, "it starts")
 	require.Contains(t, b.log.String(), "recording the number of shards")
 	require.Equal(t, exitOK, b.stop())
-}
-
-func TestAgentStart_RetriesOnlyWhatMayPass(t *testing.T) {
-	full := cannot(&fs.PathError{Op: "mkdir", Path: "cache", Err: syscall.ENOSPC}, "")
-	agent, once := &startup{flags: &agentFlags{}}, &startup{flags: &agentFlags{once: true}}
-	require.True(t, agent.retries(full))
-	require.False(t, once.retries(full))
-	for _, mistake := range []error{nil, statefile.ErrPermission, statefile.ErrNoConditions, statefile.ErrFolderInUse, syscall.EROFS} {
-		require.False(t, agent.retries(mistake), mistake)
-	}
 }

@@ -101,9 +101,15 @@ func (f *webFlags) warn(server *web.Server, log *slog.Logger) {
 	}
 }
 
-func (p *page) waiting(why string) {
+func (p *page) close() {
+	if p.stop != nil {
+		p.stop()
+	}
+}
+
+func (p *page) waiting(err error) {
 	if p.server != nil {
-		p.server.Waiting(why)
+		p.server.Waiting("waiting to start: " + err.Error())
 	}
 }
 

@@ -51,7 +51,7 @@ func (h applyHost) PrintStatus(c reconcile.ClusterStatus) { h.app.printOutcome(c
 func (h applyHost) NextCommand(line string) string { return h.app.nextCommand(line) }
 
 func (h applyHost) OpenState(ctx context.Context, scrubber *scrub.Scrubber) (statefile.Store, error) {
-	return h.flags.agent.state.open(ctx, scrubber, false)
+	return h.flags.agent.state.open(ctx, scrubber)
 }
 
 func (h applyHost) Status(ctx context.Context, cluster string) (reconcile.ClusterStatus, error) {

@@ -25,6 +25,7 @@ import (
 	"ichor.maesh.dev/internal/network/nodeproxy"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/internal/text/plural"
+	"ichor.maesh.dev/reconcile/setup"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/validate"
@@ -168,7 +169,7 @@ func (a *app) inspectMachines(ctx context.Context, fleet *schema.Fleet, cluster 
 	if err := access.CheckProxy(ctx, fleet); err != nil {
 		return nil, err
 	}
-	identities := sync.OnceValues(func() (*sealed.Identities, error) { return access.LoadIdentities(a.defaultOf("age-identity")) })
+	identities := sync.OnceValues(func() (*sealed.Identities, error) { return setup.LoadIdentities(a.defaultOf("age-identity")) })
 	candidates := make([]approval.Candidate, len(machines))
 	for n, m := range machines {
 		seen := approval.Locate(m, func(address string) talos.Observation {

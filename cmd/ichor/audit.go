@@ -76,7 +76,7 @@ func (a *app) runAudit(cmd *cobra.Command, f *auditFlags) {
 func (a *app) verifyAudits(ctx context.Context, f *auditFlags, clusters []string) error {
 	f.paths = a.paths
 	scrubber := scrub.New()
-	store, err := f.state.open(ctx, scrubber, false)
+	store, err := f.state.open(ctx, scrubber)
 	if err != nil {
 		return err
 	}

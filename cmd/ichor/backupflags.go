@@ -13,6 +13,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/localpath"
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/snapshots"
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/userconfig"
+	"ichor.maesh.dev/reconcile/setup"
 )
 
 // backupFlags select a cluster's snapshots.
@@ -115,7 +116,7 @@ func spoolDir(given string) (string, error) {
 	if given != "" {
 		return given, nil
 	}
-	cache, err := cacheFolder("")
+	cache, err := setup.CacheDir("")
 	if err != nil {
 		return "", cannot(errors.New("cannot find a cache directory"), "set --spool DIR")
 	}

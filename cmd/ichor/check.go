@@ -25,6 +25,7 @@ import (
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/operation"
+	"ichor.maesh.dev/reconcile/setup"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
@@ -129,14 +130,14 @@ func (a *app) runCheck(ctx context.Context, f *checkFlags) error {
 
 func (a *app) checkEnvironment(f *checkFlags) (env preflight.Environment, err error) {
 	settings, scrubber := &f.agent, scrub.New()
-	settings.hideGitSecrets(scrubber)
-	settings.state.raw = true
-	places := keeper.Places{Identities: settings.identities(), Scrubber: scrubber, Root: settings.backupRoot}
+	setup.HideGitSecrets(scrubber, settings.git)
+	backend := settings.state.backend()
+	places := keeper.Places{Identities: backend.IdentityLoader(), Scrubber: scrubber, Root: settings.backupRoot}
 	env = preflight.Environment{
 		Paths: settings.git.Paths, Cluster: f.cluster, SingleAgent: settings.single,
 		Personal: settings.git.URL == "", HasIdentity: len(settings.state.identities) > 0, HasBackupRoot: settings.backupRoot != "",
 		Timeout: f.timeout, Clock: a.clock, Scrubber: scrubber, SigningKey: publicKeyOf(cmp.Or(f.key, a.defaultSSHKey())),
-		OpenState: func(ctx context.Context) (statefile.Store, error) { return settings.state.open(ctx, scrubber, false) },
+		OpenState: func(ctx context.Context) (statefile.Store, error) { return backend.Open(ctx, scrubber, setup.ForProbe) },
 		Backups: func(stateLocation string) keeper.Opener {
 			places.StateLocation = stateLocation
 			return &places
@@ -166,7 +167,7 @@ func (a *app) checkEnvironment(f *checkFlags) (env preflight.Environment, err er
 		return env, fmt.Errorf("--backup-destination: %w", err)
 	}
 	if settings.state.credentials != "" {
-		if places.Keys, err = settings.state.keys(scrubber); err != nil {
+		if places.Keys, err = backend.Keys(scrubber); err != nil {
 			places.Own = nil // The state check reports the error. Do not fall back to other credentials.
 		}
 	}

@@ -55,7 +55,7 @@ func (a *app) hasAgent(ctx context.Context, state stateFlags, fleet *schema.Flee
 	}
 	state.identities = config.Get("age-identity") // They may open the state's credentials.
 	scrubber := scrub.New()
-	store, err := state.open(ctx, scrubber, false)
+	store, err := state.open(ctx, scrubber)
 	if errors.Is(err, fs.ErrNotExist) && state.credentials == "" {
 		return false, nil // Nothing has used this state yet.
 	}

@@ -10,13 +10,11 @@ import (
 	"k8s.io/klog/v2"
 	"k8s.io/utils/clock"
 
-	"ichor.maesh.dev/backup/drill"
-	"ichor.maesh.dev/backup/revision"
+	"ichor.maesh.dev/reconcile"
 )
 
 func main() {
-	drill.RunIfChild()
-	revision.RunIfChild()
+	reconcile.RunIfChild()
 	// client-go writes to standard error what its callers are told as an error anyway, and what it writes passes no scrubber.
 	klog.SetLogger(logr.Discard())
 	os.Exit(run())

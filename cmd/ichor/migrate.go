@@ -6,9 +6,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"ichor.maesh.dev/cmd/ichor/internal/author/migrate"
-	"ichor.maesh.dev/cmd/ichor/internal/checkout/access"
 	"ichor.maesh.dev/internal/machineconfig/moves"
 	"ichor.maesh.dev/internal/text/plural"
+	"ichor.maesh.dev/reconcile/setup"
 )
 
 type migrateFlags struct {
@@ -51,7 +51,7 @@ func (a *app) runMigrate(f *migrateFlags, name string) error {
 	if f.contract != "" && f.contract != moves.Contract {
 		return usageError(fmt.Errorf("cannot migrate to contract %q", f.contract), "pass --contract "+moves.Contract)
 	}
-	identities, err := access.LoadIdentities(f.identities)
+	identities, err := setup.LoadIdentities(f.identities)
 	if err != nil {
 		return err
 	}

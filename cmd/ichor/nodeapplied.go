@@ -18,7 +18,7 @@ func revealApplied(ctx context.Context, state *stateFlags, dir string, paths []s
 	ctx, cancel := context.WithTimeout(ctx, supportStateTimeout)
 	defer cancel()
 	scrubber := scrub.New()
-	store, err := state.open(ctx, scrubber, false)
+	store, err := state.open(ctx, scrubber)
 	if err != nil {
 		return nil, "", err
 	}

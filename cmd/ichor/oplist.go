@@ -123,7 +123,7 @@ func (a *app) lookAtOperations(ctx context.Context, f *opLookFlags, wanted inbox
 }
 
 func (l *opLook) readState(ctx context.Context, f *opLookFlags, wanted inboxFilter) (err error) {
-	if l.store, err = f.state.open(ctx, l.scrubber, false); err != nil {
+	if l.store, err = f.state.open(ctx, l.scrubber); err != nil {
 		return err
 	}
 	names := []string{f.cluster}

@@ -17,6 +17,7 @@ import (
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/plan"
+	"ichor.maesh.dev/reconcile/setup"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/validate"
@@ -229,7 +230,7 @@ func (f *planFlags) look(ctx context.Context, a *app, scrubber *scrub.Scrubber) 
 	if f.state.url == "" {
 		return closeClients, look, nil
 	}
-	store, err := f.state.open(ctx, scrubber, false)
+	store, err := f.state.open(ctx, scrubber)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -243,7 +244,7 @@ func (f *planFlags) look(ctx context.Context, a *app, scrubber *scrub.Scrubber) 
 		}
 	}
 	look.State = func(ctx context.Context, cluster string, bundle *talos.Bundle) (*statefile.State, error) {
-		sealer, err := access.Sealer(bundle)
+		sealer, err := setup.Sealer(bundle)
 		if err != nil {
 			return nil, err
 		}

@@ -325,7 +325,7 @@ func (b *planBench) machinesInTrouble() {
 
 // planMark is the mark that the machines bear.
 func planMark(t *testing.T, b *planBench) string {
-	store, err := (&stateFlags{url: "file://" + b.state}).open(context.Background(), nil, false)
+	store, err := (&stateFlags{url: "file://" + b.state}).open(context.Background(), nil)
 	require.NoError(t, err)
 	defer store.Close()
 	return statefile.LocationHash(store)

@@ -170,7 +170,7 @@ func (f *planFlags) appliedCommits(ctx context.Context, c *change.Change) (commi
 	ctx, cancel := context.WithTimeout(ctx, appliedTimeout)
 	defer cancel()
 	scrubber := scrub.New()
-	store, err := f.state.open(ctx, scrubber, false)
+	store, err := f.state.open(ctx, scrubber)
 	if err != nil {
 		return nil, err
 	}

@@ -7,10 +7,10 @@ import (
 	"log/slog"
 	"sync"
 
-	"ichor.maesh.dev/cmd/ichor/internal/checkout/access"
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/setup"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
@@ -32,7 +32,7 @@ func (a *app) observer(store statefile.Store, state *stateFlags, open checkoutOp
 		}
 		config.Mark = statefile.LocationHash(store)
 		config.OpenState = func(cluster string, bundle *talos.Bundle) (reconcile.StateStore, error) {
-			sealer, err := access.Sealer(bundle)
+			sealer, err := setup.Sealer(bundle)
 			if err != nil {
 				return nil, err
 			}
@@ -51,7 +51,7 @@ func (a *app) observerConfig(state *stateFlags, scrubber *scrub.Scrubber) (recon
 	if err != nil {
 		return reconcile.Config{}, err
 	}
-	cache, _ := cacheFolder(a.getenv(environmentName("cache"))) // Without one, an endpoint that is down is only a notice.
+	cache, _ := setup.CacheDir(a.getenv(environmentName("cache"))) // Without one, an endpoint that is down is only a notice.
 	return reconcile.Config{
 		CacheDir:   cache,
 		Identities: func() (*sealed.Identities, error) { return identities, nil },

@@ -11,6 +11,7 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/operate/disaster"
 	"ichor.maesh.dev/internal/network/nodeproxy"
+	"ichor.maesh.dev/reconcile/setup"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/statefile"
 )
@@ -102,7 +103,7 @@ func (f *restoreFlags) complete(a *app, cmd *cobra.Command) (err error) {
 		}
 	}
 	if f.state.identities = f.IdentityFiles; f.state.url != "" {
-		o.OpenState = func(ctx context.Context) (statefile.Store, error) { return f.state.open(ctx, f.source.Scrubber, false) }
+		o.OpenState = func(ctx context.Context) (statefile.Store, error) { return f.state.open(ctx, f.source.Scrubber) }
 	}
 	o.Clock, o.Timing = a.clock, recovery.DefaultTiming().Scaled(f.timeScale)
 	o.Progress = func(line string) { fmt.Fprintln(a.err, a.clock.Now().UTC().Format("15:04:05"), line) }
@@ -125,7 +126,7 @@ func (f *restoreFlags) defaultDirs() error {
 	if f.options.SpoolDir != "" && f.options.WorkDir != "" {
 		return nil
 	}
-	cache, err := cacheFolder("")
+	cache, err := setup.CacheDir("")
 	if err != nil {
 		return cannot(errors.New("cannot find a cache directory"), "set --spool DIR and --work DIR")
 	}

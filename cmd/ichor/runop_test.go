@@ -22,12 +22,12 @@ import (
 	"golang.org/x/crypto/ssh/agent"
 	"k8s.io/utils/clock"
 
-	"ichor.maesh.dev/cmd/ichor/internal/checkout/access"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/internal/testing/gittest"
 	"ichor.maesh.dev/internal/testing/tier"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/setup"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -60,7 +60,7 @@ func newOpBench(t *testing.T) *opBench {
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(b.sig, append([]byte(`alice@example.com namespaces="ichor-*@prod" `), public...), 0o600))
 
-	sealer, err := access.Sealer(bundle)
+	sealer, err := setup.Sealer(bundle)
 	require.NoError(t, err)
 	b.store, err = statefile.OpenFolder(b.state, statefile.FolderOptions{})
 	require.NoError(t, err)

@@ -115,7 +115,7 @@ func (r *runOpRun) prepare(ctx context.Context) (err error) {
 	f := r.f
 	var stateErr error // It is reported once the target is known to exist.
 	if f.state.url != "" {
-		r.store, stateErr = f.state.open(ctx, r.scrubber, false)
+		r.store, stateErr = f.state.open(ctx, r.scrubber)
 	}
 	if f.destination() == submit.Inbox && !f.dryRun && !f.print {
 		defer statefile.ProbeEarly(ctx, r.store)()

@@ -12,6 +12,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/change"
 	"ichor.maesh.dev/internal/secret/bundles"
 	"ichor.maesh.dev/internal/secret/scrub"
+	"ichor.maesh.dev/reconcile/setup"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
@@ -102,12 +103,12 @@ func (a *app) rotationState(ctx context.Context, f *rotateFlags, files *bundles.
 		return nil, nil
 	}
 	scrubber := scrub.New()
-	store, err := f.state.open(ctx, scrubber, false)
+	store, err := f.state.open(ctx, scrubber)
 	if err != nil {
 		return nil, err
 	}
 	defer store.Close()
-	sealer, err := access.Sealer(files.Bundle)
+	sealer, err := setup.Sealer(files.Bundle)
 	if err != nil {
 		return nil, cannot(err, "")
 	}

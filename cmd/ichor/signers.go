@@ -7,8 +7,8 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"ichor.maesh.dev/cmd/ichor/internal/agent/fileloader"
 	"ichor.maesh.dev/internal/file/boundedfile"
+	"ichor.maesh.dev/internal/file/fileloader"
 	"ichor.maesh.dev/internal/git/signedcommit"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/operation"

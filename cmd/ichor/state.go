@@ -15,6 +15,7 @@ import (
 
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/internal/text/plural"
+	"ichor.maesh.dev/reconcile/setup"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -60,11 +61,11 @@ fails its integrity check cannot be accepted.`,
 func (a *app) acceptState(ctx context.Context, f *stateAcceptFlags, name string) error {
 	f.paths = a.paths
 	scrubber := scrub.New()
-	cache, err := cacheFolder(f.cache)
+	cache, err := setup.CacheDir(f.cache)
 	if err != nil {
 		return err
 	}
-	store, err := f.state.open(ctx, scrubber, false)
+	store, err := f.state.open(ctx, scrubber)
 	if err != nil {
 		return err
 	}

@@ -13,8 +13,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"k8s.io/utils/clock"
 
-	"ichor.maesh.dev/cmd/ichor/internal/checkout/access"
 	"ichor.maesh.dev/internal/secret/sealed"
+	"ichor.maesh.dev/reconcile/setup"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -62,7 +62,7 @@ func newStateBench(t *testing.T) *stateBench {
 	require.NoError(t, err)
 	bundle, err := bundleFromCheckout(b.fleet, "prod", identities)
 	require.NoError(t, err)
-	b.sealer, err = access.Sealer(bundle)
+	b.sealer, err = setup.Sealer(bundle)
 	require.NoError(t, err)
 	b.store, err = statefile.OpenFolder(b.state, statefile.FolderOptions{Agent: true})
 	require.NoError(t, err)

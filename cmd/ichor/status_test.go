@@ -15,6 +15,7 @@ import (
 
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/setup"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -53,7 +54,7 @@ func TestStateCredentials_AreReloaded(t *testing.T) {
 	f := &stateFlags{url: "s3://state/prod", endpoint: server.URL, credentials: filepath.Join(t.TempDir(), "keys")}
 	require.NoError(t, os.WriteFile(f.credentials, []byte("{accessKeyID: first, secretAccessKey: old-secret}"), 0o600))
 	scrubber := scrub.New()
-	store, err := f.open(t.Context(), scrubber, true)
+	store, err := f.backend().Open(t.Context(), scrubber, setup.ForAgent)
 	require.NoError(t, err)
 	defer store.Close()
 

@@ -10,6 +10,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/change"
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/locate"
 	"ichor.maesh.dev/internal/secret/sealed"
+	"ichor.maesh.dev/reconcile/setup"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -50,7 +51,7 @@ func (f *statusFlags) sealers(clusters []string) sealerMaker {
 		if err != nil {
 			return nil, err
 		}
-		return access.Sealer(bundle)
+		return setup.Sealer(bundle)
 	}
 }
 

@@ -62,7 +62,7 @@ func (s *statusSource) close() {
 func (s *statusSource) read(ctx context.Context, now func() time.Time) (*reconcile.Status, error) {
 	f := s.flags
 	if s.store == nil {
-		store, err := f.state.open(ctx, s.scrubber, false)
+		store, err := f.state.open(ctx, s.scrubber)
 		if err != nil {
 			return nil, err
 		}

@@ -223,7 +223,7 @@ func (a *app) addStateToBundle(ctx context.Context, f *supportFlags, cluster *di
 	}
 	ctx, cancel := context.WithTimeout(ctx, supportStateTimeout)
 	defer cancel()
-	store, err := f.state.open(ctx, cluster.Scrubber, false)
+	store, err := f.state.open(ctx, cluster.Scrubber)
 	if bundle.Note("status.json and audit.json", err); err != nil {
 		return
 	}

@@ -74,7 +74,7 @@ func (a *app) runUI(ctx context.Context, f *uiFlags) error {
 		return usageError(errors.New("--via-state and --branch cannot be combined"), "use one of them")
 	}
 	scrubber := scrub.New()
-	store, err := f.state.open(ctx, scrubber, false)
+	store, err := f.state.open(ctx, scrubber)
 	if err != nil {
 		return err
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/file/fileurl"
 	"ichor.maesh.dev/internal/testing/fleettest"
 	"ichor.maesh.dev/internal/testing/gittest"
 )
@@ -38,7 +39,10 @@ func TestExampleRunsOutsideTheModule(t *testing.T) {
 	write("go.sum", read("go.sum"))
 	run(t, dir, "go", "mod", "edit", "-require="+module+"@v0.0.0", "-replace="+module+"="+ichor)
 	example := strings.Replace(read("reconcile/example_test.go"), "package reconcile_test", "package main", 1)
-	write("main.go", example+"\nfunc main() { ExampleLoadIdentities() }\n")
+	require.Equal(t, 1, strings.Count(example, `"`+module+"/"), "the example imports one package")
+	require.Contains(t, example, "file:///var/lib/ichor")
+	example = strings.Replace(example, "file:///var/lib/ichor", fileurl.Native.URL(filepath.Join(dir, "state")), 1)
+	write("main.go", example+"\nfunc main() { ExampleOpen() }\n")
 	run(t, dir, "go", "build", "-ldflags=-s", "-o", "outside", ".")
 
 	key, bundle := fleettest.NewKey(), fleettest.Bundle()

@@ -8,44 +8,27 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"net/url"
 	"slices"
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/gitsource"
-	"ichor.maesh.dev/internal/file/boundedfile"
 	"ichor.maesh.dev/internal/fleet/relocation"
 	"ichor.maesh.dev/internal/secret/plainvalues"
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/setup"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
 )
 
-// LoadIdentities reads age identity files. An empty list is not an error.
-func LoadIdentities(files []string) (*sealed.Identities, error) {
-	identities, err := sealed.LoadIdentities(files...)
-	if err != nil {
-		return nil, fmt.Errorf("--age-identity: %w", err)
-	}
-	return identities, nil
-}
-
-// Sealer returns the sealer that authenticates a cluster's state.
-func Sealer(bundle *talos.Bundle) (*statefile.Sealer, error) {
-	material := bundle.SealingMaterial()
-	return statefile.NewSealer(material.ClusterID, material.EncryptionSecret, "")
-}
-
-// FleetSealer decrypts a cluster's secrets bundle and returns its [Sealer].
+// FleetSealer decrypts a cluster's secrets bundle and returns its [setup.Sealer].
 func FleetSealer(fleet *schema.Fleet, cluster *schema.TalosCluster, identityFiles []string) (*statefile.Sealer, error) {
 	if len(identityFiles) == 0 {
 		return nil, errors.New("--age-identity is not set")
 	}
-	identities, err := LoadIdentities(identityFiles)
+	identities, err := setup.LoadIdentities(identityFiles)
 	if err != nil {
 		return nil, err
 	}
@@ -53,7 +36,7 @@ func FleetSealer(fleet *schema.Fleet, cluster *schema.TalosCluster, identityFile
 	if err != nil {
 		return nil, err
 	}
-	return Sealer(bundle)
+	return setup.Sealer(bundle)
 }
 
 // RedactPatches adds the values in a cluster's encrypted patches to a scrubber, because machines
@@ -87,36 +70,15 @@ func RedactAllPatches(scrubber *scrub.Scrubber, fleet *schema.Fleet, cluster *sc
 	return failed
 }
 
-// ReadS3Keys reads a credentials file, which may be encrypted.
-func ReadS3Keys(file string, identities *sealed.Identities) (*statefile.S3Credentials, error) {
-	data, err := boundedfile.Read(file)
-	if err != nil {
-		return nil, err
-	}
-	if data, _, err = identities.Open(file, data); err != nil {
-		return nil, err
-	}
-	return statefile.ParseS3Credentials(data)
-}
-
 // UseS3Keys sets config's credentials from a file, and its CA unless it has one.
 func UseS3Keys(config *statefile.S3Config, file string, identities *sealed.Identities) (err error) {
-	if config.Credentials, err = ReadS3Keys(file, identities); err != nil {
+	if config.Credentials, err = setup.ReadS3Keys(file, identities); err != nil {
 		return err
 	}
 	if len(config.CA) == 0 {
 		config.CA = config.Credentials.CA
 	}
 	return nil
-}
-
-// StoreHost returns the host of an S3 backend, or "" for a directory.
-func StoreHost(store statefile.Store) string {
-	where, err := url.Parse(store.Location())
-	if err != nil || where.Scheme != "s3" {
-		return ""
-	}
-	return where.Host
 }
 
 // ReadMarker returns the decoded restore marker, or nil if there is none.

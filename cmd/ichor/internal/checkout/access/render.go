@@ -6,6 +6,7 @@ import (
 
 	"ichor.maesh.dev/internal/problem/failure"
 	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/setup"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )
@@ -35,7 +36,7 @@ func Render(fleet *schema.Fleet, cluster, name string, identityFiles []string) (
 	if err != nil {
 		return nil, err
 	}
-	identities, err := LoadIdentities(identityFiles)
+	identities, err := setup.LoadIdentities(identityFiles)
 	if err != nil {
 		return nil, err
 	}

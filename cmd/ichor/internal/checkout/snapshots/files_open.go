@@ -9,11 +9,11 @@ import (
 	"testing/fstest"
 
 	"ichor.maesh.dev/backup"
-	"ichor.maesh.dev/cmd/ichor/internal/checkout/access"
 	"ichor.maesh.dev/internal/problem/failure"
 	"ichor.maesh.dev/internal/secret/bundles"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/internal/snapshot/clustercopy"
+	"ichor.maesh.dev/reconcile/setup"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -96,7 +96,7 @@ func (s *Source) decryptFiles(ctx context.Context, store statefile.Store, key st
 		}
 		found.bundle, _ = bundles.WithNext(bundle, found.fleet, cluster, s.Identities) // An unusable next bundle stops only a rotation.
 		found.ID, found.Observes = cluster.Spec.ID, cluster.Spec.Observes()
-		found.sealer, err = access.Sealer(bundle)
+		found.sealer, err = setup.Sealer(bundle)
 		return found.sealer, err
 	})
 	return found, err

@@ -20,6 +20,7 @@ import (
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/setup"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )
@@ -47,7 +48,7 @@ func Open(fleet *schema.Fleet, name string, identityFiles []string) (*Cluster, e
 		return nil, failure.New(fmt.Errorf("the fleet has no cluster %s", name), "check --fleet; 'ichor validate' reports files that cannot be read")
 	}
 	var err error
-	if c.identities, err = access.LoadIdentities(identityFiles); err != nil {
+	if c.identities, err = setup.LoadIdentities(identityFiles); err != nil {
 		return nil, err
 	}
 	if c.bundle, err = reconcile.OpenBundle(fleet, c.object, c.identities); err != nil {

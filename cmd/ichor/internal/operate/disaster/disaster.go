@@ -19,6 +19,7 @@ import (
 	"ichor.maesh.dev/internal/network/nodeproxy"
 	"ichor.maesh.dev/internal/problem/failure"
 	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/setup"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -119,7 +120,7 @@ func (r *Recovery) connect(ctx context.Context) (err error) {
 		}
 		r.mark = statefile.LocationHash(r.store)
 		_, err := statefile.ReadHeartbeats(ctx, r.store, 0)
-		r.NewState = errors.Is(err, statefile.ErrNotFound) && access.StoreHost(r.store) == ""
+		r.NewState = errors.Is(err, statefile.ErrNotFound) && setup.StoreHost(r.store) == ""
 		if r.state, err = statefile.OpenCluster(r.store, statefile.Options{Name: r.Name, Sealer: r.source.Owner.Sealer, WriterID: statefile.NewNonce(), Clock: r.Clock}); err != nil {
 			return failure.New(err, "")
 		}

@@ -4,11 +4,11 @@ import (
 	"context"
 	"time"
 
-	"ichor.maesh.dev/cmd/ichor/internal/checkout/access"
 	"ichor.maesh.dev/cmd/ichor/internal/operate/submit"
 	"ichor.maesh.dev/internal/network/nodeproxy"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/internal/ui"
+	"ichor.maesh.dev/reconcile/setup"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )
@@ -23,7 +23,7 @@ func (s *Server) prepareApproval(ctx context.Context, p *prepared, choice ui.Cho
 	approval, err := submit.PrepareApproval(p.workspace, rules, submit.ApprovalRequest{
 		Cluster: cluster, Machine: name, Branch: s.config.Branch, Decision: schema.ApprovalDecision{At: at, By: s.config.Approver},
 		Again:      ui.MayApproveAgain(s.source.shown(ctx, cluster), name),
-		Identities: func() (*sealed.Identities, error) { return access.LoadIdentities(s.config.IdentityFiles) },
+		Identities: func() (*sealed.Identities, error) { return setup.LoadIdentities(s.config.IdentityFiles) },
 		Observe: func(address string) talos.Observation {
 			return s.config.Observe(nodeproxy.Select(ctx, cluster), address)
 		},

@@ -7,9 +7,9 @@ import (
 	"sync"
 	"time"
 
-	"ichor.maesh.dev/cmd/ichor/internal/checkout/access"
 	"ichor.maesh.dev/cmd/ichor/internal/operate/submit"
 	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/setup"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -54,7 +54,7 @@ func (s *sealers) get(ctx context.Context, cluster string) (*statefile.Sealer, e
 }
 
 func (s *sealers) load(ctx context.Context) error {
-	identities, err := access.LoadIdentities(s.config.IdentityFiles)
+	identities, err := setup.LoadIdentities(s.config.IdentityFiles)
 	if err != nil {
 		return err
 	}
@@ -76,7 +76,7 @@ func (s *sealers) load(ctx context.Context) error {
 		bundle, err := reconcile.OpenBundle(workspace.Fleet, cluster, identities)
 		if err == nil {
 			s.config.Scrubber.Add(bundle.Scalars()...)
-			s.known[name], err = access.Sealer(bundle)
+			s.known[name], err = setup.Sealer(bundle)
 		}
 		s.problems[name] = err
 	}

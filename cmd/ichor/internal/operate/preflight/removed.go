@@ -7,6 +7,7 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/access"
 	"ichor.maesh.dev/internal/rule/reuse"
+	"ichor.maesh.dev/reconcile/setup"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )
@@ -19,7 +20,7 @@ func (c *checker) removedMachines(ctx context.Context, cluster string, bundle *t
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
-	sealer, err := access.Sealer(bundle)
+	sealer, err := setup.Sealer(bundle)
 	if err != nil {
 		return nil
 	}

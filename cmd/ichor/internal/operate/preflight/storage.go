@@ -9,6 +9,7 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/access"
+	"ichor.maesh.dev/reconcile/setup"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -19,10 +20,6 @@ const (
 	maxSkew  = 5 * time.Minute
 	warnSkew = 30 * time.Second
 )
-
-// NoConditionsFix is the remedy for a state in a store without conditional writes.
-const NoConditionsFix = "use a bucket with conditional writes (on Ceph, one without versioning), or --single-agent if no other " +
-	"agent will ever use this state"
 
 func (c *checker) checkState(ctx context.Context) Result {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
@@ -35,7 +32,7 @@ func (c *checker) checkState(ctx context.Context) Result {
 	c.store, c.stateLocation = store, store.Location()
 	probe, err := statefile.Probe(ctx, store)
 	where := "the state directory"
-	if access.StoreHost(store) != "" {
+	if setup.StoreHost(store) != "" {
 		where = backup.DisplayLocation(c.stateLocation)
 		c.recordSkew(probe)
 	}
@@ -46,13 +43,13 @@ func (c *checker) checkState(ctx context.Context) Result {
 			return failed(err, fix)
 		}
 		if errors.Is(err, statefile.ErrNoConditions) {
-			return warned(where+" is readable, but lacks conditional writes", NoConditionsFix)
+			return warned(where+" is readable, but lacks conditional writes", setup.NoConditionsFix)
 		}
 		return passed("%s is readable", where)
 	case errors.Is(err, statefile.ErrNoConditions) && c.SingleAgent:
 		return warned(where+" lacks conditional writes", "never run a second agent on this state")
 	case errors.Is(err, statefile.ErrNoConditions):
-		return failed(err, NoConditionsFix)
+		return failed(err, setup.NoConditionsFix)
 	case errors.Is(err, statefile.ErrLocked):
 		return failed(err, "remove the bucket's lock rule from the state's prefix")
 	case err != nil:

@@ -14,6 +14,7 @@ import (
 	"ichor.maesh.dev/internal/problem/failure"
 	"ichor.maesh.dev/internal/problem/remedy"
 	"ichor.maesh.dev/reconcile/runop"
+	"ichor.maesh.dev/reconcile/setup"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
@@ -43,7 +44,7 @@ func ChooseRoute(ctx context.Context, clock clock.PassiveClock, getenv func(stri
 		return route, nil
 	}
 	followed := cmp.Or(beat.Branch, &statefile.Branch{})
-	onThisHost := store != nil && access.StoreHost(store) == ""
+	onThisHost := store != nil && setup.StoreHost(store) == ""
 	applies := beat.Runner == statefile.RunnerApply
 	route.Alone = onThisHost && applies
 	route.Local = tree.IsLocal(ctx) || onThisHost && (applies || watched.AgentWatches(getenv, tree.Dir)) ||
@@ -65,5 +66,5 @@ func ChooseRoute(ctx context.Context, clock clock.PassiveClock, getenv func(stri
 // hasNoAgent reports whether 'ichor apply' manages a state. A directory that was never used counts,
 // because an agent for it would have to run on this host.
 func hasNoAgent(store statefile.Store, beat statefile.Heartbeat) bool {
-	return beat.Runner == statefile.RunnerApply || beat.RenewedAt.IsZero() && access.StoreHost(store) == ""
+	return beat.Runner == statefile.RunnerApply || beat.RenewedAt.IsZero() && setup.StoreHost(store) == ""
 }

@@ -21,6 +21,7 @@ import (
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/compare"
 	"ichor.maesh.dev/reconcile/runop"
+	"ichor.maesh.dev/reconcile/setup"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -232,7 +233,7 @@ func (p *preparer) plan(draft *runop.Draft, now time.Time) (reconcile.OperationP
 		p.wipes.describeNode(&plan, p.request.Action == schema.ActionEtcdRejoin)
 	}
 	if p.store != nil {
-		plan.Blockers = append(plan.Blockers, runop.StateBlockers(draft, p.state, access.StoreHost(p.store))...)
+		plan.Blockers = append(plan.Blockers, runop.StateBlockers(draft, p.state, setup.StoreHost(p.store))...)
 	}
 	p.refuseRepetition(&plan, draft, now)
 	if why := ignoredDelivery(p.state, p.request.Destination); why != "" {

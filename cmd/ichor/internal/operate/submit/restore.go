@@ -19,6 +19,7 @@ import (
 	"ichor.maesh.dev/internal/secret/cainfo"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/setup"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -100,7 +101,7 @@ func (p *preparer) promisesCopy() bool {
 
 // openSecrets decrypts the cluster's secrets bundle and registers it for redaction.
 func (p *preparer) openSecrets() (*talos.Bundle, *sealed.Identities, error) {
-	identities, err := access.LoadIdentities(p.IdentityFiles)
+	identities, err := setup.LoadIdentities(p.IdentityFiles)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -132,7 +133,7 @@ func (p *preparer) checkStoreLocations() {
 	if p.store == nil {
 		return
 	}
-	if host := access.StoreHost(p.store); host != "" {
+	if host := setup.StoreHost(p.store); host != "" {
 		if is := validate.Inside(alone, host); is != "" {
 			p.known.Inside = append(p.known.Inside, fmt.Sprintf("the state is stored at %s, which is %s and will be "+
 				"unavailable during the restore, stopping the agent; move the state outside the cluster",

@@ -3,16 +3,16 @@ package submit
 import (
 	"fmt"
 
-	"ichor.maesh.dev/cmd/ichor/internal/checkout/access"
 	"ichor.maesh.dev/internal/problem/failure"
 	"ichor.maesh.dev/internal/secret/bundles"
+	"ichor.maesh.dev/reconcile/setup"
 	"ichor.maesh.dev/talos"
 )
 
 // prepareRotation takes the two CAs of a rotation from the secrets bundles in Git.
 func (p *preparer) prepareRotation() error {
 	fleet, cluster := p.Workspace.Fleet, p.target.Cluster.Object
-	identities, err := access.LoadIdentities(p.IdentityFiles)
+	identities, err := setup.LoadIdentities(p.IdentityFiles)
 	if err != nil {
 		return failure.New(err, "")
 	}

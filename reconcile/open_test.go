@@ -2,15 +2,16 @@ package reconcile
 
 import (
 	"log/slog"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"testing/fstest"
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/backup"
-	"ichor.maesh.dev/backup/keeper"
 	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/internal/file/fileurl"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/internal/testing/fleettest"
 	"ichor.maesh.dev/reconcile/internal/revisions"
@@ -40,25 +41,24 @@ func TestNew_HidesSecretsWithoutAScrubber(t *testing.T) {
 	require.NotContains(t, logged.String(), secret)
 }
 
-func TestNew_HidesTheBackupKeysWithoutAScrubber(t *testing.T) {
+func TestOpen_HidesTheKeysAndHoldsTheStateUntilClose(t *testing.T) {
 	const secret = "made-up-secret-access-key-0123456789"
-	identities := func() (*sealed.Identities, error) { return fleettest.NewKey().Identities, nil }
-	places := &keeper.Places{Identities: identities, StateLocation: "file:///state",
-		Own:  []statefile.StoreURL{{Bucket: "backups", Prefix: "prod"}},
-		Keys: &statefile.S3Credentials{AccessKeyID: "id", SecretAccessKey: secret}}
+	dir := t.TempDir()
 	var logged strings.Builder
-	a := New(Config{Log: slog.New(slog.NewTextHandler(&logged, nil)), Identities: identities, Backups: &Backups{Opener: places}})
-
-	material := fleettest.Bundle().SealingMaterial()
-	owner, err := backup.NewOwner(material.ClusterID, material.ClusterSecret, material.EncryptionSecret)
+	options := Options{Repository: filepath.Join(dir, "fleet"), State: fileurl.Native.URL(filepath.Join(dir, "state")), Cache: filepath.Join(dir, "cache"),
+		Log: slog.New(slog.NewTextHandler(&logged, nil))}
+	options.Setup.Backend.Credentials = filepath.Join(dir, "keys")
+	require.NoError(t, os.WriteFile(options.Setup.Backend.Credentials, []byte("{accessKeyID: id, secretAccessKey: "+secret+"}"), 0o600))
+	agent, err := Open(t.Context(), options)
 	require.NoError(t, err)
-	document := &schema.TalosEtcdBackup{}
-	document.Spec.Destination.S3 = &schema.S3Destination{Endpoint: "https://127.0.0.1:1", Region: "r", Bucket: "backups", Prefix: "prod"}
-	place, err := a.backups.Opener.Open(t.Context(), &schema.Fleet{}, document, owner)
-	require.NoError(t, err)
-	defer func() { require.NoError(t, place.Close()) }()
-
-	a.log.Warn("backup failed", "problem", "the server said "+secret)
+	agent.log.Warn("backup failed", "problem", "the server said "+secret)
 	require.Contains(t, logged.String(), "the server said")
 	require.NotContains(t, logged.String(), secret)
+
+	_, err = Open(t.Context(), options)
+	require.ErrorIs(t, err, statefile.ErrFolderInUse)
+	require.NoError(t, agent.Close())
+	next, err := Open(t.Context(), options)
+	require.NoError(t, err)
+	require.NoError(t, next.Close())
 }
