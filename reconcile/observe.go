@@ -11,6 +11,7 @@ import (
 	"ichor.maesh.dev/reconcile/internal/engine/decide"
 	"ichor.maesh.dev/reconcile/internal/engine/ops"
 	"ichor.maesh.dev/reconcile/internal/engine/steps"
+	"ichor.maesh.dev/reconcile/internal/report/redact"
 	"ichor.maesh.dev/reconcile/internal/report/status"
 	"ichor.maesh.dev/reconcile/internal/revisions"
 	"ichor.maesh.dev/schema"
@@ -82,7 +83,7 @@ func ObserveState(ctx context.Context, config Config, checkout Checkout, stored 
 	observed := decide.Report(in, plan)
 	ops.ReportReturn(&in, observed)
 	status.DropEndedStalls(observed, plan.Waits)
-	redactMessages(observed, agent.scrubber)
+	redact.Messages(observed, agent.scrubber)
 	details := status.DetailsOf(&in, plan.Waits)
 	details.Workloads = status.FailingWorkloads(&in, observed.Trial, w.scrubber.Text)
 	return observed, details, nil

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/reconcile/internal/engine/core"
+	"ichor.maesh.dev/reconcile/internal/report/redact"
 	"ichor.maesh.dev/reconcile/internal/report/status"
 	"ichor.maesh.dev/statefile"
 )
@@ -92,7 +93,7 @@ func (w *worker) plan(ctx context.Context, from passStart, latest *statefile.Sta
 func (w *worker) complete(state *statefile.State, plan Plan, in core.Input) {
 	w.revision.reportForcePush(state, plan.Next)
 	w.markStalls(state, plan, in)
-	redactMessages(plan.Next, w.scrubber) // The stored messages, with which these are compared, are redacted.
+	redact.Messages(plan.Next, w.scrubber) // The stored messages, with which these are compared, are redacted.
 	w.revision.skipWrite(state, plan)
 }
 

@@ -13,6 +13,7 @@ import (
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/internal/testing/fleettest"
+	"ichor.maesh.dev/reconcile/internal/report/redact"
 	"ichor.maesh.dev/reconcile/internal/revisions"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -40,7 +41,7 @@ func TestWorker_HidesByOrigin(t *testing.T) {
 		message := diag.New("kube-system/coredns cannot reach vpn.example or private.example").With(remedy.Run("talosctl -n %s rollback", host))
 		state := &statefile.State{}
 		state.Ready.SetMessage(message)
-		redactMessages(state, scrubber)
+		redact.Messages(state, scrubber)
 		return state.Ready.Message
 	}
 

@@ -14,10 +14,12 @@ import (
 	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/internal/problem/remedy"
 	"ichor.maesh.dev/internal/secret/scrub"
+	"ichor.maesh.dev/reconcile/internal/engine/core"
+	"ichor.maesh.dev/reconcile/internal/report/redact"
 	"ichor.maesh.dev/statefile"
 )
 
-// unredacted lists, by type, the state's strings that redactMessages must leave alone: names, IDs,
+// unredacted lists, by type, the state's strings that redact.Messages must leave alone: names, IDs,
 // digests, enumerations and signed data. None quotes a node or a server, and redacting one could
 // change a decision or break a printed command.
 var unredacted = map[string]string{
@@ -174,8 +176,8 @@ func TestRedactMessages_ClassifiesEveryString(t *testing.T) {
 	}
 	s, scrubber := filledState(t), scrub.New()
 	scrubber.Add(fieldSecret)
-	redactMessages(s, scrubber)
-	require.ElementsMatch(t, want, fieldsWithSecret(s), "redact the new field in redactMessages, or list it in unredacted")
+	redact.Messages(s, scrubber)
+	require.ElementsMatch(t, want, fieldsWithSecret(s), "redact the new field in redact.Messages, or list it in unredacted")
 
 	s.Cordons[0].Skipped = fieldSecret
 	require.Contains(t, fieldsWithSecret(s), "Evacuation.Skipped", "the test must notice a field that is missed in one place")
