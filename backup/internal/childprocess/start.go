@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"runtime/debug"
 	"strings"
 	"syscall"
 
@@ -33,6 +34,8 @@ func Run(ctx context.Context, name string, order, answer any) error {
 	if err != nil {
 		return fmt.Errorf("encoding the request for the %s: %w", name, err)
 	}
+	// The child counts against the same memory limit, and an idle heap shrinks only after minutes.
+	debug.FreeOSMemory()
 	cmd := exec.CommandContext(ctx, self)
 	// Of the environment it gets nothing else: no credentials.
 	cmd.Env = []string{workEnv + "=" + name, orderEnv + "=" + string(encoded), "GOMEMLIMIT=40MiB"}
