@@ -35,7 +35,11 @@ func (t *Tracer) NewCommits(history []statefile.HistoryEntry, state *statefile.S
 			continue // A later commit has undone this removal of the cluster, so it would never get a result.
 		default:
 			e.Files = t.FilesOf(step.Revision)
-			e.Changes = t.describeChanges(step, n > 0 && steps[n-1].Unchecked)
+			e.Changes = t.describeChanges(step)
+			// Rendering is wasted on an entry that newer ones push out at once.
+			if len(steps)-n <= statefile.MaxHistory || e.Files == t.FilesOf(applied) {
+				e.Changes.Settings, e.Changes.More = t.bounded(t.settingsOfStep(step, n > 0 && steps[n-1].Unchecked))
+			}
 		}
 		entries = append(entries, e)
 	}

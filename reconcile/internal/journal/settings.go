@@ -54,14 +54,18 @@ func (t *Tracer) bounded(lines []string) (shown []string, more int) {
 }
 
 // describeChanges returns what a commit has changed since the one that was applied before it.
-// afterUnchecked is set if that includes the changes of commits that were passed over.
-func (t *Tracer) describeChanges(step revisions.Step, afterUnchecked bool) *statefile.Changes {
+// It leaves out the settings, and so renders nothing.
+func (t *Tracer) describeChanges(step revisions.Step) *statefile.Changes {
+	change := t.changeBetween(step.Base.Commit, step.Revision.Commit)
+	before, after := t.Commits.LoadToCompare(step.Base), t.Commits.Load(step.Revision)
+	return &statefile.Changes{Machines: plural.List(change.Machines(), maxNamedMachines), Upgrade: t.describeUpgrade(before, after, change)}
+}
+
+// settingsOfStep returns the settings for describeChanges. afterUnchecked is set if they include those of commits that were passed over.
+func (t *Tracer) settingsOfStep(step revisions.Step, afterUnchecked bool) (lines []string) {
 	base, commit := step.Base, step.Revision
 	change := t.changeBetween(base.Commit, commit.Commit)
-	before, after := t.Commits.LoadToCompare(base), t.Commits.Load(commit)
-	changes := &statefile.Changes{Machines: plural.List(change.Machines(), maxNamedMachines), Upgrade: t.describeUpgrade(before, after, change)}
-	var lines []string
-	for _, machine := range samples(after.Cluster(t.Cluster), change.Config) {
+	for _, machine := range samples(t.Commits.Load(commit).Cluster(t.Cluster), change.Config) {
 		lines = append(lines, settingtext.Without(t.describeSettings(base, commit, machine), lines)...)
 	}
 	for _, setting := range change.Management {
@@ -70,8 +74,7 @@ func (t *Tracer) describeChanges(step revisions.Step, afterUnchecked bool) *stat
 	if afterUnchecked {
 		lines = slices.Insert(lines, 0, fmt.Sprintf("together with the other commits since %.12s:", base.Commit))
 	}
-	changes.Settings, changes.More = t.bounded(lines)
-	return changes
+	return lines
 }
 
 // samples returns the first few of the named machines that differ in their role or their own patches,
