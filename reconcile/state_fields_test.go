@@ -14,7 +14,6 @@ import (
 	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/internal/problem/remedy"
 	"ichor.maesh.dev/internal/secret/scrub"
-	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/report/redact"
 	"ichor.maesh.dev/statefile"
 )

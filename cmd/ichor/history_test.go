@@ -47,10 +47,10 @@ func TestHistory_CommitThatWasPassedOver(t *testing.T) {
 	agent := b.agent()
 	require.NoError(t, agent.Create(t.Context(), &statefile.State{Cluster: statefile.ClusterIdentity{Name: "prod"},
 		Revision: statefile.RevisionState{Observed: applied, Applied: applied}}))
-	require.NoError(t, agent.StoreHistory(t.Context(), []statefile.HistoryEntry{
+	require.NoError(t, agent.StoreJournal(t.Context(), statefile.Journal{Entries: []statefile.HistoryEntry{
 		{Commit: commit, CommitOutcome: statefile.CommitOutcome{Result: statefile.ResultSuperseded, Reason: statefile.ReasonNotChecked}},
 		{Commit: statefile.Commit{Hash: applied}, CommitOutcome: statefile.CommitOutcome{Result: statefile.ResultSuccess}, Files: "1"},
-	}))
+	}}))
 	_, out, _ := b.run("history", "--state", "file://"+b.state)
 	require.Regexp(t, `abababababab +superseded \(NotChecked\) +- +- +- +Tune`, out)
 
