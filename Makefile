@@ -26,12 +26,12 @@ BOUNDED := GOMEMLIMIT=3GiB
 FIND_RENAMES := GIT_CONFIG_PARAMETERS="'diff.renames=true' 'diff.renameLimit=0'"
 GOTEST := $(GOTESTSUM) --format pkgname-and-test-fails --format-hide-empty-pkg --hide-summary skipped --no-color
 # These flags of gotestsum keep the log in bin/TARGET.json, and name the tests that lacked a program.
-REPORT = --jsonfile bin/$@.json --post-run-command "go run ./internal/dev/skipped bin/$@.json"
+REPORT = --jsonfile bin/$@.json --post-run-command "go run ./test/tools/skipped bin/$@.json"
 # lint runs vet, and tests need no debug information.
 BUILDFLAGS := -vet=off -ldflags=-s
 TESTFLAGS := -count=1 $(BUILDFLAGS)
 
-# internal/testing/tier/doc.go defines the tiers.
+# test/support/tier/doc.go defines the tiers.
 packages-matching = $(sort $(dir $(shell grep -rlE --include='*_test.go' --exclude-dir=bin $(1) .)))
 # These packages have only integration tests or whole histories, or test the simulator. The unit tier does not link them.
 NOT_UNIT := /test/|/soak$$|/internal/dev/(bench|demo|crosscheck)|/talossim($$|/conformance|/kubeapi|/member)|/s3gateway|/gittest
@@ -41,24 +41,24 @@ LONG := AgentKilled|Histories|^TestLong_
 WEEKS := ^TestLong_.*Week
 LONG_PACKAGES = $(call packages-matching,'^func Test([A-Za-z0-9_]*(AgentKilled|Histories)|Long_)')
 # These packages have tests that need Kubernetes's own servers, which take minutes to build.
-KUBE := ./test/kube/... ./reconcile/internal/healthgate ./reconcile/internal/kubecheck
+KUBE := ./test/kube/... ./reconcile/healthgate ./reconcile/internal/kubecheck
 # So does this test in ./test/e2e.
 KUBE_E2E := ^TestLong_KubeconfigWithKubectl$$
 # These packages play whole scenarios in real time. The slowest start first.
 SCENARIOS := ./test/e2e ./cmd/ichor ./reconcile ./talos
 # These packages only compute, so their tests pass however little CPU they get.
-MODEL := ./internal/testing/soak ./test/compat
+MODEL := ./test/soak ./test/compat
 # The main scenarios of each rule in docs/guarantees.md, on the model.
-GUARANTEES := ^($(shell grep '^Test' internal/testing/soak/main_scenarios.txt | paste -s -d '|' -))$$
+GUARANTEES := ^($(shell grep '^Test' test/soak/main_scenarios.txt | paste -s -d '|' -))$$
 # One agent, from a push to a restore.
 LIFECYCLE := ^TestBackupDirectory_RestoreRecoverAndMoveToS3$$
 # This lists the first argument's packages in order, without those of the second.
 without = $$(go list $(1) | grep -vxF "$$(go list $(2))")
 # These packages are the simulator and the other development tools. Most link all of the product for a few tests.
-TOOLS := ./internal/testing/... ./cmd/talossim ./internal/dev/bench ./internal/dev/demo ./test/acceptance
+TOOLS := ./test/support/... ./cmd/talossim ./test/tools/bench ./test/tools/demo ./test/acceptance
 SLOWEST_LONG := ./test/e2e ./cmd/ichor
 # These packages test the simulator, or run the reconciler on it without the command.
-SIMULATOR := ./reconcile ./internal/testing/talossim/conformance ./internal/testing/talossim ./cmd/talossim
+SIMULATOR := ./reconcile ./test/talossim/conformance ./test/talossim ./cmd/talossim
 WITH_KUBE = ICHOR_KUBE_SERVERS=$(CURDIR)/bin/kube-servers
 WITH_PROGRAMS = ICHOR_TEST_PROGRAMS=$(CURDIR)/bin/test-programs
 # Integration tests wait a lot, so more of them run than there are cores. Many more would starve etcd.
@@ -119,7 +119,7 @@ test: test-programs ## each package's own tests, GUARANTEES and LIFECYCLE; those
 	$(RERUN_PROGRAMS) $(WITH_PROGRAMS) $(GOTEST) $(REPORT) -- -tags unit $(BUILDFLAGS) $(PACING) -skip '$(LONG)' \
 	  $(call without,./...,$(SCENARIOS) $(MODEL) $(TOOLS) ./test/kube/...)
 	$(RERUN_PROGRAMS) go test -short -tags unit -skip '$(LONG)' $(BUILDFLAGS) $(filter-out ./test/e2e,$(SCENARIOS))
-	$(RERUN_PROGRAMS) $(WITH_PROGRAMS) go test -run '$(GUARANTEES)|$(LIFECYCLE)' $(BUILDFLAGS) -timeout 30m ./test/e2e ./internal/testing/soak
+	$(RERUN_PROGRAMS) $(WITH_PROGRAMS) go test -run '$(GUARANTEES)|$(LIFECYCLE)' $(BUILDFLAGS) -timeout 30m ./test/e2e ./test/soak
 
 test-programs:
 	go build -ldflags=-s -o bin/test-programs/ ./cmd/...
@@ -133,7 +133,7 @@ test-model: test-programs ## the other scenarios on the model, its seeded histor
 	$(GOTEST) --jsonfile bin/$@-long.json -- $(TESTFLAGS) -timeout 80m -run '$(LONG)' -skip '$(WEEKS)' $(MODEL)
 
 test-weeks: ## the week after each kind of recovery, on the model
-	$(GOTEST) $(REPORT) -- $(TESTFLAGS) -timeout 30m -run '$(WEEKS)' ./internal/testing/soak
+	$(GOTEST) $(REPORT) -- $(TESTFLAGS) -timeout 30m -run '$(WEEKS)' ./test/soak
 
 test-long: cross test-packager test-scenarios test-model test-weeks test-kube test-simulator test-slow ## every test that make test omits
 
@@ -146,7 +146,7 @@ test-simulator: test-programs ## the LONG tests of SIMULATOR
 
 # The soak's scenarios take an hour under the race detector, so its histories, foreground runs and waves stand in for them.
 test-race: ## the tests without servers, with small samples of the long ones, under the race detector (needs a C compiler)
-	CGO_ENABLED=1 GOGC=200 go test -short -race -timeout 60m $(TESTFLAGS) -run 'Test(Random|Observe)Histories$$|TestApply_EndsWithTheOutcome|TestWaves_OthersFinish' ./internal/testing/soak
+	CGO_ENABLED=1 GOGC=200 go test -short -race -timeout 60m $(TESTFLAGS) -run 'Test(Random|Observe)Histories$$|TestApply_EndsWithTheOutcome|TestWaves_OthersFinish' ./test/soak
 	CGO_ENABLED=1 GOGC=200 go test -short -race -timeout 60m $(TESTFLAGS) ./reconcile $(UNIT)
 
 test-kube: test-programs kube-servers ## the tests against Kubernetes's own servers
@@ -187,7 +187,7 @@ restore-matrix: kube-servers ## every scenario of a restore on simulated machine
 	ICHOR_CRASH_FULL=1 ICHOR_CRASH_MATRIX=$(CURDIR)/bin/restore-crash.jsonl go test -count=1 -parallel 1 -timeout 6h -ldflags=-w -v \
 	  -run 'TestRestores$$|TestAnAgentKilledAtEveryPointOfARestore' ./reconcile -simulate || failed=1; \
 	ICHOR_KUBE_SERVERS=$(CURDIR)/bin/kube-servers go test -count=1 -parallel 1 -timeout 2h -ldflags=-w -run ARestoreBringsBack ./test/kube -every-restore || failed=1; \
-	go run ./internal/testing/crashmatrix/table bin/restore-crash.jsonl || failed=1; test -z "$$failed"
+	go run ./test/support/crashmatrix/table bin/restore-crash.jsonl || failed=1; test -z "$$failed"
 
 lint: ## formatting, vet, staticcheck
 	@test -z "$$(gofmt -l .)" || { echo "not formatted:"; gofmt -l .; exit 1; }
@@ -205,51 +205,51 @@ vulncheck: ## known vulnerabilities that the command can reach; needs the networ
 	go run $(GOVULNCHECK) ./cmd/ichor
 
 typecheck: ## the web UI's script against its JSDoc types; make test includes it
-	go test $(TESTFLAGS) -v ./internal/dev/typecheck
+	go test $(TESTFLAGS) -v ./test/tools/typecheck
 
 cross: ## the command compiles for the desktops people sit at (type-checked, not built)
-	go run ./internal/dev/crosscheck ./cmd/ichor darwin/arm64 windows/amd64
+	go run ./test/tools/crosscheck ./cmd/ichor darwin/arm64 windows/amd64
 
 DEMO_FLAGS = $(if $(filter s3,$(STATE)),-state s3) $(if $(filter 1,$(DEMO_KEEP)),-keep)
 
 demo: ## a short story on simulated machines (STATE=s3 keeps the state in a bucket, DEMO_KEEP=1 stays up)
 	@echo "Building. The first time, this takes about six minutes on two cores."
-	@go build $(STAMP) $(if $(filter s3,$(STATE)),,-tags nos3) -o bin/demo-programs/ ./cmd/ichor ./cmd/talossim ./internal/dev/demo
+	@go build $(STAMP) $(if $(filter s3,$(STATE)),,-tags nos3) -o bin/demo-programs/ ./cmd/ichor ./cmd/talossim ./test/tools/demo
 	@bin/demo-programs/demo -bin bin/demo-programs -time-scale 20 $(DEMO_FLAGS)
 
 tour: build ## the long demo, with S3, drift, refusals and an upgrade (STATE and DEMO_KEEP as above)
-	go build -ldflags=-s -o bin/demo ./internal/dev/demo
+	go build -ldflags=-s -o bin/demo ./test/tools/demo
 	bin/demo -tour -bin bin $(DEMO_FLAGS)
 
 crash: ## kill the agent at every point of every procedure, on the model (SIMULATE=1: on the simulator, without restores)
 	@mkdir -p bin; rm -f bin/crash.jsonl
 	ICHOR_CRASH_FULL=1 ICHOR_CRASH_MATRIX=$(CURDIR)/bin/crash.jsonl go test $(TESTFLAGS) -p 1 -parallel 3 -timeout 180m \
-	  -run Killed $(if $(SIMULATE),-skip OfARestore ./reconcile -simulate,./recovery ./reconcile ./internal/testing/soak) || failed=1; \
-	go run ./internal/testing/crashmatrix/table bin/crash.jsonl || failed=1; test -z "$$failed"
+	  -run Killed $(if $(SIMULATE),-skip OfARestore ./reconcile -simulate,./recovery ./reconcile ./test/soak) || failed=1; \
+	go run ./test/support/crashmatrix/table bin/crash.jsonl || failed=1; test -z "$$failed"
 
 bench: ## measure the tables of docs/dev/benchmarks.md and update the page (ONLY=old-fleet: that table; ONLY=text: print those rows)
 	@mkdir -p bin
-	go run ./internal/dev/bench -log bin/bench.txt -only "$(ONLY)" -write docs/dev/benchmarks.md
+	go run ./test/tools/bench -log bin/bench.txt -only "$(ONLY)" -write docs/dev/benchmarks.md
 
 # Random histories: SEEDS of them from FIRST on. One that fails is printed, with the command that replays it.
 SEEDS ?= 100
 FIRST ?= 1
 
 soak: ## random histories of whole clusters (SEEDS=n [FIRST=s] [RESTORES=1] [FROZEN=1] [HOSTED=1] [SLOW=1] [REFERENCE=1] [BREAKS=1] [PARALLEL=1] [CALM=1] [BUSY=1] [APPLY=1] [OBSERVE=1] [LARGE=1] [FULL=1] [STRICT=1] [SERIOUS=1] [ONLY=events])
-	go test ./internal/testing/soak -run '^TestRandomHistories$$' $(TESTFLAGS) -v -timeout 48h -soak.seeds $(SEEDS) -soak.first $(FIRST) \
+	go test ./test/soak -run '^TestRandomHistories$$' $(TESTFLAGS) -v -timeout 48h -soak.seeds $(SEEDS) -soak.first $(FIRST) \
 	  $(if $(RESTORES),-soak.restores) $(if $(FROZEN),-soak.frozen) $(if $(HOSTED),-soak.hosted) $(if $(SLOW),-soak.slow) \
 	  $(if $(REFERENCE),-soak.reference) $(if $(BREAKS),-soak.breaks) $(if $(PARALLEL),-soak.parallel) $(if $(CALM),-soak.calm) $(if $(BUSY),-soak.busy) $(if $(APPLY),-soak.apply) $(if $(OBSERVE),-soak.observe) $(if $(LARGE),,-soak.small) $(if $(FULL),-soak.full) $(if $(STRICT),-soak.strict) $(if $(SERIOUS),-soak.serious) $(if $(ONLY),-soak.only $(ONLY))
 
 SHARD ?= 1/1
 
 scope: ## every stage with every interruption and pair of them ([SHARD=i/n] [CASE=pattern] [STRICT=1])
-	go test ./internal/testing/soak -run '^TestScopeHistories$$/$(CASE)' $(TESTFLAGS) -count=1 -v -timeout 48h -soak.shard $(SHARD) $(if $(STRICT),-soak.strict)
+	go test ./test/soak -run '^TestScopeHistories$$/$(CASE)' $(TESTFLAGS) -count=1 -v -timeout 48h -soak.shard $(SHARD) $(if $(STRICT),-soak.strict)
 
 everyday: ## ordinary tasks with one trouble each, repaired by the first printed remedy ([SHARD=i/n] [CASE=pattern] [V=1])
-	go test ./internal/testing/soak -run '^TestEverydayHistories$$/$(CASE)' $(TESTFLAGS) -timeout 48h -soak.shard $(SHARD) $(if $(V),-soak.v) -v
+	go test ./test/soak -run '^TestEverydayHistories$$/$(CASE)' $(TESTFLAGS) -timeout 48h -soak.shard $(SHARD) $(if $(V),-soak.v) -v
 
 soak-farm: ## the same with simulated machines and a real etcd in each, minutes a seed (SEEDS=n [FIRST=s])
-	go test ./internal/testing/soak -run '^TestRandomHistoriesOfSimulatedMachines$$' -count=1 -v -timeout 48h -soak.farms $(SEEDS) -soak.first-farm $(FIRST)
+	go test ./test/soak -run '^TestRandomHistoriesOfSimulatedMachines$$' -count=1 -v -timeout 48h -soak.farms $(SEEDS) -soak.first-farm $(FIRST)
 
 # Each package with fuzzers is built once. What they find worth keeping stands where `go test -fuzz` keeps it.
 fuzz: ## every fuzzer for FUZZTIME

@@ -6,9 +6,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/backup"
-	"ichor.maesh.dev/internal/testing/s3quirks"
-	"ichor.maesh.dev/internal/testing/tier"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/test/support/s3quirks"
+	"ichor.maesh.dev/test/support/tier"
 )
 
 func TestBucketLock_RemedyWorks(t *testing.T) {

@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"path"
 
+	"ichor.maesh.dev/backup/clustercopy"
 	"ichor.maesh.dev/internal/secret/sealed"
-	"ichor.maesh.dev/internal/snapshot/clustercopy"
 	"ichor.maesh.dev/statefile"
 )
 

@@ -14,10 +14,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/backup"
-	"ichor.maesh.dev/internal/testing/s3quirks"
-	"ichor.maesh.dev/internal/testing/tier"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/statefile/storetest"
+	"ichor.maesh.dev/test/support/s3quirks"
+	"ichor.maesh.dev/test/support/storetest"
+	"ichor.maesh.dev/test/support/tier"
 )
 
 // slowStore delays every call, and lets some writes arrive long after they have timed out.

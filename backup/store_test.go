@@ -19,9 +19,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/backup"
-	"ichor.maesh.dev/internal/testing/s3gateway"
-	"ichor.maesh.dev/internal/testing/tier"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/test/support/s3gateway"
+	"ichor.maesh.dev/test/support/tier"
 )
 
 // lockedBucket makes a bucket with Object Lock, and a destination in it.

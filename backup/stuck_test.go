@@ -6,9 +6,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/backup"
-	"ichor.maesh.dev/internal/testing/s3gateway"
-	"ichor.maesh.dev/internal/testing/s3quirks"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/test/support/s3gateway"
+	"ichor.maesh.dev/test/support/s3quirks"
 )
 
 // unprobed hides a bucket's probe, so that the index is written with conditions.

@@ -11,7 +11,7 @@ import (
 
 	"k8s.io/utils/clock"
 
-	"ichor.maesh.dev/internal/snapshot/partsums"
+	"ichor.maesh.dev/statefile/partsums"
 )
 
 // Timeouts of what a control plane is asked.

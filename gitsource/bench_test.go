@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/gitsource"
-	"ichor.maesh.dev/internal/testing/cputime"
-	"ichor.maesh.dev/internal/testing/gittest"
+	"ichor.maesh.dev/test/support/cputime"
+	"ichor.maesh.dev/test/support/gittest"
 )
 
 // fleet makes a repository of 2,000 files and 5,000 commits, each of which changes one file. The one in file 0 is approved at

@@ -12,7 +12,7 @@ import (
 	"github.com/go-git/go-git/v5/plumbing"
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/testing/tier"
+	"ichor.maesh.dev/test/support/tier"
 )
 
 func TestCheckout_Layouts(t *testing.T) {

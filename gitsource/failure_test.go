@@ -22,7 +22,7 @@ import (
 	"k8s.io/utils/clock"
 
 	"ichor.maesh.dev/gitsource"
-	"ichor.maesh.dev/internal/testing/gittest"
+	"ichor.maesh.dev/test/support/gittest"
 )
 
 // canary is planted as every secret; no error may hold it, in whatever coding.

@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/gitsource"
-	"ichor.maesh.dev/internal/testing/gittest"
+	"ichor.maesh.dev/test/support/gittest"
 )
 
 func TestSinceListsWhatWasMadeOnTopOfACommit(t *testing.T) {

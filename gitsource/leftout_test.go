@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/testing/gittest"
+	"ichor.maesh.dev/test/support/gittest"
 )
 
 func TestWhatGitLeavesOutIsWhatIsIgnoredAndWasNotAdded(t *testing.T) {

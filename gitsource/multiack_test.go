@@ -12,8 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/gitsource"
-	"ichor.maesh.dev/internal/testing/gittest"
-	"ichor.maesh.dev/internal/testing/tier"
+	"ichor.maesh.dev/test/support/gittest"
+	"ichor.maesh.dev/test/support/tier"
 )
 
 // The server requires multi_ack, like Azure DevOps, and may send thin packs unasked.

@@ -15,8 +15,8 @@ import (
 	"k8s.io/utils/clock"
 
 	"ichor.maesh.dev/gitsource"
-	"ichor.maesh.dev/internal/testing/gittest"
-	"ichor.maesh.dev/internal/testing/tier"
+	"ichor.maesh.dev/test/support/gittest"
+	"ichor.maesh.dev/test/support/tier"
 )
 
 func TestHostileAuthorsAndSubjectsAreOnlyText(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/file/filecache"
-	"ichor.maesh.dev/internal/testing/gittest"
+	"ichor.maesh.dev/test/support/gittest"
 )
 
 func TestTreeIsAFileSystem(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/ptr"
 
-	"ichor.maesh.dev/internal/rule/workload"
+	"ichor.maesh.dev/kube/workload"
 )
 
 const managerLeaseName = "kube-controller-manager"

@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/internal/network/nodeproxy"
-	"ichor.maesh.dev/internal/testing/keptport"
+	"ichor.maesh.dev/test/support/keptport"
 )
 
 // startProxy starts a SOCKS5 proxy that connects every request for an IPv4 address to one target.

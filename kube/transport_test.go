@@ -19,8 +19,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
-	"ichor.maesh.dev/internal/testing/keptport"
-	"ichor.maesh.dev/internal/testing/tier"
+	"ichor.maesh.dev/test/support/keptport"
+	"ichor.maesh.dev/test/support/tier"
 )
 
 func TestAnotherServerAnswersWhenOneIsGone(t *testing.T) {

@@ -25,8 +25,8 @@ import (
 	"k8s.io/client-go/kubernetes/scheme"
 	"k8s.io/client-go/rest"
 
-	"ichor.maesh.dev/internal/rule/workload"
-	"ichor.maesh.dev/internal/testing/cputime"
+	"ichor.maesh.dev/kube/workload"
+	"ichor.maesh.dev/test/support/cputime"
 )
 
 // benchPages holds the encoded replies for a cluster with 30 pods per Node, in Deployments of ten.

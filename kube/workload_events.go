@@ -10,7 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/fields"
 
-	"ichor.maesh.dev/internal/rule/workload"
+	"ichor.maesh.dev/kube/workload"
 )
 
 // maxExplained bounds the pods whose events are read for one view.

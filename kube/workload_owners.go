@@ -13,7 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
-	"ichor.maesh.dev/internal/rule/workload"
+	"ichor.maesh.dev/kube/workload"
 )
 
 // readOwners reads the status of DaemonSets, Deployments and StatefulSets.

@@ -8,7 +8,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
-	"ichor.maesh.dev/internal/rule/workload"
+	"ichor.maesh.dev/kube/workload"
 )
 
 // Workloads answers a query completely, or fails. It keeps only a summary of each page that it reads.

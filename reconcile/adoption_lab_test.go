@@ -11,11 +11,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/rule/fact"
-	"ichor.maesh.dev/reconcile/internal/engine/decidetest"
+	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/test/support/decidetest"
 )
 
 // byHand configures a machine in maintenance mode as somebody without Ichor would, with a sysctl that Git doesn't have. mark is that of

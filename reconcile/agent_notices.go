@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"ichor.maesh.dev/internal/helper/sleep"
-	"ichor.maesh.dev/reconcile/internal/engine/core"
-	"ichor.maesh.dev/reconcile/internal/report/announce"
+	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/reconcile/report/announce"
 	"ichor.maesh.dev/statefile"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/network/nodeproxy"
-	"ichor.maesh.dev/reconcile/internal/engine/decide"
+	"ichor.maesh.dev/reconcile/decide"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/validate"
 )

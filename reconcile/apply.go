@@ -5,13 +5,13 @@ import (
 	"slices"
 	"sync"
 
-	"ichor.maesh.dev/internal/rule/drain"
-	"ichor.maesh.dev/reconcile/internal/engine/activity"
-	"ichor.maesh.dev/reconcile/internal/engine/core"
-	"ichor.maesh.dev/reconcile/internal/report/status"
+	"ichor.maesh.dev/kube/drain"
+	"ichor.maesh.dev/reconcile/engine/activity"
+	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
 
-	"ichor.maesh.dev/internal/rule/contract"
+	"ichor.maesh.dev/statefile/contract"
 )
 
 // Run describes a foreground run.

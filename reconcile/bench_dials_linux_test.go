@@ -31,10 +31,10 @@ import (
 	"k8s.io/utils/clock"
 	clocktesting "k8s.io/utils/clock/testing"
 
-	"ichor.maesh.dev/reconcile/internal/engine/core"
+	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/statefile/storetest"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/test/support/storetest"
 )
 
 // BenchmarkPassBesideDials makes passes over twenty clusters while all machines of another cluster are dialled as an agent dials them, and hang

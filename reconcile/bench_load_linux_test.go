@@ -19,12 +19,12 @@ import (
 	"github.com/stretchr/testify/require"
 	clocktesting "k8s.io/utils/clock/testing"
 
-	"ichor.maesh.dev/internal/testing/fleettest"
-	"ichor.maesh.dev/internal/testing/gittest"
-	"ichor.maesh.dev/internal/testing/s3gateway"
-	"ichor.maesh.dev/reconcile/internal/engine/core"
+	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/statefile/storetest"
+	"ichor.maesh.dev/test/support/fleettest"
+	"ichor.maesh.dev/test/support/gittest"
+	"ichor.maesh.dev/test/support/s3gateway"
+	"ichor.maesh.dev/test/support/storetest"
 )
 
 // loadShape is a fleet, and the agents that look after it. The clusters are spread over as many shards as there are agents.

@@ -32,18 +32,18 @@ import (
 	"k8s.io/utils/clock"
 
 	"ichor.maesh.dev/backup"
-	"ichor.maesh.dev/internal/rule/health"
-	"ichor.maesh.dev/internal/testing/cputime"
-	"ichor.maesh.dev/internal/testing/fleettest"
-	"ichor.maesh.dev/internal/testing/s3gateway"
-	"ichor.maesh.dev/internal/testing/talossim"
-	"ichor.maesh.dev/internal/testing/talossim/member"
-	simworld "ichor.maesh.dev/internal/testing/talossim/world"
-	"ichor.maesh.dev/internal/testing/tier"
 	"ichor.maesh.dev/kube"
-	"ichor.maesh.dev/reconcile/internal/engine/core"
+	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/health"
+	"ichor.maesh.dev/test/support/cputime"
+	"ichor.maesh.dev/test/support/fleettest"
+	"ichor.maesh.dev/test/support/s3gateway"
+	"ichor.maesh.dev/test/support/tier"
+	"ichor.maesh.dev/test/talossim"
+	"ichor.maesh.dev/test/talossim/member"
+	simworld "ichor.maesh.dev/test/talossim/world"
 )
 
 // snapshotBytes is the size of the data in etcd.

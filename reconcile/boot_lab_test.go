@@ -11,10 +11,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/rule/fact"
-	"ichor.maesh.dev/internal/testing/model"
-	"ichor.maesh.dev/internal/testing/talossim"
-	simworld "ichor.maesh.dev/internal/testing/talossim/world"
+	"ichor.maesh.dev/internal/helper/fact"
+	"ichor.maesh.dev/test/model"
+	"ichor.maesh.dev/test/talossim"
+	simworld "ichor.maesh.dev/test/talossim/world"
 )
 
 // spoilImage gives the images with a suffix a fault, in the terms of the model or the simulator.

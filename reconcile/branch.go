@@ -6,8 +6,8 @@ import (
 	"sync/atomic"
 
 	"ichor.maesh.dev/gitsource"
-	"ichor.maesh.dev/internal/fleet/teamfile"
 	"ichor.maesh.dev/reconcile/internal/journal"
+	"ichor.maesh.dev/schema/teamfile"
 	"ichor.maesh.dev/statefile"
 )
 

@@ -2,7 +2,7 @@ package reconcile
 
 import (
 	"ichor.maesh.dev/kube"
-	"ichor.maesh.dev/reconcile/internal/engine/core"
+	"ichor.maesh.dev/reconcile/engine/core"
 )
 
 // pacer lets the next pass follow a Kubernetes call at once if there is nothing to wait for.

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"maps"
 
-	"ichor.maesh.dev/reconcile/internal/engine/core"
-	"ichor.maesh.dev/reconcile/internal/gate"
+	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/statefile"
 )
 

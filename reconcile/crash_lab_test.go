@@ -9,10 +9,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/testing/crashmatrix"
-	"ichor.maesh.dev/internal/testing/fleettest"
-	"ichor.maesh.dev/reconcile/internal/engine/decidetest"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/test/support/crashmatrix"
+	"ichor.maesh.dev/test/support/decidetest"
+	"ichor.maesh.dev/test/support/fleettest"
 )
 
 // TestAnAgentKilledAtEveryPointOfABringUp kills each agent at the first point that none was killed at before: every write of the

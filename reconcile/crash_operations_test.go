@@ -8,11 +8,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/testing/crashmatrix"
-	"ichor.maesh.dev/internal/testing/fleettest"
-	"ichor.maesh.dev/reconcile/internal/engine/core"
-	"ichor.maesh.dev/reconcile/internal/engine/decidetest"
+	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/test/support/crashmatrix"
+	"ichor.maesh.dev/test/support/decidetest"
+	"ichor.maesh.dev/test/support/fleettest"
 )
 
 // killed is one operation whose agents are killed.

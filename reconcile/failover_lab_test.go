@@ -11,8 +11,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/testing/fleettest"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/test/support/fleettest"
 )
 
 // tappedStore is the store of one agent behind its tap, for the lease.

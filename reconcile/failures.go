@@ -9,12 +9,12 @@ import (
 	"time"
 
 	"ichor.maesh.dev/internal/helper/xslices"
-	"ichor.maesh.dev/internal/rule/health"
 	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/reconcile/compare"
-	"ichor.maesh.dev/reconcile/internal/engine/core"
-	"ichor.maesh.dev/reconcile/internal/engine/exitcause"
+	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/reconcile/engine/exitcause"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/health"
 )
 
 const (

@@ -4,8 +4,8 @@ import (
 	"context"
 	"slices"
 
-	"ichor.maesh.dev/reconcile/internal/engine/core"
-	"ichor.maesh.dev/reconcile/internal/healthgate"
+	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/reconcile/healthgate"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )

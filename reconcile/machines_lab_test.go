@@ -19,15 +19,15 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"ichor.maesh.dev/internal/network/nodeproxy"
-	"ichor.maesh.dev/internal/testing/fleettest"
-	"ichor.maesh.dev/internal/testing/model"
-	"ichor.maesh.dev/internal/testing/talossim"
-	"ichor.maesh.dev/reconcile/internal/engine/core"
-	"ichor.maesh.dev/reconcile/internal/engine/decidetest"
-	"ichor.maesh.dev/reconcile/internal/report/status"
+	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/statefile/storetest"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/test/model"
+	"ichor.maesh.dev/test/support/decidetest"
+	"ichor.maesh.dev/test/support/fleettest"
+	"ichor.maesh.dev/test/support/storetest"
+	"ichor.maesh.dev/test/talossim"
 )
 
 const (

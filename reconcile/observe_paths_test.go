@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/gitsource"
-	"ichor.maesh.dev/internal/testing/fleettest"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/test/support/fleettest"
 )
 
 // unreadableApps is a tree in which the directory apps stops a load.

@@ -13,11 +13,11 @@ import (
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/file/fileurl"
 	"ichor.maesh.dev/internal/secret/sealed"
-	"ichor.maesh.dev/internal/testing/fleettest"
-	"ichor.maesh.dev/reconcile/internal/revisions"
+	"ichor.maesh.dev/reconcile/revisions"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/test/support/fleettest"
 )
 
 // No outside program can make a scrubber.

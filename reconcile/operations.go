@@ -12,9 +12,9 @@ import (
 
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/operation"
-	"ichor.maesh.dev/reconcile/internal/engine/core"
-	"ichor.maesh.dev/reconcile/internal/engine/ops"
-	"ichor.maesh.dev/reconcile/internal/revisions"
+	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/reconcile/engine/ops"
+	"ichor.maesh.dev/reconcile/revisions"
 	"ichor.maesh.dev/statefile"
 )
 

@@ -13,14 +13,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/testing/fleettest"
-	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/operation"
-	"ichor.maesh.dev/reconcile/internal/engine/core"
-	"ichor.maesh.dev/reconcile/internal/engine/decidetest"
-	"ichor.maesh.dev/reconcile/internal/engine/ops"
+	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/reconcile/engine/ops"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/test/model"
+	"ichor.maesh.dev/test/support/decidetest"
+	"ichor.maesh.dev/test/support/fleettest"
 )
 
 // planOf returns the plan that run-op would show for the file that was signed last.

@@ -3,8 +3,8 @@ package reconcile
 import (
 	"context"
 
-	"ichor.maesh.dev/internal/rule/workload"
-	"ichor.maesh.dev/reconcile/internal/engine/core"
+	"ichor.maesh.dev/kube/workload"
+	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/talos"
 )
 

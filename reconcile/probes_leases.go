@@ -3,7 +3,7 @@ package reconcile
 import (
 	"time"
 
-	"ichor.maesh.dev/reconcile/internal/engine/core"
+	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/statefile"
 )
 

@@ -7,9 +7,9 @@ import (
 	"reflect"
 	"time"
 
-	"ichor.maesh.dev/internal/rule/storage/live"
-	"ichor.maesh.dev/reconcile/internal/engine/core"
-	"ichor.maesh.dev/reconcile/internal/healthgate"
+	"ichor.maesh.dev/kube/storage/live"
+	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/reconcile/healthgate"
 	"ichor.maesh.dev/statefile"
 )
 

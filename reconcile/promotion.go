@@ -7,14 +7,14 @@ import (
 	"maps"
 	"slices"
 
-	"ichor.maesh.dev/internal/secret/bundles"
 	"ichor.maesh.dev/internal/secret/sealed"
-	"ichor.maesh.dev/reconcile/internal/engine/core"
-	"ichor.maesh.dev/reconcile/internal/engine/decide"
-	"ichor.maesh.dev/reconcile/internal/report/status"
-	"ichor.maesh.dev/reconcile/internal/revisions"
+	"ichor.maesh.dev/reconcile/decide"
+	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/reconcile/report/status"
+	"ichor.maesh.dev/reconcile/revisions"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos/bundles"
 )
 
 // promotionWatch follows the cluster that spec.rollout.after names.

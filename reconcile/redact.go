@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/internal/secret/scrub"
-	"ichor.maesh.dev/reconcile/internal/report/redact"
+	"ichor.maesh.dev/reconcile/report/redact"
 	"ichor.maesh.dev/statefile"
 )
 

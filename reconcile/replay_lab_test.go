@@ -12,10 +12,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/testing/fleettest"
 	"ichor.maesh.dev/operation"
-	"ichor.maesh.dev/reconcile/internal/engine/decidetest"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/test/support/decidetest"
+	"ichor.maesh.dev/test/support/fleettest"
 )
 
 // object reads an object of the store as it is.

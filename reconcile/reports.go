@@ -7,13 +7,13 @@ import (
 	"sync"
 	"time"
 
-	"ichor.maesh.dev/internal/problem/diag"
-	"ichor.maesh.dev/internal/rule/contract"
-	"ichor.maesh.dev/reconcile/internal/engine/core"
-	"ichor.maesh.dev/reconcile/internal/engine/decide"
-	"ichor.maesh.dev/reconcile/internal/report/events"
-	"ichor.maesh.dev/reconcile/internal/report/status"
+	"ichor.maesh.dev/problem/diag"
+	"ichor.maesh.dev/reconcile/decide"
+	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/reconcile/report/events"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/contract"
 )
 
 // reportBoard has what other goroutines read about a cluster: its report and its progress.

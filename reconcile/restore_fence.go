@@ -5,13 +5,13 @@ import (
 	"fmt"
 	"strconv"
 
-	"ichor.maesh.dev/reconcile/internal/engine/core"
-	"ichor.maesh.dev/reconcile/internal/engine/ops"
-	"ichor.maesh.dev/reconcile/internal/gate"
+	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/reconcile/engine/ops"
+	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/statefile"
 
-	"ichor.maesh.dev/internal/rule/contract"
+	"ichor.maesh.dev/statefile/contract"
 )
 
 // restoreFence lets a restore do something only while its operation runs, holds the cluster lock, and this process is the state's writer with

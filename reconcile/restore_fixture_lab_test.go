@@ -19,10 +19,10 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"ichor.maesh.dev/backup"
-	"ichor.maesh.dev/internal/testing/talossim"
-	"ichor.maesh.dev/reconcile/internal/engine/decidetest"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/test/support/decidetest"
+	"ichor.maesh.dev/test/talossim"
 )
 
 // restoreLab is a cluster with a bucket, whose agents restore.

@@ -15,18 +15,18 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/backup"
-	"ichor.maesh.dev/internal/rule/fact"
-	"ichor.maesh.dev/internal/testing/fleettest"
-	"ichor.maesh.dev/internal/testing/s3quirks"
-	"ichor.maesh.dev/internal/testing/talossim"
-	"ichor.maesh.dev/reconcile/internal/engine/core"
-	"ichor.maesh.dev/reconcile/internal/engine/decidetest"
-	"ichor.maesh.dev/reconcile/internal/engine/forecast"
-	"ichor.maesh.dev/reconcile/internal/engine/ops"
+	"ichor.maesh.dev/internal/helper/fact"
+	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/reconcile/engine/ops"
+	"ichor.maesh.dev/reconcile/forecast"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/test/support/decidetest"
+	"ichor.maesh.dev/test/support/fleettest"
+	"ichor.maesh.dev/test/support/s3quirks"
+	"ichor.maesh.dev/test/talossim"
 )
 
 // TestRestores checks that each control plane ends with exactly the keys from before the snapshot, that every call had an

@@ -3,9 +3,9 @@ package reconcile
 import (
 	"context"
 
-	"ichor.maesh.dev/internal/rule/storage"
-	"ichor.maesh.dev/internal/rule/storage/live"
-	"ichor.maesh.dev/reconcile/internal/engine/ops"
+	"ichor.maesh.dev/kube/storage"
+	"ichor.maesh.dev/kube/storage/live"
+	"ichor.maesh.dev/reconcile/engine/ops"
 )
 
 // checkLoss repeats the command's check of local data, just before the restore starts. The operation

@@ -10,11 +10,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/testing/talossim"
-	"ichor.maesh.dev/reconcile/internal/engine/decidetest"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/test/support/decidetest"
+	"ichor.maesh.dev/test/talossim"
 )
 
 // hosted plays a gentle restore whose agent runs on a machine: it recovers there where that is a control plane, and lives through it.

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"ichor.maesh.dev/reconcile/internal/engine/core"
+	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/statefile"
 )

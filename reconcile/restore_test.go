@@ -7,11 +7,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/internal/secret/scrub"
-	"ichor.maesh.dev/reconcile/internal/engine/decidetest"
-	"ichor.maesh.dev/reconcile/internal/engine/ops"
+	"ichor.maesh.dev/reconcile/engine/ops"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/test/support/decidetest"
 )
 
 func TestEveryFailurePastTheMarkerEndsWithTheCommandThatEndsItByHand(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"ichor.maesh.dev/gitsource"
-	"ichor.maesh.dev/reconcile/internal/revisions"
+	"ichor.maesh.dev/reconcile/revisions"
 	"ichor.maesh.dev/statefile"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/gitsource"
-	"ichor.maesh.dev/reconcile/internal/revisions"
+	"ichor.maesh.dev/reconcile/revisions"
 )
 
 // openSecrets creates the node and state clients once the secrets bundle decrypts, and again when it

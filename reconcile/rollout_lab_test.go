@@ -18,14 +18,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/rule/health"
-	"ichor.maesh.dev/internal/testing/fleettest"
-	"ichor.maesh.dev/internal/testing/model"
-	"ichor.maesh.dev/internal/testing/talossim"
 	"ichor.maesh.dev/kube"
-	"ichor.maesh.dev/reconcile/internal/gate"
+	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/health"
+	"ichor.maesh.dev/test/model"
+	"ichor.maesh.dev/test/support/fleettest"
+	"ichor.maesh.dev/test/talossim"
 )
 
 // TestLong_ALiveChangeReachesEveryMachine changes a setting in Git on machines that booted from their disks, as installed

@@ -5,15 +5,15 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/gitsource"
-	"ichor.maesh.dev/internal/secret/bundles"
-	"ichor.maesh.dev/internal/secret/cainfo"
 	"ichor.maesh.dev/internal/secret/sealed"
-	"ichor.maesh.dev/reconcile/internal/engine/core"
-	"ichor.maesh.dev/reconcile/internal/gate"
-	"ichor.maesh.dev/reconcile/internal/revisions"
+	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/reconcile/gate"
+	"ichor.maesh.dev/reconcile/revisions"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/bundles"
+	"ichor.maesh.dev/talos/cainfo"
 )
 
 // secretsBundle is a cluster's decrypted secrets, and the clients of the state and the nodes that they open.

@@ -3,9 +3,9 @@ package reconcile
 import (
 	"slices"
 
-	"ichor.maesh.dev/internal/secret/plainvalues"
-	"ichor.maesh.dev/reconcile/internal/engine/core"
-	"ichor.maesh.dev/reconcile/internal/revisions"
+	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/reconcile/revisions"
+	"ichor.maesh.dev/schema/plainvalues"
 	"ichor.maesh.dev/statefile"
 )
 

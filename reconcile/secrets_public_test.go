@@ -8,16 +8,16 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/gitsource"
-	"ichor.maesh.dev/internal/problem/diag"
-	"ichor.maesh.dev/internal/problem/remedy"
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/internal/secret/sealed"
-	"ichor.maesh.dev/internal/testing/fleettest"
-	"ichor.maesh.dev/reconcile/internal/report/redact"
-	"ichor.maesh.dev/reconcile/internal/revisions"
+	"ichor.maesh.dev/problem/diag"
+	"ichor.maesh.dev/problem/remedy"
+	"ichor.maesh.dev/reconcile/report/redact"
+	"ichor.maesh.dev/reconcile/revisions"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/test/support/fleettest"
 )
 
 func TestWorker_HidesByOrigin(t *testing.T) {

@@ -8,9 +8,9 @@ import (
 	"k8s.io/utils/clock"
 
 	"ichor.maesh.dev/internal/helper/xslices"
-	"ichor.maesh.dev/internal/problem/notice"
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/internal/secret/sealed"
+	"ichor.maesh.dev/problem/notice"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )

@@ -11,10 +11,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/problem/diag"
-	"ichor.maesh.dev/internal/problem/remedy"
 	"ichor.maesh.dev/internal/secret/scrub"
-	"ichor.maesh.dev/reconcile/internal/report/redact"
+	"ichor.maesh.dev/problem/diag"
+	"ichor.maesh.dev/problem/remedy"
+	"ichor.maesh.dev/reconcile/report/redact"
 	"ichor.maesh.dev/statefile"
 )
 

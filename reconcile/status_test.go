@@ -11,11 +11,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/internal/secret/sealed"
-	"ichor.maesh.dev/reconcile/internal/engine/core"
-	"ichor.maesh.dev/reconcile/internal/report/status"
+	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/statefile/storetest"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/test/support/storetest"
 )
 
 // agingBench runs agents with real leases and default timing in virtual time.

@@ -9,14 +9,14 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"ichor.maesh.dev/backup"
-	"ichor.maesh.dev/internal/rule/fact"
-	"ichor.maesh.dev/internal/testing/crashmatrix"
+	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/kube"
-	"ichor.maesh.dev/reconcile/internal/gate"
-	"ichor.maesh.dev/reconcile/internal/healthgate"
+	"ichor.maesh.dev/reconcile/gate"
+	"ichor.maesh.dev/reconcile/healthgate"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/test/support/crashmatrix"
 )
 
 // tap is an agent's process, with a point before and after each write of the state and each call.

@@ -21,11 +21,11 @@ import (
 	"go.uber.org/zap"
 	"golang.org/x/mod/semver"
 
-	"ichor.maesh.dev/internal/testing/fleettest"
-	"ichor.maesh.dev/internal/testing/talossim"
-	"ichor.maesh.dev/internal/testing/talossim/apid"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/test/support/fleettest"
+	"ichor.maesh.dev/test/talossim"
+	"ichor.maesh.dev/test/talossim/apid"
 )
 
 // bump commits new versions, and returns a condition that holds once the upgrade is done.

@@ -5,9 +5,9 @@ import (
 
 	"k8s.io/utils/clock"
 
-	"ichor.maesh.dev/internal/rule/contract"
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/contract"
 )
 
 // scope is what all parts of a worker share.

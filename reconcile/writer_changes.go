@@ -5,8 +5,8 @@ import (
 	"reflect"
 	"time"
 
-	"ichor.maesh.dev/reconcile/internal/engine/core"
-	"ichor.maesh.dev/reconcile/internal/report/events"
+	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/reconcile/report/events"
 	"ichor.maesh.dev/statefile"
 )
 

@@ -11,11 +11,11 @@ import (
 	"strings"
 	"time"
 
-	"ichor.maesh.dev/internal/rule/fact"
-	"ichor.maesh.dev/internal/rule/intent"
+	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/intent"
 )
 
 // Connection is one connection to one boot of one machine. It never reconnects.

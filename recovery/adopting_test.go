@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/statefile/storetest"
+	"ichor.maesh.dev/test/support/storetest"
 )
 
 // TestTheCommandGoesOnWithAnAgentsUnfinishedRestore ends an agent's restore of an etcd that works on the way into each phase. The command takes

@@ -9,9 +9,9 @@ import (
 	"slices"
 	"strings"
 
-	"ichor.maesh.dev/internal/rule/fact"
-	"ichor.maesh.dev/internal/rule/restorecheck"
+	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/internal/text/plural"
+	"ichor.maesh.dev/recovery/restorecheck"
 	"ichor.maesh.dev/talos"
 )
 

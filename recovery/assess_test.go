@@ -9,8 +9,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/rule/fact"
-	"ichor.maesh.dev/internal/rule/restorecheck"
+	"ichor.maesh.dev/internal/helper/fact"
+	"ichor.maesh.dev/recovery/restorecheck"
 	"ichor.maesh.dev/talos"
 )
 

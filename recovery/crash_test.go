@@ -7,8 +7,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/testing/crashmatrix"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/test/support/crashmatrix"
 )
 
 // crashSample is at how many points of a scenario a process dies in an ordinary run.

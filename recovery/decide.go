@@ -9,12 +9,12 @@ import (
 	"strings"
 	"time"
 
-	"ichor.maesh.dev/internal/problem/diag"
-	"ichor.maesh.dev/internal/problem/remedy"
-	"ichor.maesh.dev/internal/rule/fact"
-	"ichor.maesh.dev/internal/rule/restorecheck"
+	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/kube"
+	"ichor.maesh.dev/problem/diag"
+	"ichor.maesh.dev/problem/remedy"
+	"ichor.maesh.dev/recovery/restorecheck"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )

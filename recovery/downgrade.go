@@ -10,9 +10,9 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config"
 	"golang.org/x/mod/semver"
 
-	"ichor.maesh.dev/internal/problem/diag"
-	"ichor.maesh.dev/internal/problem/remedy"
-	"ichor.maesh.dev/internal/rule/fact"
+	"ichor.maesh.dev/internal/helper/fact"
+	"ichor.maesh.dev/problem/diag"
+	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"ichor.maesh.dev/internal/rule/drain"
 	"ichor.maesh.dev/kube"
+	"ichor.maesh.dev/kube/drain"
 	"ichor.maesh.dev/statefile"
 )
 

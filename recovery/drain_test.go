@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/testing/model"
+	"ichor.maesh.dev/test/model"
 )
 
 // refuseUncordon makes Kubernetes refuse to uncordon cp-2 so many times, or always if times is zero.

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/statefile/storetest"
+	"ichor.maesh.dev/test/support/storetest"
 )
 
 var identity = statefile.ClusterIdentity{Name: "prod", ID: "1f3a9c0d2b4e6f78", BundleFingerprint: "print"}

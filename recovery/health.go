@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"strings"
 
-	"ichor.maesh.dev/internal/problem/remedy"
-	"ichor.maesh.dev/internal/rule/health"
+	"ichor.maesh.dev/problem/remedy"
+	"ichor.maesh.dev/talos/health"
 )
 
 // healthKey changes whenever a machine's quiet period starts again.

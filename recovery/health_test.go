@@ -7,8 +7,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/rule/health"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/health"
 )
 
 func TestRun_EndsAfterQuietPeriod(t *testing.T) {

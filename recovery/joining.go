@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
-	"ichor.maesh.dev/internal/problem/diag"
-	"ichor.maesh.dev/internal/problem/remedy"
-	"ichor.maesh.dev/internal/rule/fact"
+	"ichor.maesh.dev/internal/helper/fact"
+	"ichor.maesh.dev/problem/diag"
+	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )

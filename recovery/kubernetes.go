@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"ichor.maesh.dev/internal/rule/fact"
+	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/talos"
 )

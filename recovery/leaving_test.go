@@ -9,11 +9,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/rule/fact"
-	"ichor.maesh.dev/internal/testing/crashmatrix"
-	"ichor.maesh.dev/internal/testing/model"
+	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/test/model"
+	"ichor.maesh.dev/test/support/crashmatrix"
 )
 
 // working gives three control planes whose etcd works, of which cp-3 is the last to keep it.

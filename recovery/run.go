@@ -15,12 +15,12 @@ import (
 	"k8s.io/utils/clock"
 
 	"ichor.maesh.dev/backup/revision"
+	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/internal/helper/sleep"
-	"ichor.maesh.dev/internal/problem/diag"
-	"ichor.maesh.dev/internal/rule/fact"
-	"ichor.maesh.dev/internal/rule/restorecheck"
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/kube"
+	"ichor.maesh.dev/problem/diag"
+	"ichor.maesh.dev/recovery/restorecheck"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )

@@ -9,9 +9,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/testing/crashmatrix"
-	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/test/model"
+	"ichor.maesh.dev/test/support/crashmatrix"
 )
 
 // lost gives control planes in every shape that a total loss leaves: one in maintenance mode, one configured and empty, one with old data.

@@ -17,11 +17,11 @@ import (
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/backup/revision"
 	"ichor.maesh.dev/internal/secret/scrub"
-	"ichor.maesh.dev/internal/testing/crashmatrix"
-	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/statefile/storetest"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/test/model"
+	"ichor.maesh.dev/test/support/crashmatrix"
+	"ichor.maesh.dev/test/support/storetest"
 )
 
 // fenceFunc is told of each intent.

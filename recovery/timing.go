@@ -3,7 +3,7 @@ package recovery
 import (
 	"time"
 
-	"ichor.maesh.dev/internal/rule/health"
+	"ichor.maesh.dev/talos/health"
 )
 
 // Timing holds the intervals and timeouts of a recovery, in real time.

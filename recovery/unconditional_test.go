@@ -7,9 +7,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/backup"
-	"ichor.maesh.dev/internal/testing/crashmatrix"
-	"ichor.maesh.dev/internal/testing/s3quirks"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/test/support/crashmatrix"
+	"ichor.maesh.dev/test/support/s3quirks"
 )
 
 // dyingBucket has a crash point before and after each PUT, and keeps the PUTs for replay.

@@ -13,11 +13,11 @@ import (
 
 	"ichor.maesh.dev/backup/keyspace"
 	"ichor.maesh.dev/backup/revision"
-	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/test/model"
 )
 
 // turned is a fake clock that jumps over every wait. Each step ticks the model.

@@ -9,7 +9,7 @@ import (
 
 	"sigs.k8s.io/yaml"
 
-	"ichor.maesh.dev/internal/testing/cputime"
+	"ichor.maesh.dev/test/support/cputime"
 )
 
 // manyMachines is a fleet of small files: a cluster and its machines, as a large team has them.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"ichor.maesh.dev/internal/machineconfig/schematic"
+	"ichor.maesh.dev/schema/schematic"
 )
 
 // check looks at what no single field can say. A field that had a problem of its own is empty here, and is passed over.

@@ -8,8 +8,8 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"ichor.maesh.dev/internal/file/userfile"
-	"ichor.maesh.dev/internal/machineconfig/schematic"
 	"ichor.maesh.dev/internal/yaml/yamllimit"
+	"ichor.maesh.dev/schema/schematic"
 )
 
 // document is one YAML document of a file, before it is known what it is.

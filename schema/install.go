@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"sync"
 
-	"ichor.maesh.dev/internal/machineconfig/schematic"
 	"ichor.maesh.dev/internal/text/printable"
+	"ichor.maesh.dev/schema/schematic"
 )
 
 const (

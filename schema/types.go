@@ -3,7 +3,7 @@ package schema
 import (
 	"time"
 
-	"ichor.maesh.dev/internal/machineconfig/schematic"
+	"ichor.maesh.dev/schema/schematic"
 )
 
 // APIVersion is the only version of the kinds that this program reads.

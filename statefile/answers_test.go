@@ -13,7 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/testing/tier"
+	"ichor.maesh.dev/test/support/tier"
 )
 
 // forever repeats a text without end.

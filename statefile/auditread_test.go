@@ -13,7 +13,7 @@ import (
 	testclock "k8s.io/utils/clock/testing"
 
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/statefile/storetest"
+	"ichor.maesh.dev/test/support/storetest"
 )
 
 // distantStore takes a second for each read, and counts the reads of events.

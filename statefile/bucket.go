@@ -16,7 +16,7 @@ import (
 	"github.com/minio/minio-go/v7"
 	"golang.org/x/sync/errgroup"
 
-	"ichor.maesh.dev/internal/snapshot/partsums"
+	"ichor.maesh.dev/statefile/partsums"
 )
 
 // Sizes and times of large objects.

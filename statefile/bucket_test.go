@@ -13,9 +13,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/snapshot/partsums"
-	"ichor.maesh.dev/internal/testing/s3gateway"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/partsums"
+	"ichor.maesh.dev/test/support/s3gateway"
 )
 
 func openBucket(t *testing.T, server *s3gateway.Child, change ...func(*statefile.S3Config)) *statefile.Bucket {

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/problem/diag"
+	"ichor.maesh.dev/problem/diag"
 )
 
 // setAll sets every string and number that v can hold to n, in place where memory is already allocated.

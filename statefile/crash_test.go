@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/statefile/storetest"
+	"ichor.maesh.dev/test/support/storetest"
 )
 
 // life is what a process does from its start: it takes the lease, makes the state or takes it over, and counts up with an event each

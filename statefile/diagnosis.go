@@ -1,6 +1,6 @@
 package statefile
 
-import "ichor.maesh.dev/internal/problem/diag"
+import "ichor.maesh.dev/problem/diag"
 
 // These methods keep the text of a message and its diagnosis in step.
 

@@ -1,6 +1,6 @@
 package statefile
 
-import "ichor.maesh.dev/internal/problem/diag"
+import "ichor.maesh.dev/problem/diag"
 
 // FailedDrain counts the unsuccessful drains of a machine. It belongs to the machine, because a
 // commit or a closed window ends the record of the work that needs the drain.

@@ -9,8 +9,8 @@ import (
 	"maps"
 	"time"
 
-	"ichor.maesh.dev/internal/problem/diag"
-	"ichor.maesh.dev/internal/rule/contract"
+	"ichor.maesh.dev/problem/diag"
+	"ichor.maesh.dev/statefile/contract"
 )
 
 // Progress is how recently an agent observed a cluster. An idle pass writes nothing, so the state

@@ -13,7 +13,7 @@ import (
 	clocktesting "k8s.io/utils/clock/testing"
 
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/statefile/storetest"
+	"ichor.maesh.dev/test/support/storetest"
 )
 
 // handClocks are the clocks of one machine, turned by hand.

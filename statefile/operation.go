@@ -3,7 +3,7 @@ package statefile
 import (
 	"time"
 
-	"ichor.maesh.dev/internal/problem/diag"
+	"ichor.maesh.dev/problem/diag"
 )
 
 // OperationPhase is the lifecycle phase of an operation.

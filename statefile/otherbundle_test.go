@@ -8,7 +8,7 @@ import (
 
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/statefile/storetest"
+	"ichor.maesh.dev/test/support/storetest"
 )
 
 func TestLoad_TellsAnotherBundleFromAForgery(t *testing.T) {

@@ -8,8 +8,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/testing/s3quirks"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/test/support/s3quirks"
 )
 
 func TestEachRequestIsCountedByWhatItAsksAndOfWhichBucket(t *testing.T) {

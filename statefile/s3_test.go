@@ -24,9 +24,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/testing/keptport"
-	"ichor.maesh.dev/internal/testing/s3gateway"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/test/support/keptport"
+	"ichor.maesh.dev/test/support/s3gateway"
 )
 
 // middlebox stands between a client and the S3 server and spoils what it is told to.

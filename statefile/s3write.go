@@ -11,7 +11,7 @@ import (
 
 	"github.com/minio/minio-go/v7"
 
-	"ichor.maesh.dev/internal/snapshot/partsums"
+	"ichor.maesh.dev/statefile/partsums"
 )
 
 // The spellings of If-Match that a server has accepted. Some Ceph RGW releases need the bare one.

@@ -14,11 +14,11 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/testing/keptport"
-	"ichor.maesh.dev/internal/testing/s3gateway"
-	"ichor.maesh.dev/internal/testing/tier"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/statefile/storetest"
+	"ichor.maesh.dev/test/support/keptport"
+	"ichor.maesh.dev/test/support/s3gateway"
+	"ichor.maesh.dev/test/support/storetest"
+	"ichor.maesh.dev/test/support/tier"
 )
 
 // startSeaweedFS starts a server on loopback with the bucket "state", and returns its URL.

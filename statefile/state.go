@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"ichor.maesh.dev/internal/problem/diag"
+	"ichor.maesh.dev/problem/diag"
 )
 
 // SchemaVersion is the version of the state's format that this program reads and writes.

@@ -3,7 +3,7 @@ package statefile
 import (
 	"time"
 
-	"ichor.maesh.dev/internal/problem/diag"
+	"ichor.maesh.dev/problem/diag"
 )
 
 // UpgradeRequest permits the agent to move a machine to the Talos installation in Git.

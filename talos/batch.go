@@ -14,8 +14,8 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/types/v1alpha1"
 	"go.yaml.in/yaml/v4"
 
-	"ichor.maesh.dev/internal/machineconfig/meaning"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/talos/machineconfig/meaning"
 )
 
 // Batch renders the configs of many machines of one cluster. For machines that differ only in their

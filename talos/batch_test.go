@@ -6,8 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/machineconfig/meaning"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/talos/machineconfig/meaning"
 )
 
 func TestBatch_RendersWhatRenderDoes(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"ichor.maesh.dev/internal/rule/fact"
+	"ichor.maesh.dev/internal/helper/fact"
 )
 
 // entryName matches the ID of an entry, such as talos-v1.14.1~1.efi. The number tells two installs of

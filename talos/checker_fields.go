@@ -11,8 +11,8 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config"
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 
-	"ichor.maesh.dev/internal/machineconfig/schematic"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/schema/schematic"
 )
 
 // This file maps the fields of the specs to the settings that they decide. The hostname, kube-proxy

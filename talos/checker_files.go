@@ -5,9 +5,9 @@ import (
 
 	"github.com/siderolabs/talos/pkg/machinery/config"
 
-	"ichor.maesh.dev/internal/machineconfig/machinefiles"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/internal/yaml/yamlnode"
+	"ichor.maesh.dev/talos/machineconfig/machinefiles"
 )
 
 // repeatedFiles reports each path for which an entry of machine.files is lost, at its last entry.

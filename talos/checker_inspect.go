@@ -14,8 +14,8 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 	"go.yaml.in/yaml/v4"
 
-	"ichor.maesh.dev/internal/machineconfig/noderestriction"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/talos/machineconfig/noderestriction"
 )
 
 // Inspection describes the settings of a valid config that can still fail on a node.

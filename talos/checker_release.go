@@ -8,11 +8,11 @@ import (
 
 	"github.com/siderolabs/talos/pkg/machinery/config"
 
-	"ichor.maesh.dev/internal/machineconfig/machinefiles"
-	"ichor.maesh.dev/internal/machineconfig/moves"
-	"ichor.maesh.dev/internal/machineconfig/talosrelease"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/talos/machineconfig/machinefiles"
+	"ichor.maesh.dev/talos/machineconfig/moves"
+	"ichor.maesh.dev/talos/machineconfig/talosrelease"
 )
 
 // RefusedFrom names the flags of the config that TalosVersion accepts and another version does not.

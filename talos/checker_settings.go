@@ -7,11 +7,11 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config"
 	"go.yaml.in/yaml/v4"
 
-	"ichor.maesh.dev/internal/machineconfig/addressing"
-	"ichor.maesh.dev/internal/machineconfig/ingress"
-	"ichor.maesh.dev/internal/machineconfig/meaning"
-	"ichor.maesh.dev/internal/machineconfig/talosrelease"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/talos/machineconfig/addressing"
+	"ichor.maesh.dev/talos/machineconfig/ingress"
+	"ichor.maesh.dev/talos/machineconfig/meaning"
+	"ichor.maesh.dev/talos/machineconfig/talosrelease"
 )
 
 // Settings are the values of a rendered config that validation rules check.

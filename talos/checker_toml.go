@@ -9,7 +9,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config"
 	coreconfig "github.com/siderolabs/talos/pkg/machinery/config/config"
 
-	"ichor.maesh.dev/internal/machineconfig/machinefiles"
+	"ichor.maesh.dev/talos/machineconfig/machinefiles"
 )
 
 // maxTOMLKeys limits a machine's containerd settings, because the decoder compares every pair of keys.

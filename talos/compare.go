@@ -10,7 +10,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/encoder"
 	"go.yaml.in/yaml/v4"
 
-	"ichor.maesh.dev/internal/machineconfig/meaning"
+	"ichor.maesh.dev/talos/machineconfig/meaning"
 )
 
 // Equal reports whether two configs are equivalent. With ignoreAnnotation, it ignores

@@ -7,7 +7,7 @@ import (
 	machineapi "github.com/siderolabs/talos/pkg/machinery/api/machine"
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 
-	"ichor.maesh.dev/internal/rule/fact"
+	"ichor.maesh.dev/internal/helper/fact"
 )
 
 // apiServerContainer is the name of the container in which Talos's static pod runs the Kubernetes API server, criRunning the state of one that runs.

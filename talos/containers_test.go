@@ -7,7 +7,7 @@ import (
 
 	machineapi "github.com/siderolabs/talos/pkg/machinery/api/machine"
 
-	"ichor.maesh.dev/internal/rule/fact"
+	"ichor.maesh.dev/internal/helper/fact"
 )
 
 func TestAnAPIServerRunsWhereItsContainerDoes(t *testing.T) {

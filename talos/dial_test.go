@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc/metadata"
 
-	"ichor.maesh.dev/internal/testing/keptport"
+	"ichor.maesh.dev/test/support/keptport"
 )
 
 func dialed(t *testing.T, n *fakeNode, role Role) *Session {

@@ -13,8 +13,8 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/configpatcher"
 
 	"ichor.maesh.dev/internal/secret/sealed"
-	"ichor.maesh.dev/internal/testing/cputime"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/test/support/cputime"
 )
 
 // patchedBy gives a config with a patch laid over it, as someone behind Ichor's back would.

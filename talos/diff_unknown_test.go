@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/testing/markers"
+	"ichor.maesh.dev/test/support/markers"
 )
 
 func TestDiff_HidesAnUnknownValueInEveryField(t *testing.T) {

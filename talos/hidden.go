@@ -10,9 +10,9 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"ichor.maesh.dev/internal/helper/xslices"
-	"ichor.maesh.dev/internal/secret/plainvalues"
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/internal/secret/sealed"
+	"ichor.maesh.dev/schema/plainvalues"
 )
 
 // setting is a value with the nearest key above it. Most settings keep that key when they move

@@ -19,8 +19,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"ichor.maesh.dev/internal/secret/scrub"
-	"ichor.maesh.dev/internal/testing/tier"
 	"ichor.maesh.dev/talos/internal/connection"
+	"ichor.maesh.dev/test/support/tier"
 )
 
 // allocated is how many bytes run asks for; the node that a test talks to is in this process too, and counts.

@@ -11,7 +11,7 @@ import (
 	runtimeconfig "github.com/siderolabs/talos/pkg/machinery/config/types/runtime"
 	"github.com/siderolabs/talos/pkg/machinery/resources/cluster"
 
-	"ichor.maesh.dev/internal/machineconfig/installation/imagename"
+	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 )
 
 var errInContainer = errors.New("it runs in a container, which has no system UUID and cannot be installed or managed")

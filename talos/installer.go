@@ -8,10 +8,10 @@ import (
 
 	"github.com/siderolabs/talos/pkg/machinery/config"
 
-	"ichor.maesh.dev/internal/machineconfig/installation/imagename"
-	"ichor.maesh.dev/internal/machineconfig/schematic"
-	"ichor.maesh.dev/internal/rule/fact"
+	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/schema/schematic"
+	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 )
 
 var (

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"ichor.maesh.dev/internal/rule/fact"
+	"ichor.maesh.dev/internal/helper/fact"
 )
 
 // HasKernelArgs reports whether the running kernel has the extraKernelArgs of the active config. It

@@ -12,12 +12,12 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
-	"ichor.maesh.dev/internal/machineconfig/talosrelease"
 	"ichor.maesh.dev/internal/secret/cleartext"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos/internal/expand"
+	"ichor.maesh.dev/talos/machineconfig/talosrelease"
 )
 
 // Lint lists the mistakes in patches that do not prevent rendering.

@@ -3,7 +3,7 @@ package talos
 import (
 	"github.com/siderolabs/talos/pkg/machinery/config"
 
-	"ichor.maesh.dev/internal/machineconfig/talosrelease"
+	"ichor.maesh.dev/talos/machineconfig/talosrelease"
 )
 
 // WouldLogChange reports whether a machine may write a config to its log if it gets it in try mode,

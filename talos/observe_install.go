@@ -6,7 +6,7 @@ import (
 
 	runtimeres "github.com/siderolabs/talos/pkg/machinery/resources/runtime"
 
-	"ichor.maesh.dev/internal/machineconfig/installation/imagename"
+	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 )
 
 // UnattendedInstall is the state of a first install by an UnattendedInstallConfig, on Talos 1.14 and

@@ -9,9 +9,9 @@ import (
 	"github.com/cosi-project/runtime/pkg/resource"
 	runtimeres "github.com/siderolabs/talos/pkg/machinery/resources/runtime"
 
-	"ichor.maesh.dev/internal/machineconfig/kernelsettings"
-	"ichor.maesh.dev/internal/machineconfig/talosrelease"
-	"ichor.maesh.dev/internal/rule/fact"
+	"ichor.maesh.dev/internal/helper/fact"
+	"ichor.maesh.dev/talos/machineconfig/kernelsettings"
+	"ichor.maesh.dev/talos/machineconfig/talosrelease"
 )
 
 // A setting that has failed is read in every observation for kernelRetry, as Talos retries it, and

@@ -9,7 +9,7 @@ import (
 
 	"github.com/siderolabs/talos/pkg/machinery/resources/block"
 
-	"ichor.maesh.dev/internal/machineconfig/diskkeys"
+	"ichor.maesh.dev/talos/machineconfig/diskkeys"
 )
 
 // OpenedVolume is what Talos reports about the keys of an encrypted volume. It synchronizes them

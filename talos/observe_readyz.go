@@ -19,8 +19,8 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config"
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 
+	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/internal/network/nodeproxy"
-	"ichor.maesh.dev/internal/rule/fact"
 )
 
 // Readyz is the result of asking one control plane's API server for /readyz.

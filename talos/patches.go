@@ -13,11 +13,11 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"ichor.maesh.dev/internal/file/userfile"
-	"ichor.maesh.dev/internal/machineconfig/schematic"
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/internal/yaml/yamllimit"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/schema/schematic"
 )
 
 // maxPatch bounds one patch file.

@@ -10,8 +10,8 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/types/network"
 	"go.yaml.in/yaml/v4"
 
-	"ichor.maesh.dev/internal/machineconfig/schematic"
-	"ichor.maesh.dev/internal/machineconfig/talosrelease"
+	"ichor.maesh.dev/schema/schematic"
+	"ichor.maesh.dev/talos/machineconfig/talosrelease"
 )
 
 // Talos's validator describes the merged config, often by a generated field that the user never

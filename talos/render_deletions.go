@@ -12,9 +12,9 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
 	"github.com/siderolabs/talos/pkg/machinery/config/configpatcher"
 
-	"ichor.maesh.dev/internal/machineconfig/moves"
-	"ichor.maesh.dev/internal/machineconfig/talosrelease"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/talos/machineconfig/moves"
+	"ichor.maesh.dev/talos/machineconfig/talosrelease"
 )
 
 // merge applies a patch as Talos does. It also accepts the deletion of a default that a field of the

@@ -9,9 +9,9 @@ import (
 	runtimeconfig "github.com/siderolabs/talos/pkg/machinery/config/types/runtime"
 	"github.com/siderolabs/talos/pkg/machinery/config/types/v1alpha1"
 
-	"ichor.maesh.dev/internal/machineconfig/installs"
-	"ichor.maesh.dev/internal/machineconfig/meaning"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/talos/machineconfig/installs"
+	"ichor.maesh.dev/talos/machineconfig/meaning"
 )
 
 // target is the system that Git declares for the machine, before patches.

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"ichor.maesh.dev/internal/machineconfig/moves"
-	"ichor.maesh.dev/internal/machineconfig/talosrelease"
+	"ichor.maesh.dev/talos/machineconfig/moves"
+	"ichor.maesh.dev/talos/machineconfig/talosrelease"
 )
 
 // oldStyle returns an error for the first field that causes one of the conflicts, or nil.

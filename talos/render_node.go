@@ -8,8 +8,8 @@ import (
 
 	"github.com/siderolabs/talos/pkg/machinery/labels"
 
-	"ichor.maesh.dev/internal/machineconfig/noderestriction"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/talos/machineconfig/noderestriction"
 )
 
 // declareNode adds the labels and taints that Talos is permitted to set on the machine's Node.

@@ -14,8 +14,8 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/types/v1alpha1"
 	"go.yaml.in/yaml/v4"
 
-	"ichor.maesh.dev/internal/machineconfig/moves"
-	"ichor.maesh.dev/internal/machineconfig/talosrelease"
+	"ichor.maesh.dev/talos/machineconfig/moves"
+	"ichor.maesh.dev/talos/machineconfig/talosrelease"
 )
 
 // conflicts returns the kinds of the documents whose settings are also in the v1alpha1 document.

@@ -9,8 +9,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/testing/cputime"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/test/support/cputime"
 )
 
 func testCluster() *schema.TalosCluster {

@@ -6,7 +6,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"ichor.maesh.dev/internal/machineconfig/kernelsettings"
+	"ichor.maesh.dev/talos/machineconfig/kernelsettings"
 )
 
 // maxKernelValue bounds the content of a file in /proc/sys or /sys, in bytes.

@@ -20,8 +20,8 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/emptypb"
 
+	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/internal/helper/xslices"
-	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/schema"
 )
 

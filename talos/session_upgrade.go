@@ -12,7 +12,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"ichor.maesh.dev/internal/machineconfig/talosrelease"
+	"ichor.maesh.dev/talos/machineconfig/talosrelease"
 )
 
 // ImageStore is a namespace of the machine's on-disk containerd.

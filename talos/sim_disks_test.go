@@ -7,8 +7,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/testing/talossim"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/test/talossim"
 )
 
 func TestSim_WipeDevices(t *testing.T) {

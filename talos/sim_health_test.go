@@ -7,9 +7,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/rule/fact"
-	"ichor.maesh.dev/internal/testing/talossim"
+	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/test/talossim"
 )
 
 // An API server that never starts leaves the kubelet unable to authorize Talos, so there is no pod status.

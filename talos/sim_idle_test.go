@@ -9,8 +9,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/testing/talossim"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/test/talossim"
 )
 
 // Every idle pass observes every machine, so a fact that cannot change during a boot must be cached.

@@ -8,12 +8,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/machineconfig/schematic"
-	"ichor.maesh.dev/internal/rule/fact"
-	"ichor.maesh.dev/internal/testing/talossim"
-	"ichor.maesh.dev/internal/testing/talossim/world"
+	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/schema/schematic"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/test/talossim"
+	"ichor.maesh.dev/test/talossim/world"
 )
 
 func TestInstall_TakesThePlatformFromTheImage(t *testing.T) {

@@ -8,8 +8,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/testing/talossim/world"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/test/talossim/world"
 )
 
 func TestPullImage_LongNameLeavesTheCauseWhole(t *testing.T) {

@@ -10,10 +10,10 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"ichor.maesh.dev/internal/testing/fleettest"
-	"ichor.maesh.dev/internal/testing/talossim"
-	"ichor.maesh.dev/internal/testing/uplink"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/test/support/fleettest"
+	"ichor.maesh.dev/test/support/uplink"
+	"ichor.maesh.dev/test/talossim"
 )
 
 func TestCheckTimeServers_NeedsOneAnswer(t *testing.T) {

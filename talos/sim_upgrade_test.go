@@ -20,11 +20,11 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 
-	"ichor.maesh.dev/internal/rule/fact"
-	"ichor.maesh.dev/internal/testing/talossim"
-	"ichor.maesh.dev/internal/testing/talossim/safety"
-	"ichor.maesh.dev/internal/testing/talossim/world"
+	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/test/talossim"
+	"ichor.maesh.dev/test/talossim/safety"
+	"ichor.maesh.dev/test/talossim/world"
 )
 
 const installer = "example.com/installer"

@@ -14,9 +14,9 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/types/v1alpha1"
 	"go.yaml.in/yaml/v4"
 
-	"ichor.maesh.dev/internal/machineconfig/schematic"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/internal/yaml/yamlnode"
+	"ichor.maesh.dev/schema/schematic"
 )
 
 // unknownKeys is how the loader begins its list of fields that a document has and Talos doesn't know.

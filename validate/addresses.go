@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"slices"
 
-	"ichor.maesh.dev/internal/machineconfig/transition"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/transition"
 )
 
 const dangerAddress = "endpoint-address"

@@ -9,8 +9,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/testing/cputime"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/test/support/cputime"
 )
 
 const clusterYAML = `apiVersion: ichor.maesh.dev/v1alpha1

@@ -9,13 +9,13 @@ import (
 	"sync"
 
 	"ichor.maesh.dev/internal/helper/xslices"
-	"ichor.maesh.dev/internal/secret/bundles"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/bundles"
 
-	"ichor.maesh.dev/internal/machineconfig/schematic"
+	"ichor.maesh.dev/schema/schematic"
 )
 
 // RuleConfig reports a machine whose Talos config cannot be rendered from its spec and patches.

@@ -12,8 +12,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/machineconfig/talosrelease"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/talos/machineconfig/talosrelease"
 )
 
 // examples are changes that each break one rule; docs/rules.md shows what is said about them.

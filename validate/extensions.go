@@ -5,9 +5,9 @@ import (
 	"slices"
 	"strings"
 
-	"ichor.maesh.dev/internal/machineconfig/installs"
-	"ichor.maesh.dev/internal/machineconfig/schematic"
-	"ichor.maesh.dev/internal/machineconfig/talosrelease"
+	"ichor.maesh.dev/schema/schematic"
+	"ichor.maesh.dev/talos/machineconfig/installs"
+	"ichor.maesh.dev/talos/machineconfig/talosrelease"
 )
 
 const ruleExtensionConfig = "extension-config"

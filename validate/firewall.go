@@ -3,8 +3,8 @@ package validate
 import (
 	"cmp"
 
-	"ichor.maesh.dev/internal/machineconfig/ingress"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/talos/machineconfig/ingress"
 )
 
 // RuleFirewall is the rule of a closed port. The agent applies it to each machine, and not to a commit.

@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"slices"
 
-	"ichor.maesh.dev/internal/machineconfig/ingress"
-	"ichor.maesh.dev/internal/machineconfig/transition"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/ingress"
+	"ichor.maesh.dev/talos/machineconfig/transition"
 )
 
 // refusal says whether the agent refuses a closed port. A higher value is worse.

@@ -3,9 +3,9 @@ package validate
 import (
 	"slices"
 
-	"ichor.maesh.dev/internal/machineconfig/ingress"
-	"ichor.maesh.dev/internal/machineconfig/transition"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/talos/machineconfig/ingress"
+	"ichor.maesh.dev/talos/machineconfig/transition"
 )
 
 const ruleEtcdJoin = "etcd-join"

@@ -4,10 +4,10 @@ import (
 	"net/netip"
 	"slices"
 
-	"ichor.maesh.dev/internal/machineconfig/addressing"
-	"ichor.maesh.dev/internal/machineconfig/ingress"
-	"ichor.maesh.dev/internal/machineconfig/installation/imagename"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/talos/machineconfig/addressing"
+	"ichor.maesh.dev/talos/machineconfig/ingress"
+	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 )
 
 // endpointTrust says whether the endpoints of a cluster can stand for its machines' addresses from DHCP.

@@ -12,8 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/internal/secret/sealed"
-	"ichor.maesh.dev/internal/testing/fleettest"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/test/support/fleettest"
 	"ichor.maesh.dev/validate"
 )
 

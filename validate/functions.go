@@ -12,9 +12,9 @@ import (
 	"github.com/robfig/cron/v3"
 
 	"ichor.maesh.dev/internal/helper/xslices"
-	"ichor.maesh.dev/internal/rule/controlplanes"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/validate/controlplanes"
 )
 
 // library declares the functions of rules, beside CEL's own and the extensions. docs/fields.md#policy describes each.

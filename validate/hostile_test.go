@@ -8,8 +8,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/testing/tier"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/test/support/tier"
 )
 
 // chained binds each of n names to an expression of the one before it.

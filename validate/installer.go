@@ -6,10 +6,10 @@ import (
 	"slices"
 	"strings"
 
-	"ichor.maesh.dev/internal/machineconfig/installation"
-	"ichor.maesh.dev/internal/machineconfig/installation/imagename"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/installation"
+	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 )
 
 // ruleInstaller only warns, because it cannot see the machines. The agent holds a harmful install.

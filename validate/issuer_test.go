@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/testing/fleettest"
+	"ichor.maesh.dev/test/support/fleettest"
 	"ichor.maesh.dev/validate"
 )
 

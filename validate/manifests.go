@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"slices"
 
-	"ichor.maesh.dev/internal/fleet/initialmanifest"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/schema/initialmanifest"
 )
 
 const ruleInitialManifests = "initial-manifests"

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/testing/cputime"
+	"ichor.maesh.dev/test/support/cputime"
 )
 
 const (

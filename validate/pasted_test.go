@@ -11,8 +11,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/testing/fleettest"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/test/support/fleettest"
 	"ichor.maesh.dev/validate"
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/api/machine"
 	"github.com/siderolabs/talos/pkg/machinery/compatibility"
 
-	"ichor.maesh.dev/internal/machineconfig/talosrelease"
+	"ichor.maesh.dev/talos/machineconfig/talosrelease"
 )
 
 // releases are the releases of Talos that this program knows, oldest first, and the releases of Kubernetes that each takes.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/testing/cputime"
+	"ichor.maesh.dev/test/support/cputime"
 )
 
 // BenchmarkRenderConfigs reads, judges and renders a fleet: 10,000 machines that differ in name and address only, and 100

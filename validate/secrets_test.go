@@ -14,9 +14,9 @@ import (
 	"filippo.io/age"
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/testing/cputime"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/test/support/cputime"
 	"ichor.maesh.dev/validate"
 )
 

@@ -5,18 +5,18 @@ import (
 	"slices"
 	"strings"
 
-	"ichor.maesh.dev/internal/machineconfig/meaning"
-	"ichor.maesh.dev/internal/machineconfig/talosrelease"
-	"ichor.maesh.dev/internal/machineconfig/transition"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/meaning"
+	"ichor.maesh.dev/talos/machineconfig/talosrelease"
+	"ichor.maesh.dev/talos/machineconfig/transition"
 )
 
 const ruleUpgradeOrder = "upgrade-order"
 
 // upgradeOrder finds a config change that does not arrive with the image that the same commit declares.
-// The agent decides that order in reconcile/internal/engine/upgrade.
+// The agent decides that order in reconcile/engine/upgrade.
 func upgradeOrder(old, proposed *schema.TalosCluster, from, to *talos.Settings) []transition.Danger {
 	if from.Images.Installer == to.Images.Installer {
 		return nil

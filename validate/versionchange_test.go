@@ -7,8 +7,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/machineconfig/talosrelease"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/talos/machineconfig/talosrelease"
 )
 
 func TestCheck_UpgradeRules(t *testing.T) {

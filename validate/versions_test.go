@@ -7,8 +7,8 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/compatibility"
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/machineconfig/talosrelease"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/talos/machineconfig/talosrelease"
 )
 
 // untested is the first version of the Talos release that follows the supported ones.

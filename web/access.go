@@ -13,8 +13,8 @@ import (
 
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/internal/text/printable"
-	"ichor.maesh.dev/internal/ui"
 	"ichor.maesh.dev/web/internal/login"
+	"ichor.maesh.dev/web/ui"
 )
 
 // Paths that need no token: whoever asks for them has none.

@@ -9,8 +9,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/testing/tier"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/test/support/tier"
 )
 
 // busyMetrics returns a scrape in which every panel of the dashboard has something to show.

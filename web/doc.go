@@ -6,6 +6,6 @@
 // waits for its state backend.
 //
 // Authorization is in access.go, token reloading in secretfile.go, the webhook in hook.go, status
-// sources in status.go and stored.go, and metrics in metrics.go. The pages are in internal/ui.
+// sources in status.go and stored.go, and metrics in metrics.go. The pages are in web/ui.
 // See docs/monitoring.md for the operator's guide.
 package web

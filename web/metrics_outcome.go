@@ -1,7 +1,7 @@
 package web
 
 import (
-	"ichor.maesh.dev/internal/problem/reason"
+	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile"
 )

@@ -5,8 +5,8 @@ import (
 	"net/http"
 	"strings"
 
-	"ichor.maesh.dev/internal/ui"
 	"ichor.maesh.dev/web/internal/login"
+	"ichor.maesh.dev/web/ui"
 )
 
 // OIDC lets users sign in with an OpenID Connect provider. The zero value turns that off.

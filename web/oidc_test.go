@@ -15,9 +15,9 @@ import (
 	"github.com/oauth2-proxy/mockoidc"
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/testing/browser"
-	"ichor.maesh.dev/internal/testing/keptport"
-	"ichor.maesh.dev/internal/testing/tier"
+	"ichor.maesh.dev/test/support/browser"
+	"ichor.maesh.dev/test/support/keptport"
+	"ichor.maesh.dev/test/support/tier"
 )
 
 // loginBench is an agent's server with a provider, both on loopback.

@@ -4,8 +4,8 @@ import (
 	"context"
 	"errors"
 
-	"ichor.maesh.dev/internal/ui"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/web/ui"
 )
 
 // site returns the read-only pages.

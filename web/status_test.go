@@ -14,7 +14,7 @@ import (
 
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/statefile/storetest"
+	"ichor.maesh.dev/test/support/storetest"
 )
 
 func sealer(t testing.TB) *statefile.Sealer {

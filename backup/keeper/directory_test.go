@@ -17,13 +17,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/backup/clustercopy"
 	"ichor.maesh.dev/backup/keeper"
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/internal/secret/sealed"
-	"ichor.maesh.dev/internal/snapshot/clustercopy"
-	"ichor.maesh.dev/internal/testing/fleettest"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/test/support/fleettest"
 )
 
 // volume is a backup root that is full while it has room snapshots or more.

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/backup/clustercopy"
 	"ichor.maesh.dev/internal/secret/sealed"
-	"ichor.maesh.dev/internal/snapshot/clustercopy"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"ichor.maesh.dev/backup"
-	"ichor.maesh.dev/internal/snapshot/clustercopy"
+	"ichor.maesh.dev/backup/clustercopy"
 )
 
 // lineage is how the applied commit relates to the one that a destination has recorded.

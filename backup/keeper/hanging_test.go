@@ -19,13 +19,13 @@ import (
 	"ichor.maesh.dev/backup/keeper"
 	"ichor.maesh.dev/backup/keyspace"
 	"ichor.maesh.dev/internal/secret/scrub"
-	"ichor.maesh.dev/internal/testing/etcdfile"
-	"ichor.maesh.dev/internal/testing/fleettest"
-	"ichor.maesh.dev/internal/testing/s3gateway"
-	"ichor.maesh.dev/internal/testing/tier"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/statefile/storetest"
+	"ichor.maesh.dev/test/support/etcdfile"
+	"ichor.maesh.dev/test/support/fleettest"
+	"ichor.maesh.dev/test/support/s3gateway"
+	"ichor.maesh.dev/test/support/storetest"
+	"ichor.maesh.dev/test/support/tier"
 )
 
 func TestMain(m *testing.M) {

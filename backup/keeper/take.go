@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/backup/survivor"
 	"ichor.maesh.dev/internal/helper/xslices"
-	"ichor.maesh.dev/internal/snapshot/survivor"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )

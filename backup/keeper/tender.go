@@ -12,7 +12,7 @@ import (
 	"k8s.io/utils/clock"
 
 	"ichor.maesh.dev/backup"
-	"ichor.maesh.dev/internal/problem/reason"
+	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )

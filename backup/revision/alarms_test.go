@@ -10,8 +10,8 @@ import (
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/backup/keyspace"
 	"ichor.maesh.dev/backup/revision"
-	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/test/model"
 )
 
 func TestPrepare_ClearsAlarms(t *testing.T) {

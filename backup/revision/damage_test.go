@@ -15,7 +15,7 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/backup/revision"
-	"ichor.maesh.dev/internal/testing/etcdfile"
+	"ichor.maesh.dev/test/support/etcdfile"
 )
 
 // whole is a snapshot of an etcd that never ran, of some 2000 keys.

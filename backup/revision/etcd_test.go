@@ -17,8 +17,8 @@ import (
 	"go.uber.org/zap"
 
 	"ichor.maesh.dev/backup/revision"
-	"ichor.maesh.dev/internal/testing/keptport"
-	"ichor.maesh.dev/internal/testing/tier"
+	"ichor.maesh.dev/test/support/keptport"
+	"ichor.maesh.dev/test/support/tier"
 )
 
 func TestMain(m *testing.M) {

@@ -11,7 +11,7 @@ import (
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/backup/internal/childprocess"
 	"ichor.maesh.dev/backup/keyspace"
-	"ichor.maesh.dev/internal/rule/storage"
+	"ichor.maesh.dev/kube/storage"
 )
 
 // room is what the two files of a rewriting take on disk beside their size, in bytes.

@@ -12,7 +12,7 @@ import (
 	"go.etcd.io/etcd/server/v3/storage/mvcc"
 	"go.etcd.io/etcd/server/v3/storage/schema"
 
-	"ichor.maesh.dev/internal/rule/storage"
+	"ichor.maesh.dev/kube/storage"
 )
 
 // maxInventory bounds the inventory's share of the child's answer, in bytes.

@@ -14,9 +14,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/testing/s3gateway"
-	"ichor.maesh.dev/internal/testing/s3quirks"
-	"ichor.maesh.dev/internal/testing/tier"
+	"ichor.maesh.dev/test/support/s3gateway"
+	"ichor.maesh.dev/test/support/s3quirks"
+	"ichor.maesh.dev/test/support/tier"
 )
 
 func TestAgentStart_OutlastsFailedRequests(t *testing.T) {

@@ -19,8 +19,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"k8s.io/utils/clock"
 
-	"ichor.maesh.dev/internal/testing/tier"
 	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/test/support/tier"
 )
 
 // lockedLog is a log that can be read while it is written.

@@ -27,11 +27,11 @@ import (
 	clocktesting "k8s.io/utils/clock/testing"
 
 	"ichor.maesh.dev/backup"
-	"ichor.maesh.dev/internal/testing/keptport"
-	"ichor.maesh.dev/internal/testing/s3gateway"
-	"ichor.maesh.dev/internal/testing/tier"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/test/support/keptport"
+	"ichor.maesh.dev/test/support/s3gateway"
+	"ichor.maesh.dev/test/support/tier"
 )
 
 // site is a bucket with two snapshots of one cluster in it, newest last, and the bundle that opens them.

@@ -17,10 +17,10 @@ import (
 	testclock "k8s.io/utils/clock/testing"
 
 	"ichor.maesh.dev/backup"
-	"ichor.maesh.dev/internal/testing/etcdfile"
-	"ichor.maesh.dev/internal/testing/s3gateway"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/test/support/etcdfile"
+	"ichor.maesh.dev/test/support/s3gateway"
 )
 
 // The keys of the tests' S3 server. A command that prints one of them fails its test.

@@ -15,10 +15,10 @@ import (
 	"golang.org/x/crypto/nacl/secretbox"
 
 	"ichor.maesh.dev/backup"
-	"ichor.maesh.dev/internal/testing/model"
-	"ichor.maesh.dev/internal/testing/s3gateway"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/test/model"
+	"ichor.maesh.dev/test/support/s3gateway"
 )
 
 func encryptionKey(t *testing.T, bundle *talos.Bundle) []byte {

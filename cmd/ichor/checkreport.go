@@ -6,8 +6,8 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/agent/notify"
 	"ichor.maesh.dev/cmd/ichor/internal/operate/preflight"
-	"ichor.maesh.dev/internal/problem/notice"
 	"ichor.maesh.dev/internal/secret/scrub"
+	"ichor.maesh.dev/problem/notice"
 )
 
 // checkReporting checks the forge, the heartbeat file and the receivers, if they are configured.

@@ -13,7 +13,7 @@ import (
 	"k8s.io/utils/clock"
 
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/change"
-	"ichor.maesh.dev/internal/testing/gittest"
+	"ichor.maesh.dev/test/support/gittest"
 )
 
 const ciCluster = `apiVersion: ichor.maesh.dev/v1alpha1

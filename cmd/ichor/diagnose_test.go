@@ -23,10 +23,10 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/access"
 	"ichor.maesh.dev/cmd/ichor/internal/operate/diagnose"
-	"ichor.maesh.dev/internal/testing/fleettest"
-	"ichor.maesh.dev/internal/testing/talossim"
-	"ichor.maesh.dev/internal/testing/tier"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/test/support/fleettest"
+	"ichor.maesh.dev/test/support/tier"
+	"ichor.maesh.dev/test/talossim"
 )
 
 const diagnosisCanary = "canary-7f3a9c1e5b"

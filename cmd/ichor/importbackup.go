@@ -11,11 +11,11 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"ichor.maesh.dev/backup/clustercopy"
 	"ichor.maesh.dev/cmd/ichor/internal/author/fleetdir"
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/snapshots"
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/userconfig"
 	"ichor.maesh.dev/internal/helper/xslices"
-	"ichor.maesh.dev/internal/snapshot/clustercopy"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/statefile"
 )

@@ -10,8 +10,8 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/backup/clustercopy"
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/snapshots"
-	"ichor.maesh.dev/internal/snapshot/clustercopy"
 	"ichor.maesh.dev/statefile"
 )
 

@@ -7,10 +7,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/internal/helper/xslices"
-	"ichor.maesh.dev/internal/machineconfig/talosrelease"
-	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/talosrelease"
 )
 
 func TestInit_FollowsTheBootedVersion(t *testing.T) {

@@ -11,8 +11,8 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"ichor.maesh.dev/internal/testing/talossim"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/test/talossim"
 )
 
 // machines is a command for scripts: `machines N FIRST [SCHEMATIC]` starts simulated control planes in maintenance mode at FIRST and the

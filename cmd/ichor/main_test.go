@@ -10,9 +10,9 @@ import (
 
 	"ichor.maesh.dev/backup/drill"
 	"ichor.maesh.dev/backup/revision"
-	"ichor.maesh.dev/internal/testing/cienv"
-	"ichor.maesh.dev/internal/testing/s3gateway"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/test/support/cienv"
+	"ichor.maesh.dev/test/support/s3gateway"
 	"ichor.maesh.dev/validate"
 )
 

@@ -10,9 +10,9 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/author/manifests"
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/localpath"
-	"ichor.maesh.dev/internal/fleet/initialmanifest"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/schema/initialmanifest"
 )
 
 type manifestsFlags struct {

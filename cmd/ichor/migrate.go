@@ -6,9 +6,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"ichor.maesh.dev/cmd/ichor/internal/author/migrate"
-	"ichor.maesh.dev/internal/machineconfig/moves"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/reconcile/setup"
+	"ichor.maesh.dev/talos/machineconfig/moves"
 )
 
 type migrateFlags struct {

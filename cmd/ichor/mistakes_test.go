@@ -18,7 +18,7 @@ import (
 	"golang.org/x/tools/txtar"
 	testingclock "k8s.io/utils/clock/testing"
 
-	"ichor.maesh.dev/internal/testing/tier"
+	"ichor.maesh.dev/test/support/tier"
 	"ichor.maesh.dev/validate"
 )
 

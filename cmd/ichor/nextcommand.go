@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/locate"
-	"ichor.maesh.dev/internal/problem/remedy"
+	"ichor.maesh.dev/problem/remedy"
 )
 
 // typedFlags returns the values on the command line that say where the fleet, its state and its keys are.

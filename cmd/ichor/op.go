@@ -7,9 +7,9 @@ import (
 	"regexp"
 	"time"
 
-	"ichor.maesh.dev/internal/problem/reason"
 	"ichor.maesh.dev/internal/text/duration"
 	"ichor.maesh.dev/operation"
+	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/schema"
 )
 

@@ -8,8 +8,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/testing/soak"
 	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/test/soak"
 )
 
 func TestWhyUnfinished(t *testing.T) {

@@ -14,8 +14,8 @@ import (
 	"k8s.io/utils/clock"
 
 	"ichor.maesh.dev/internal/secret/scrub"
-	"ichor.maesh.dev/internal/testing/tier"
 	"ichor.maesh.dev/reconcile/plan"
+	"ichor.maesh.dev/test/support/tier"
 )
 
 func TestPlanComment_InGitHubActions(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"ichor.maesh.dev/internal/testing/shown"
+	"ichor.maesh.dev/test/support/shown"
 )
 
 // blocks matches a fenced block, with its language and content, or an indented one.

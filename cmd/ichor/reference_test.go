@@ -16,7 +16,7 @@ import (
 	"github.com/spf13/pflag"
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/text/spelling"
+	"ichor.maesh.dev/problem/spelling"
 	"ichor.maesh.dev/schema"
 )
 

@@ -20,8 +20,8 @@ import (
 	"k8s.io/utils/clock"
 
 	"ichor.maesh.dev/internal/helper/xslices"
-	"ichor.maesh.dev/internal/problem/reason"
-	"ichor.maesh.dev/internal/problem/remedy"
+	"ichor.maesh.dev/problem/reason"
+	"ichor.maesh.dev/problem/remedy"
 )
 
 // remedyPart matches a quoted command, or else a flag outside of quotes.
@@ -70,7 +70,7 @@ func TestRemedies_NameRealCommands(t *testing.T) {
 // inspectProduct visits the source of the product, without its tests and tools.
 func inspectProduct(t *testing.T, visit func(file string, node ast.Node)) {
 	require.NoError(t, fs.WalkDir(os.DirFS("../.."), ".", func(name string, entry fs.DirEntry, err error) error {
-		if slices.Contains([]string{".git", "bin", "test", "internal/testing", "internal/dev"}, name) && entry.IsDir() {
+		if slices.Contains([]string{".git", "bin", "test", "test/support", "test/tools"}, name) && entry.IsDir() {
 			return fs.SkipDir
 		}
 		if err != nil || !strings.HasSuffix(name, ".go") || strings.HasSuffix(name, "_test.go") {

@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"ichor.maesh.dev/cmd/ichor/internal/operate/disaster"
-	"ichor.maesh.dev/internal/problem/failure"
-	"ichor.maesh.dev/internal/problem/remedy"
+	"ichor.maesh.dev/internal/helper/failure"
+	"ichor.maesh.dev/problem/remedy"
 )
 
 // restoreFlags are the command line of restore.

@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/backup"
-	"ichor.maesh.dev/internal/testing/s3quirks"
+	"ichor.maesh.dev/test/support/s3quirks"
 )
 
 func TestLong_RecoverCluster_LimitedBuckets(t *testing.T) {

@@ -19,15 +19,15 @@ import (
 	"go.uber.org/zap"
 	"k8s.io/utils/clock"
 
-	"ichor.maesh.dev/internal/rule/fact"
+	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/internal/secret/sealed"
-	"ichor.maesh.dev/internal/testing/etcdfile"
-	"ichor.maesh.dev/internal/testing/s3gateway"
-	"ichor.maesh.dev/internal/testing/talossim"
-	"ichor.maesh.dev/internal/testing/tier"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/test/support/etcdfile"
+	"ichor.maesh.dev/test/support/s3gateway"
+	"ichor.maesh.dev/test/support/tier"
+	"ichor.maesh.dev/test/talossim"
 )
 
 // restoreBench is a fleet of simulated control planes in maintenance mode, its repository, and a bucket.

@@ -10,10 +10,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/backup"
-	"ichor.maesh.dev/internal/testing/fleettest"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/test/support/fleettest"
 )
 
 // place opens the bucket of the bench, and the folder of its state, with the cluster's keys.

@@ -18,12 +18,12 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/internal/secret/scrub"
-	"ichor.maesh.dev/internal/testing/gittest"
-	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/test/model"
+	"ichor.maesh.dev/test/support/gittest"
 )
 
 func TestRecoverCluster_Plan(t *testing.T) {

@@ -10,9 +10,9 @@ import (
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/snapshots"
 	"ichor.maesh.dev/cmd/ichor/internal/operate/disaster"
-	"ichor.maesh.dev/internal/rule/storage"
 	"ichor.maesh.dev/internal/text/duration"
 	"ichor.maesh.dev/internal/text/plural"
+	"ichor.maesh.dev/kube/storage"
 	"ichor.maesh.dev/recovery"
 )
 

@@ -11,9 +11,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/secret/cainfo"
-	"ichor.maesh.dev/internal/testing/fleettest"
-	"ichor.maesh.dev/internal/testing/model"
+	"ichor.maesh.dev/talos/cainfo"
+	"ichor.maesh.dev/test/model"
+	"ichor.maesh.dev/test/support/fleettest"
 )
 
 func TestRecoverCluster_GuardsAgainstEarlierCAs(t *testing.T) {

@@ -14,8 +14,8 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/author/factory"
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/localpath"
-	"ichor.maesh.dev/internal/machineconfig/schematic"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/schema/schematic"
 )
 
 func (a *app) schematicCommand() *cobra.Command {

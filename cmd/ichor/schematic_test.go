@@ -14,10 +14,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/machineconfig/schematic"
-	"ichor.maesh.dev/internal/testing/fleettest"
-	"ichor.maesh.dev/internal/testing/tier"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/schema/schematic"
+	"ichor.maesh.dev/test/support/fleettest"
+	"ichor.maesh.dev/test/support/tier"
 )
 
 func TestSchematicPush(t *testing.T) {

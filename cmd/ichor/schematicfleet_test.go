@@ -10,8 +10,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/machineconfig/schematic"
-	"ichor.maesh.dev/internal/testing/tier"
+	"ichor.maesh.dev/schema/schematic"
+	"ichor.maesh.dev/test/support/tier"
 )
 
 // mockFactory marks v1.13.1 as broken. One that is old ignores the parameter broken.

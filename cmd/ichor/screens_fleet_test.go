@@ -13,8 +13,8 @@ import (
 	"github.com/stretchr/testify/require"
 	testingclock "k8s.io/utils/clock/testing"
 
-	"ichor.maesh.dev/internal/testing/soak"
 	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/test/soak"
 )
 
 func TestScreens_FleetOfTen(t *testing.T) {

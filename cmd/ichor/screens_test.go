@@ -21,8 +21,8 @@ import (
 	testingclock "k8s.io/utils/clock/testing"
 
 	"ichor.maesh.dev/cmd/ichor/internal/screen"
-	"ichor.maesh.dev/internal/testing/soak"
 	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/test/soak"
 )
 
 var updateScreens = flag.Bool("update-screens", false, "rewrite testdata/screens")

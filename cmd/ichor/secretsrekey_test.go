@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/testing/agetest"
+	"ichor.maesh.dev/test/support/agetest"
 )
 
 func TestNothingIsSealedAnewWithoutAYes(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"ichor.maesh.dev/internal/text/spelling"
+	"ichor.maesh.dev/problem/spelling"
 	"ichor.maesh.dev/schema"
 )
 

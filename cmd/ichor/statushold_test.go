@@ -10,10 +10,10 @@ import (
 	"k8s.io/utils/clock"
 
 	"ichor.maesh.dev/cmd/ichor/internal/screen"
-	"ichor.maesh.dev/internal/problem/diag"
-	"ichor.maesh.dev/internal/testing/holdfixture"
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/test/support/holdfixture"
 )
 
 // holdScreen returns the status of five machines during a hold, as a terminal of 100 columns shows it.

@@ -5,8 +5,8 @@ import (
 	"io"
 
 	"ichor.maesh.dev/cmd/ichor/internal/operate/explain"
-	"ichor.maesh.dev/internal/problem/remedy"
 	"ichor.maesh.dev/internal/text/plural"
+	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile"
 )
 

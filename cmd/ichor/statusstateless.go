@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"strconv"
 
-	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/internal/secret/scrub"
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile"
 )

@@ -7,11 +7,11 @@ import (
 	"strings"
 	"time"
 
-	"ichor.maesh.dev/internal/problem/reason"
 	"ichor.maesh.dev/internal/text/bytesize"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/internal/text/stepname"
+	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile"
 )

@@ -6,8 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/ui"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/web/ui"
 )
 
 func TestUI_PrintsRealCommands(t *testing.T) {

@@ -15,8 +15,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"k8s.io/utils/clock"
 
-	"ichor.maesh.dev/internal/testing/fleettest"
-	"ichor.maesh.dev/internal/testing/tier"
+	"ichor.maesh.dev/test/support/fleettest"
+	"ichor.maesh.dev/test/support/tier"
 )
 
 var approvedAt = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)

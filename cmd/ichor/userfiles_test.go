@@ -25,13 +25,13 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/userconfig"
 	"ichor.maesh.dev/gitsource"
-	"ichor.maesh.dev/internal/fleet/initialmanifest"
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/internal/secret/sealed"
-	"ichor.maesh.dev/internal/testing/fleettest"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/schema/initialmanifest"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/test/support/fleettest"
 	"ichor.maesh.dev/validate"
 	"ichor.maesh.dev/web"
 )

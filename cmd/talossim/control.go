@@ -14,7 +14,7 @@ import (
 	"syscall"
 	"time"
 
-	"ichor.maesh.dev/internal/testing/talossim/world"
+	"ichor.maesh.dev/test/talossim/world"
 )
 
 // socketName is the unix socket in DIR through which `talossim ctl` speaks to `talossim up`.

@@ -13,8 +13,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"ichor.maesh.dev/internal/testing/talossim/apid"
 	"ichor.maesh.dev/internal/text/printable"
+	"ichor.maesh.dev/test/talossim/apid"
 )
 
 // actions are what can be done to a machine, with what it does.

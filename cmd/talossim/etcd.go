@@ -10,8 +10,8 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 
-	"ichor.maesh.dev/internal/testing/talossim"
 	"ichor.maesh.dev/internal/text/printable"
+	"ichor.maesh.dev/test/talossim"
 )
 
 // etcdLimit bounds one question to the etcd of one control plane.

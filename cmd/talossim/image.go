@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"ichor.maesh.dev/internal/testing/talossim/world"
+	"ichor.maesh.dev/test/talossim/world"
 )
 
 func newImage(dir *string) *cobra.Command {

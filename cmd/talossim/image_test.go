@@ -7,9 +7,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/machineconfig/talosrelease"
-	"ichor.maesh.dev/internal/testing/talossim"
-	"ichor.maesh.dev/internal/testing/talossim/world"
+	"ichor.maesh.dev/talos/machineconfig/talosrelease"
+	"ichor.maesh.dev/test/talossim"
+	"ichor.maesh.dev/test/talossim/world"
 )
 
 func TestCtlImage(t *testing.T) {

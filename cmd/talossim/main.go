@@ -1,4 +1,4 @@
-// Command talossim runs simulated Talos nodes on loopback addresses, as internal/testing/talossim makes them, and a real S3 server over
+// Command talossim runs simulated Talos nodes on loopback addresses, as test/talossim makes them, and a real S3 server over
 // a folder: enough to try Ichor on one machine. docs/dev/talossim.md says how.
 package main
 

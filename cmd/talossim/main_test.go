@@ -15,8 +15,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/testing/keptport"
-	"ichor.maesh.dev/internal/testing/talossim"
+	"ichor.maesh.dev/test/support/keptport"
+	"ichor.maesh.dev/test/talossim"
 )
 
 // program is talossim with its output; it runs until stop.

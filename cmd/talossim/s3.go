@@ -12,7 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"ichor.maesh.dev/internal/testing/s3gateway"
+	"ichor.maesh.dev/test/support/s3gateway"
 )
 
 // credentialsFile holds the keys of the S3 server's only account, beside its data.

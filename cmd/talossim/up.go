@@ -19,9 +19,9 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 	"github.com/spf13/cobra"
 
-	"ichor.maesh.dev/internal/testing/talossim"
-	"ichor.maesh.dev/internal/testing/talossim/machined"
-	"ichor.maesh.dev/internal/testing/talossim/world"
+	"ichor.maesh.dev/test/talossim"
+	"ichor.maesh.dev/test/talossim/machined"
+	"ichor.maesh.dev/test/talossim/world"
 )
 
 // consolePeriod is how often up looks whether a machine waits in maintenance mode.

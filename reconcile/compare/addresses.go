@@ -4,10 +4,10 @@ import (
 	"slices"
 	"strings"
 
-	"ichor.maesh.dev/internal/machineconfig/meaning"
-	"ichor.maesh.dev/internal/machineconfig/transition"
-	"ichor.maesh.dev/reconcile/internal/engine/core"
+	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/meaning"
+	"ichor.maesh.dev/talos/machineconfig/transition"
 )
 
 // addressSources start the names of the settings that can give a machine another address or link.

@@ -13,21 +13,21 @@ import (
 
 	"github.com/siderolabs/talos/pkg/machinery/config"
 
-	"ichor.maesh.dev/internal/machineconfig/installation/imagename"
-	"ichor.maesh.dev/internal/machineconfig/kernelsettings"
-	"ichor.maesh.dev/internal/machineconfig/meaning"
-	"ichor.maesh.dev/internal/machineconfig/transition"
-	"ichor.maesh.dev/internal/problem/diag"
-	"ichor.maesh.dev/internal/rule/fact"
+	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/internal/text/plural"
-	"ichor.maesh.dev/reconcile/internal/engine/core"
-	"ichor.maesh.dev/reconcile/internal/engine/effect"
-	"ichor.maesh.dev/reconcile/internal/engine/nodeaddress"
-	"ichor.maesh.dev/reconcile/internal/engine/upgrade"
+	"ichor.maesh.dev/problem/diag"
+	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/reconcile/engine/effect"
+	"ichor.maesh.dev/reconcile/engine/nodeaddress"
+	"ichor.maesh.dev/reconcile/engine/upgrade"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
+	"ichor.maesh.dev/talos/machineconfig/kernelsettings"
+	"ichor.maesh.dev/talos/machineconfig/meaning"
+	"ichor.maesh.dev/talos/machineconfig/transition"
 )
 
 // Comparer renders each machine's desired config and compares it with the observed ones. It caches

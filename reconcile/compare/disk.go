@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"strings"
 
-	"ichor.maesh.dev/internal/machineconfig/installdisk"
-	"ichor.maesh.dev/internal/problem/diag"
-	"ichor.maesh.dev/reconcile/internal/engine/core"
+	"ichor.maesh.dev/problem/diag"
+	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/installdisk"
 )
 
 // viewDisks adds what the first config would do to the disks of a machine in maintenance mode.

@@ -7,14 +7,14 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/internal/helper/xslices"
-	"ichor.maesh.dev/internal/machineconfig/addressing"
-	"ichor.maesh.dev/internal/machineconfig/ingress"
-	"ichor.maesh.dev/internal/machineconfig/transition"
-	"ichor.maesh.dev/reconcile/internal/engine/core"
-	"ichor.maesh.dev/reconcile/internal/engine/nodeaddress"
-	"ichor.maesh.dev/reconcile/internal/engine/trial"
+	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/reconcile/engine/nodeaddress"
+	"ichor.maesh.dev/reconcile/engine/trial"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos/machineconfig/addressing"
+	"ichor.maesh.dev/talos/machineconfig/ingress"
+	"ichor.maesh.dev/talos/machineconfig/transition"
 )
 
 // addFirewalls evaluates each machine's active and desired firewall against the addresses that the others use.

@@ -12,8 +12,8 @@ import (
 
 	"github.com/siderolabs/talos/pkg/machinery/config"
 
-	"ichor.maesh.dev/internal/machineconfig/meaning"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/meaning"
 )
 
 // settingsOf returns the digest of a rendered config without its versions, or "" if there is no config.

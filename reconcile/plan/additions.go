@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/reconcile"
-	"ichor.maesh.dev/reconcile/internal/engine/core"
-	"ichor.maesh.dev/reconcile/internal/engine/decide"
+	"ichor.maesh.dev/reconcile/decide"
+	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/talos"
 )
 

@@ -5,12 +5,12 @@ import (
 	"fmt"
 	"slices"
 
-	"ichor.maesh.dev/internal/fleet/initialmanifest"
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/reconcile"
-	"ichor.maesh.dev/reconcile/internal/engine/core"
+	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/schema/initialmanifest"
 )
 
 func (c *clusterPlan) hasStep(kind core.ActionKind) bool {

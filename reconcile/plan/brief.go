@@ -9,14 +9,14 @@ import (
 	"strings"
 	"time"
 
-	"ichor.maesh.dev/internal/machineconfig/installdisk"
-	"ichor.maesh.dev/internal/rule/fact"
+	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/reconcile"
-	"ichor.maesh.dev/reconcile/internal/engine/converge"
-	"ichor.maesh.dev/reconcile/internal/engine/core"
-	"ichor.maesh.dev/reconcile/internal/engine/forecast"
+	"ichor.maesh.dev/reconcile/engine/converge"
+	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/reconcile/forecast"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/installdisk"
 )
 
 // maxAlike is how many consecutive machines or waves with the same steps get a line each.

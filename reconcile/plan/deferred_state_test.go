@@ -6,7 +6,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/reconcile/internal/engine/effect"
+	"ichor.maesh.dev/reconcile/engine/effect"
 	"ichor.maesh.dev/statefile"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/reconcile"
-	"ichor.maesh.dev/reconcile/internal/engine/core"
+	"ichor.maesh.dev/reconcile/engine/core"
 )
 
 func TestStep_RevertOfStagedChangeIsNotANewConfig(t *testing.T) {

@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/reconcile"
-	"ichor.maesh.dev/reconcile/internal/engine/core"
-	"ichor.maesh.dev/reconcile/internal/engine/virtualip"
+	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/reconcile/engine/virtualip"
 	"ichor.maesh.dev/talos"
 )
 

@@ -8,10 +8,10 @@ import (
 
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/reconcile"
-	"ichor.maesh.dev/reconcile/internal/engine/core"
-	"ichor.maesh.dev/reconcile/internal/engine/forecast"
-	"ichor.maesh.dev/reconcile/internal/engine/trial"
-	"ichor.maesh.dev/reconcile/internal/healthgate"
+	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/reconcile/engine/trial"
+	"ichor.maesh.dev/reconcile/forecast"
+	"ichor.maesh.dev/reconcile/healthgate"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )

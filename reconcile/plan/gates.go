@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"ichor.maesh.dev/reconcile/internal/healthgate"
+	"ichor.maesh.dev/reconcile/healthgate"
 )
 
 // Gate is a health gate of a cluster.

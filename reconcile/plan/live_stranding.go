@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 
-	"ichor.maesh.dev/reconcile/internal/engine/core"
-	"ichor.maesh.dev/reconcile/internal/engine/steps"
-	"ichor.maesh.dev/reconcile/internal/engine/trial"
-	"ichor.maesh.dev/reconcile/internal/gate"
+	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/reconcile/engine/steps"
+	"ichor.maesh.dev/reconcile/engine/trial"
+	"ichor.maesh.dev/reconcile/gate"
 )
 
 // noteStranding predicts WouldStrandWorkloads, which the forecast cannot: its machines run no pods.

@@ -8,8 +8,8 @@ import (
 
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile"
-	"ichor.maesh.dev/reconcile/internal/engine/core"
-	"ichor.maesh.dev/reconcile/internal/engine/effect"
+	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/reconcile/engine/effect"
 	"ichor.maesh.dev/reconcile/internal/manifests"
 	"ichor.maesh.dev/talos"
 )

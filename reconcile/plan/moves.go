@@ -5,11 +5,11 @@ import (
 	"slices"
 	"strings"
 
-	"ichor.maesh.dev/internal/machineconfig/addressing"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/reconcile"
-	"ichor.maesh.dev/reconcile/internal/engine/core"
+	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/talos/machineconfig/addressing"
 )
 
 // noteMoves explains changes to a machine's address or hostname.

@@ -4,7 +4,7 @@ import (
 	"regexp"
 	"strings"
 
-	"ichor.maesh.dev/internal/problem/remedy"
+	"ichor.maesh.dev/problem/remedy"
 )
 
 // word matches a whole machine name, so that cp-1 is not found in cp-10.

@@ -6,14 +6,14 @@ import (
 	"slices"
 	"time"
 
-	"ichor.maesh.dev/internal/secret/bundles"
 	"ichor.maesh.dev/internal/text/duration"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/reconcile"
-	"ichor.maesh.dev/reconcile/internal/engine/upgrade"
-	"ichor.maesh.dev/reconcile/internal/report/status"
-	"ichor.maesh.dev/reconcile/internal/revisions"
+	"ichor.maesh.dev/reconcile/engine/upgrade"
+	"ichor.maesh.dev/reconcile/report/status"
+	"ichor.maesh.dev/reconcile/revisions"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/talos/bundles"
 )
 
 // upstream returns the cluster named in spec.rollout.after, or nil.

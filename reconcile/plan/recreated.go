@@ -5,9 +5,9 @@ import (
 	"slices"
 	"strings"
 
-	"ichor.maesh.dev/internal/machineconfig/installation"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/talos/machineconfig/installation"
 )
 
 // assumeRecovery lets the new control planes of an offline plan take over etcd, if they have replaced all

@@ -3,7 +3,7 @@ package plan
 import (
 	"time"
 
-	"ichor.maesh.dev/internal/rule/contract"
+	"ichor.maesh.dev/statefile/contract"
 	"ichor.maesh.dev/validate"
 )
 

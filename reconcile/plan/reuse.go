@@ -3,8 +3,8 @@ package plan
 import (
 	"time"
 
-	"ichor.maesh.dev/internal/rule/reuse"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/validate/reuse"
 )
 
 // hasSuccessor reports whether the base has the removal of a machine, and the change approves its name after that.

@@ -3,11 +3,11 @@ package plan
 import (
 	"maps"
 
-	"ichor.maesh.dev/internal/secret/bundles"
 	"ichor.maesh.dev/reconcile"
-	"ichor.maesh.dev/reconcile/internal/engine/core"
+	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/bundles"
 )
 
 // rotationBundles explains a change of CAs in Git, and returns the bundles to render both sides

@@ -5,10 +5,10 @@ import (
 	"slices"
 	"strings"
 
-	"ichor.maesh.dev/internal/machineconfig/meaning"
 	"ichor.maesh.dev/reconcile/compare"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/meaning"
 	"ichor.maesh.dev/validate"
 )
 

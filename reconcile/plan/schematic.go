@@ -4,13 +4,13 @@ import (
 	"slices"
 	"strings"
 
-	"ichor.maesh.dev/internal/machineconfig/installs"
-	"ichor.maesh.dev/internal/machineconfig/schematic"
-	"ichor.maesh.dev/internal/rule/fact"
+	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/reconcile"
-	"ichor.maesh.dev/reconcile/internal/report/settingtext"
+	"ichor.maesh.dev/reconcile/report/settingtext"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/schema/schematic"
+	"ichor.maesh.dev/talos/machineconfig/installs"
 )
 
 // schematicChanges describes what a machine's new image adds and removes. It is empty unless the

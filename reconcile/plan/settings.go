@@ -10,15 +10,15 @@ import (
 
 	"github.com/siderolabs/talos/pkg/machinery/config"
 
-	"ichor.maesh.dev/internal/machineconfig/meaning"
-	"ichor.maesh.dev/internal/machineconfig/transition"
 	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/meaning"
+	"ichor.maesh.dev/talos/machineconfig/transition"
 
 	"ichor.maesh.dev/internal/helper/xslices"
 
 	"ichor.maesh.dev/reconcile"
-	"ichor.maesh.dev/reconcile/internal/report/settingtext"
+	"ichor.maesh.dev/reconcile/report/settingtext"
 )
 
 // maxSettings bounds the settings that are listed for a group of machines. The diff has all.

@@ -5,11 +5,11 @@ import (
 	"time"
 
 	"ichor.maesh.dev/internal/network/nodeproxy"
-	"ichor.maesh.dev/internal/rule/storage"
-	"ichor.maesh.dev/internal/rule/storage/live"
+	"ichor.maesh.dev/kube/storage"
+	"ichor.maesh.dev/kube/storage/live"
 	"ichor.maesh.dev/reconcile"
-	"ichor.maesh.dev/reconcile/internal/engine/core"
-	"ichor.maesh.dev/reconcile/internal/gate"
+	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/reconcile/gate"
 )
 
 // StorageInventory reads where a cluster keeps data on its machines. open connects to one of the

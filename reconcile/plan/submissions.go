@@ -6,13 +6,13 @@ import (
 	"fmt"
 	"slices"
 
-	"ichor.maesh.dev/internal/rule/contract"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile"
-	"ichor.maesh.dev/reconcile/internal/engine/core"
-	"ichor.maesh.dev/reconcile/internal/engine/ops"
+	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/reconcile/engine/ops"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/contract"
 )
 
 // Submissions is what a live plan needs, besides Git and the state, to forecast operations.

@@ -10,16 +10,16 @@ import (
 
 	"k8s.io/utils/clock"
 
+	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/internal/helper/sleep"
-	"ichor.maesh.dev/internal/rule/contract"
-	"ichor.maesh.dev/internal/rule/fact"
 	"ichor.maesh.dev/reconcile"
-	"ichor.maesh.dev/reconcile/internal/engine/admit"
-	"ichor.maesh.dev/reconcile/internal/engine/core"
-	"ichor.maesh.dev/reconcile/internal/engine/steps"
-	"ichor.maesh.dev/reconcile/internal/gate"
+	"ichor.maesh.dev/reconcile/engine/admit"
+	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/reconcile/engine/steps"
+	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/contract"
 	"ichor.maesh.dev/talos"
 )
 

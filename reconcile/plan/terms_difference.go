@@ -5,15 +5,15 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/internal/helper/xslices"
-	"ichor.maesh.dev/internal/rule/contract"
 	"ichor.maesh.dev/reconcile"
-	"ichor.maesh.dev/reconcile/internal/engine/admit"
-	"ichor.maesh.dev/reconcile/internal/engine/core"
-	"ichor.maesh.dev/reconcile/internal/engine/steps"
-	"ichor.maesh.dev/reconcile/internal/engine/trial"
-	"ichor.maesh.dev/reconcile/internal/engine/upgrade"
+	"ichor.maesh.dev/reconcile/engine/admit"
+	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/reconcile/engine/steps"
+	"ichor.maesh.dev/reconcile/engine/trial"
+	"ichor.maesh.dev/reconcile/engine/upgrade"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/contract"
 	"ichor.maesh.dev/talos"
 )
 

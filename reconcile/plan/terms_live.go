@@ -3,9 +3,9 @@ package plan
 import (
 	"slices"
 
-	"ichor.maesh.dev/internal/rule/contract"
 	"ichor.maesh.dev/reconcile"
-	"ichor.maesh.dev/reconcile/internal/engine/core"
+	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/statefile/contract"
 	"ichor.maesh.dev/talos"
 )
 

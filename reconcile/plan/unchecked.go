@@ -3,9 +3,9 @@ package plan
 import (
 	"slices"
 
-	"ichor.maesh.dev/internal/machineconfig/talosrelease"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/talosrelease"
 )
 
 // noteRegistryTest says that the workload check pulls an image, which a user may not expect.

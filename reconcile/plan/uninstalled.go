@@ -5,11 +5,11 @@ import (
 	"slices"
 	"strings"
 
-	"ichor.maesh.dev/internal/machineconfig/transition"
 	"ichor.maesh.dev/reconcile"
-	"ichor.maesh.dev/reconcile/internal/engine/core"
+	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/transition"
 	"ichor.maesh.dev/validate"
 )
 

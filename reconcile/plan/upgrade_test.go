@@ -6,8 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/testing/fleettest"
 	"ichor.maesh.dev/reconcile/plan"
+	"ichor.maesh.dev/test/support/fleettest"
 )
 
 func TestPlan_Upgrades(t *testing.T) {

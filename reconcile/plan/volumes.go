@@ -6,7 +6,7 @@ import (
 
 	"ichor.maesh.dev/internal/text/bytesize"
 	"ichor.maesh.dev/reconcile"
-	"ichor.maesh.dev/reconcile/internal/engine/placement"
+	"ichor.maesh.dev/reconcile/engine/placement"
 	"ichor.maesh.dev/talos"
 )
 

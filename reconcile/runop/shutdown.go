@@ -1,7 +1,7 @@
 package runop
 
 import (
-	"ichor.maesh.dev/reconcile/internal/engine/ops"
+	"ichor.maesh.dev/reconcile/engine/ops"
 	"ichor.maesh.dev/statefile"
 )
 

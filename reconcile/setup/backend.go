@@ -8,7 +8,7 @@ import (
 	"os"
 
 	"ichor.maesh.dev/internal/file/boundedfile"
-	"ichor.maesh.dev/internal/problem/failure"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/statefile"
 )

@@ -15,8 +15,8 @@ import (
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/backup/keeper"
 	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/helper/sleep"
-	"ichor.maesh.dev/internal/problem/failure"
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/statefile"
 )

@@ -10,8 +10,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/testing/cienv"
-	"ichor.maesh.dev/internal/testing/s3gateway"
+	"ichor.maesh.dev/test/support/cienv"
+	"ichor.maesh.dev/test/support/s3gateway"
 )
 
 var flags = bindSettings(flag.CommandLine)

@@ -16,7 +16,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"ichor.maesh.dev/internal/testing/fleettest"
+	"ichor.maesh.dev/test/support/fleettest"
 )
 
 const (

@@ -16,7 +16,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/testing/s3gateway"
+	"ichor.maesh.dev/test/support/s3gateway"
 )
 
 // command prepares a program without the user's own settings, which may belong to a real fleet.

@@ -12,8 +12,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/testing/fleettest"
-	"ichor.maesh.dev/internal/testing/s3gateway"
+	"ichor.maesh.dev/test/support/fleettest"
+	"ichor.maesh.dev/test/support/s3gateway"
 )
 
 const (

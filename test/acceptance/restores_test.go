@@ -18,7 +18,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	typedv1 "k8s.io/client-go/kubernetes/typed/core/v1"
 
-	"ichor.maesh.dev/internal/testing/s3gateway"
+	"ichor.maesh.dev/test/support/s3gateway"
 )
 
 const backupDocument = `apiVersion: ichor.maesh.dev/v1alpha1

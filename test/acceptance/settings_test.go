@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/mod/semver"
 
-	"ichor.maesh.dev/internal/testing/fleettest"
+	"ichor.maesh.dev/test/support/fleettest"
 )
 
 // settings are the variables of `make test-talos`; see docs/dev/acceptance.md.

@@ -13,8 +13,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/internal/secret/sealed"
-	"ichor.maesh.dev/internal/testing/talossim"
 	"ichor.maesh.dev/test/kube/harness"
+	"ichor.maesh.dev/test/talossim"
 )
 
 // confirmWipe lists the machines and requires a typed confirmation.

@@ -15,8 +15,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/testing/shown"
-	"ichor.maesh.dev/internal/testing/tier"
+	"ichor.maesh.dev/test/support/shown"
+	"ichor.maesh.dev/test/support/tier"
 )
 
 // laptop is a user's shell, with their own saved settings.

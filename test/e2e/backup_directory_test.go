@@ -11,8 +11,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/testing/s3gateway"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/test/support/s3gateway"
 )
 
 func TestBackupDirectory_RestoreRecoverAndMoveToS3(t *testing.T) {

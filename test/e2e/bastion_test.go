@@ -20,11 +20,11 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
 
-	"ichor.maesh.dev/internal/testing/keptport"
-	"ichor.maesh.dev/internal/testing/tier"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/test/support/keptport"
+	"ichor.maesh.dev/test/support/tier"
 )
 
 // hiddenHost is the only address of the machine and its cluster that Ichor is given. Nothing listens

@@ -20,9 +20,9 @@ import (
 	"google.golang.org/grpc/codes"
 	"sigs.k8s.io/yaml"
 
-	"ichor.maesh.dev/internal/testing/gittest"
-	"ichor.maesh.dev/internal/testing/talossim"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/test/support/gittest"
+	"ichor.maesh.dev/test/talossim"
 )
 
 // canary is a secret that must show up nowhere, with what to call it.

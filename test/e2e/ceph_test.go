@@ -9,10 +9,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/backup"
-	"ichor.maesh.dev/internal/testing/radosgw"
-	"ichor.maesh.dev/internal/testing/s3gateway"
-	"ichor.maesh.dev/internal/testing/s3quirks"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/test/support/radosgw"
+	"ichor.maesh.dev/test/support/s3gateway"
+	"ichor.maesh.dev/test/support/s3quirks"
 )
 
 func TestRadosGW(t *testing.T) {

@@ -17,11 +17,11 @@ import (
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
 
-	"ichor.maesh.dev/internal/testing/helmtest"
-	"ichor.maesh.dev/internal/testing/keptport"
-	"ichor.maesh.dev/internal/testing/s3gateway"
-	"ichor.maesh.dev/internal/testing/tier"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/test/support/helmtest"
+	"ichor.maesh.dev/test/support/keptport"
+	"ichor.maesh.dev/test/support/s3gateway"
+	"ichor.maesh.dev/test/support/tier"
 )
 
 const webToken = "token-for-the-status-page"

@@ -16,9 +16,9 @@ import (
 	"github.com/stretchr/testify/require"
 	"sigs.k8s.io/yaml"
 
-	"ichor.maesh.dev/internal/testing/keptport"
-	"ichor.maesh.dev/internal/testing/s3gateway"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/test/support/keptport"
+	"ichor.maesh.dev/test/support/s3gateway"
 )
 
 var distVersion = flag.String("dist", "", "test the artifacts of this version in dist/")

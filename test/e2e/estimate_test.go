@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/testing/talossim"
+	"ichor.maesh.dev/test/talossim"
 )
 
 // TestEstimates is part of `make bench`, and prints its results like a benchmark. It compares the

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	simulated "ichor.maesh.dev/internal/testing/talossim/world"
+	simulated "ichor.maesh.dev/test/talossim/world"
 )
 
 func TestLong_FailedUpgradeHasAWayBack(t *testing.T) {

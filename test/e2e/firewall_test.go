@@ -7,8 +7,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/testing/fleettest"
-	"ichor.maesh.dev/internal/testing/talossim"
+	"ichor.maesh.dev/test/support/fleettest"
+	"ichor.maesh.dev/test/talossim"
 )
 
 // TestLong_Firewall_WithoutEtcdsPort forces in a firewall that is refused, cuts the power, and follows the status.

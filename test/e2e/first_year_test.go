@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/testing/talossim"
+	"ichor.maesh.dev/test/talossim"
 )
 
 var allPlatforms = flag.Bool("all-platforms", false, "run every variant of TestLong_FirstYear")

@@ -14,9 +14,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/testing/gittest"
-	"ichor.maesh.dev/internal/testing/keptport"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/test/support/gittest"
+	"ichor.maesh.dev/test/support/keptport"
 )
 
 func TestForge_PullRequestToNotification(t *testing.T) {

@@ -14,8 +14,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/testing/keptport"
-	"ichor.maesh.dev/internal/testing/tier"
+	"ichor.maesh.dev/test/support/keptport"
+	"ichor.maesh.dev/test/support/tier"
 )
 
 // startServer runs a program until the test ends, and waits for its health URL.

@@ -15,9 +15,9 @@ import (
 	"github.com/oauth2-proxy/mockoidc"
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/testing/fleettest"
-	"ichor.maesh.dev/internal/testing/tier"
 	"ichor.maesh.dev/test/kube/harness"
+	"ichor.maesh.dev/test/support/fleettest"
+	"ichor.maesh.dev/test/support/tier"
 )
 
 // The real kubectl uses both kinds of kubeconfig on the real API server. A script stands in for

@@ -10,8 +10,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/testing/browser"
-	"ichor.maesh.dev/internal/testing/tier"
+	"ichor.maesh.dev/test/support/browser"
+	"ichor.maesh.dev/test/support/tier"
 )
 
 // typed runs a script at a terminal, at which answers are typed ahead.

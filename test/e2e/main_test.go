@@ -8,9 +8,9 @@ import (
 	"path/filepath"
 	"testing"
 
-	"ichor.maesh.dev/internal/testing/cienv"
-	"ichor.maesh.dev/internal/testing/s3gateway"
-	"ichor.maesh.dev/internal/testing/tier"
+	"ichor.maesh.dev/test/support/cienv"
+	"ichor.maesh.dev/test/support/s3gateway"
+	"ichor.maesh.dev/test/support/tier"
 )
 
 // program is the path of the ichor binary. TestMain builds it unless Make has.

@@ -15,10 +15,10 @@ import (
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"ichor.maesh.dev/internal/fleet/initialmanifest"
-	"ichor.maesh.dev/internal/testing/tier"
 	"ichor.maesh.dev/internal/yaml/yamllimit"
+	"ichor.maesh.dev/schema/initialmanifest"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/test/support/tier"
 )
 
 // procFile returns a file of a process, or nothing if the process has exited.

@@ -17,8 +17,8 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	"sigs.k8s.io/yaml"
 
-	"ichor.maesh.dev/internal/testing/fleettest"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/test/support/fleettest"
 )
 
 // makeReference replaces the fleet with the reference cluster. No agent must have run yet.

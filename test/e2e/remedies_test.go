@@ -8,8 +8,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	simulated "ichor.maesh.dev/internal/testing/talossim/world"
-	"ichor.maesh.dev/internal/testing/tier"
+	"ichor.maesh.dev/test/support/tier"
+	simulated "ichor.maesh.dev/test/talossim/world"
 )
 
 // endingOf returns the block with which a failed command ends.

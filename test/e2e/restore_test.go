@@ -19,8 +19,8 @@ import (
 	"go.uber.org/zap"
 
 	"ichor.maesh.dev/backup"
-	"ichor.maesh.dev/internal/testing/s3gateway"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/test/support/s3gateway"
 )
 
 const (

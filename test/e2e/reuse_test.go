@@ -5,8 +5,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/testing/talossim"
-	"ichor.maesh.dev/internal/testing/tier"
+	"ichor.maesh.dev/test/support/tier"
+	"ichor.maesh.dev/test/talossim"
 )
 
 // A worker moves to its second disk and becomes the only control plane.

@@ -19,10 +19,10 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/client-go/kubernetes/scheme"
 
-	"ichor.maesh.dev/internal/machineconfig/schematic"
-	"ichor.maesh.dev/internal/testing/talossim"
-	"ichor.maesh.dev/internal/testing/tier"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/schema/schematic"
+	"ichor.maesh.dev/test/support/tier"
+	"ichor.maesh.dev/test/talossim"
 )
 
 // siteSpec describes machines that boot a disk image, and the software on them.

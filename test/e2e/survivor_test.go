@@ -12,8 +12,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/testing/talossim"
-	"ichor.maesh.dev/internal/testing/tier"
+	"ichor.maesh.dev/test/support/tier"
+	"ichor.maesh.dev/test/talossim"
 )
 
 // newThree returns a laptop that has brought up three control planes, and has their first snapshot.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/testing/talossim"
+	"ichor.maesh.dev/test/talossim"
 )
 
 // loseAllMachines recreates every machine after a backup.

@@ -13,9 +13,9 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/testing/fleettest"
-	"ichor.maesh.dev/internal/testing/gittest"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/test/support/fleettest"
+	"ichor.maesh.dev/test/support/gittest"
 )
 
 // trouble is something around an agent that goes wrong, and comes right again.

@@ -15,9 +15,9 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/clientcmd"
 
-	"ichor.maesh.dev/internal/testing/browser"
-	"ichor.maesh.dev/internal/testing/talossim"
 	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/test/support/browser"
+	"ichor.maesh.dev/test/talossim"
 )
 
 // laptopUI is a browser on the 'ichor ui' of a laptop.

@@ -15,8 +15,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/testing/browser"
-	"ichor.maesh.dev/internal/testing/fleettest"
+	"ichor.maesh.dev/test/support/browser"
+	"ichor.maesh.dev/test/support/fleettest"
 )
 
 // uiScenario is a browser on `ichor ui`, for a simulated cluster with an agent.

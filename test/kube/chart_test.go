@@ -15,8 +15,8 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 
-	"ichor.maesh.dev/internal/testing/helmtest"
-	"ichor.maesh.dev/internal/testing/tier"
+	"ichor.maesh.dev/test/support/helmtest"
+	"ichor.maesh.dev/test/support/tier"
 )
 
 const inCluster = "inCluster.enabled=true,inCluster.cluster=prod"

@@ -10,14 +10,14 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	applyv1 "k8s.io/client-go/applyconfigurations/core/v1"
 
-	"ichor.maesh.dev/internal/fleet/initialmanifest"
-	"ichor.maesh.dev/internal/rule/fact"
+	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/internal/secret/sealed"
-	"ichor.maesh.dev/internal/testing/helmtest"
-	"ichor.maesh.dev/internal/testing/talossim"
-	"ichor.maesh.dev/internal/testing/tier"
 	"ichor.maesh.dev/kube"
+	"ichor.maesh.dev/schema/initialmanifest"
 	"ichor.maesh.dev/test/kube/harness"
+	"ichor.maesh.dev/test/support/helmtest"
+	"ichor.maesh.dev/test/support/tier"
+	"ichor.maesh.dev/test/talossim"
 )
 
 const standInChart = "testdata/cni"

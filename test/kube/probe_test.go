@@ -18,8 +18,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
-	"ichor.maesh.dev/internal/rule/workload"
 	"ichor.maesh.dev/kube"
+	"ichor.maesh.dev/kube/workload"
 	"ichor.maesh.dev/test/kube/harness"
 )
 

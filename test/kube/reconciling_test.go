@@ -29,12 +29,12 @@ import (
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/backup/revision"
 	"ichor.maesh.dev/internal/secret/scrub"
-	"ichor.maesh.dev/internal/testing/talossim"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/test/kube/harness"
+	"ichor.maesh.dev/test/talossim"
 )
 
 // inventory is every object of the API, resource by resource, with its UID. What Kubernetes renews by itself all the time is left out, and pods

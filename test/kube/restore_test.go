@@ -16,10 +16,10 @@ import (
 
 	"ichor.maesh.dev/backup/drill"
 	"ichor.maesh.dev/backup/revision"
-	"ichor.maesh.dev/internal/rule/fact"
-	"ichor.maesh.dev/internal/testing/talossim"
+	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/test/kube/harness"
+	"ichor.maesh.dev/test/talossim"
 )
 
 func TestMain(m *testing.M) {

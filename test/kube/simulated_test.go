@@ -10,14 +10,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/rule/fact"
-	"ichor.maesh.dev/internal/testing/fleettest"
-	"ichor.maesh.dev/internal/testing/talossim"
-	"ichor.maesh.dev/internal/testing/tier"
+	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/test/kube/harness"
+	"ichor.maesh.dev/test/support/fleettest"
+	"ichor.maesh.dev/test/support/tier"
+	"ichor.maesh.dev/test/talossim"
 )
 
 // startFarm starts simulated machines, configures and bootstraps them, and runs Kubernetes on them.

@@ -17,10 +17,10 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"ichor.maesh.dev/gitsource"
-	"ichor.maesh.dev/internal/rule/workload"
-	"ichor.maesh.dev/internal/testing/talossim"
+	"ichor.maesh.dev/kube/workload"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/test/kube/harness"
+	"ichor.maesh.dev/test/talossim"
 )
 
 // branch is a repository with a linear history. A commit's hash is its number.

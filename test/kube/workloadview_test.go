@@ -11,7 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
-	"ichor.maesh.dev/internal/rule/workload"
+	"ichor.maesh.dev/kube/workload"
 	"ichor.maesh.dev/test/kube/harness"
 )
 

@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/crypto/ssh"
 
-	"ichor.maesh.dev/internal/testing/cienv"
+	"ichor.maesh.dev/test/support/cienv"
 )
 
 // ichor returns the program that Make has built, or builds it.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/testing/tier"
+	"ichor.maesh.dev/test/support/tier"
 )
 
 func TestAChildThatTakesMoreMemoryThanItMayBreaksDownAlone(t *testing.T) {

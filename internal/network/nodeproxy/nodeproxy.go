@@ -18,7 +18,7 @@ import (
 
 	"golang.org/x/net/proxy"
 
-	"ichor.maesh.dev/internal/problem/failure"
+	"ichor.maesh.dev/internal/helper/failure"
 )
 
 // ErrProxy matches the error of a dial that did not reach the proxy, and so says nothing about the machine.

@@ -11,7 +11,7 @@ import (
 	"filippo.io/age/plugin"
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/testing/tier"
+	"ichor.maesh.dev/test/support/tier"
 )
 
 // TestMain makes the test binary act as age-plugin-pin: an X25519 key behind a PIN.

@@ -6,9 +6,9 @@ import (
 	"sync"
 
 	"ichor.maesh.dev/internal/helper/xslices"
-	"ichor.maesh.dev/reconcile/internal/engine/core"
-	"ichor.maesh.dev/reconcile/internal/report/status"
-	"ichor.maesh.dev/reconcile/internal/revisions"
+	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/reconcile/report/status"
+	"ichor.maesh.dev/reconcile/revisions"
 	"ichor.maesh.dev/statefile"
 )
 

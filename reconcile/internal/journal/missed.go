@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/gitsource"
-	"ichor.maesh.dev/reconcile/internal/report/status"
-	"ichor.maesh.dev/reconcile/internal/revisions"
+	"ichor.maesh.dev/reconcile/report/status"
+	"ichor.maesh.dev/reconcile/revisions"
 	"ichor.maesh.dev/statefile"
 )
 

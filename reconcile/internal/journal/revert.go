@@ -3,7 +3,7 @@ package journal
 import (
 	"slices"
 
-	"ichor.maesh.dev/reconcile/internal/engine/core"
+	"ichor.maesh.dev/reconcile/engine/core"
 )
 
 // revert is what undoes the causes of a hold, although other commits have followed.

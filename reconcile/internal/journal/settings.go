@@ -7,17 +7,17 @@ import (
 	"sync"
 
 	"ichor.maesh.dev/gitsource"
-	"ichor.maesh.dev/internal/machineconfig/meaning"
-	"ichor.maesh.dev/internal/machineconfig/noderestriction"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/reconcile/compare"
-	"ichor.maesh.dev/reconcile/internal/engine/core"
-	"ichor.maesh.dev/reconcile/internal/report/settingtext"
-	"ichor.maesh.dev/reconcile/internal/report/status"
-	"ichor.maesh.dev/reconcile/internal/revisions"
+	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/reconcile/report/settingtext"
+	"ichor.maesh.dev/reconcile/report/status"
+	"ichor.maesh.dev/reconcile/revisions"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/meaning"
+	"ichor.maesh.dev/talos/machineconfig/noderestriction"
 )
 
 // The bounds of statefile.ChangedSettings and statefile.Changes.

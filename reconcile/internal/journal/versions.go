@@ -6,14 +6,14 @@ import (
 	"slices"
 	"strings"
 
-	"ichor.maesh.dev/internal/machineconfig/installs"
-	"ichor.maesh.dev/internal/machineconfig/schematic"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/internal/text/printable"
-	"ichor.maesh.dev/reconcile/internal/engine/core"
-	"ichor.maesh.dev/reconcile/internal/report/settingtext"
-	"ichor.maesh.dev/reconcile/internal/revisions"
+	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/reconcile/report/settingtext"
+	"ichor.maesh.dev/reconcile/revisions"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/schema/schematic"
+	"ichor.maesh.dev/talos/machineconfig/installs"
 )
 
 // DescribeVersions names the versions that Git declares, including those of single machines.

@@ -11,10 +11,10 @@ import (
 	"github.com/siderolabs/go-kubernetes/kubernetes/upgrade"
 	"k8s.io/client-go/rest"
 
-	"ichor.maesh.dev/internal/problem/diag"
-	"ichor.maesh.dev/internal/problem/remedy"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/internal/text/printable"
+	"ichor.maesh.dev/problem/diag"
+	"ichor.maesh.dev/problem/remedy"
 )
 
 // Run returns an error that names each removed API that has objects. A nil api has none.

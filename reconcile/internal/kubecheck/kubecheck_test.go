@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"k8s.io/client-go/rest"
 
-	"ichor.maesh.dev/internal/machineconfig/kuberelease"
+	"ichor.maesh.dev/talos/machineconfig/kuberelease"
 )
 
 func TestRun_RemovedAPIs(t *testing.T) {

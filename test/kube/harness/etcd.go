@@ -10,7 +10,7 @@ import (
 	"go.etcd.io/etcd/server/v3/embed"
 	"go.uber.org/zap"
 
-	"ichor.maesh.dev/internal/testing/talossim/member"
+	"ichor.maesh.dev/test/talossim/member"
 )
 
 // StartEtcd starts an in-process, single-member etcd on a loopback address reserved for the test.

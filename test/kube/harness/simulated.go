@@ -14,10 +14,10 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/client-go/kubernetes"
 
-	"ichor.maesh.dev/internal/testing/talossim"
-	"ichor.maesh.dev/internal/testing/talossim/machined"
-	"ichor.maesh.dev/internal/testing/talossim/member"
-	"ichor.maesh.dev/internal/testing/talossim/world"
+	"ichor.maesh.dev/test/talossim"
+	"ichor.maesh.dev/test/talossim/machined"
+	"ichor.maesh.dev/test/talossim/member"
+	"ichor.maesh.dev/test/talossim/world"
 )
 
 // Simulated is a real Kubernetes on simulated machines: on each control plane an API server over

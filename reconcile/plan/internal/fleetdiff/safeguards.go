@@ -9,7 +9,7 @@ import (
 
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/reconcile"
-	"ichor.maesh.dev/reconcile/internal/engine/trial"
+	"ichor.maesh.dev/reconcile/engine/trial"
 	"ichor.maesh.dev/schema"
 )
 

@@ -10,9 +10,9 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
-	"ichor.maesh.dev/internal/fleet/teamfile"
 	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/schema/teamfile"
 )
 
 // teamObject stands for the team file, which is no document.

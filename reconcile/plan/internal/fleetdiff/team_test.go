@@ -6,9 +6,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/fleet/teamfile"
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/schema/teamfile"
 )
 
 func teamEdits(was, is string) []string {

@@ -8,9 +8,9 @@ import (
 	"net/http"
 	"strings"
 
-	"ichor.maesh.dev/internal/problem/reason"
-	"ichor.maesh.dev/internal/problem/remedy"
 	"ichor.maesh.dev/internal/text/printable"
+	"ichor.maesh.dev/problem/reason"
+	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/statefile"
 )
 

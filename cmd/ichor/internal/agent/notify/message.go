@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/internal/helper/xslices"
-	"ichor.maesh.dev/internal/problem/notice"
 	"ichor.maesh.dev/internal/text/printable"
+	"ichor.maesh.dev/problem/notice"
 )
 
 // The limits, in characters. With its link and priority, a message stays within Discord's 2,000 and ntfy's 4,096 bytes.

@@ -16,8 +16,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/problem/notice"
 	"ichor.maesh.dev/internal/secret/scrub"
+	"ichor.maesh.dev/problem/notice"
 )
 
 const secret = "s3cretPath"

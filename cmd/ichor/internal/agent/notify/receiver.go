@@ -18,8 +18,8 @@ import (
 	"github.com/nicholas-fedor/shoutrrr/pkg/types"
 
 	"ichor.maesh.dev/internal/file/userfile"
-	"ichor.maesh.dev/internal/problem/notice"
 	"ichor.maesh.dev/internal/secret/scrub"
+	"ichor.maesh.dev/problem/notice"
 )
 
 const (

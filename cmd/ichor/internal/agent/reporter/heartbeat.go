@@ -11,7 +11,7 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/agent/notify"
 	"ichor.maesh.dev/internal/helper/sleep"
-	"ichor.maesh.dev/internal/problem/notice"
+	"ichor.maesh.dev/problem/notice"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile"
 )

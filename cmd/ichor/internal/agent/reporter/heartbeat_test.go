@@ -14,8 +14,8 @@ import (
 	"k8s.io/utils/clock"
 
 	"ichor.maesh.dev/cmd/ichor/internal/agent/notify"
-	"ichor.maesh.dev/internal/problem/notice"
 	"ichor.maesh.dev/internal/secret/scrub"
+	"ichor.maesh.dev/problem/notice"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile"
 )

@@ -16,11 +16,11 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/agent/forge"
 	"ichor.maesh.dev/cmd/ichor/internal/agent/notify"
 	"ichor.maesh.dev/internal/helper/sleep"
-	"ichor.maesh.dev/internal/problem/notice"
 	"ichor.maesh.dev/internal/secret/scrub"
-	"ichor.maesh.dev/internal/ui"
+	"ichor.maesh.dev/problem/notice"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/web"
+	"ichor.maesh.dev/web/ui"
 )
 
 const (

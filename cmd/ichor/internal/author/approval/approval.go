@@ -11,13 +11,13 @@ import (
 	"time"
 
 	"ichor.maesh.dev/internal/file/boundedfile"
-	"ichor.maesh.dev/internal/machineconfig/installation"
-	"ichor.maesh.dev/internal/machineconfig/installdisk"
-	"ichor.maesh.dev/internal/problem/failure"
-	"ichor.maesh.dev/internal/problem/reason"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/text/printable"
+	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/installation"
+	"ichor.maesh.dev/talos/machineconfig/installdisk"
 	"ichor.maesh.dev/validate"
 )
 

@@ -1,9 +1,9 @@
 package approval
 
 import (
-	"ichor.maesh.dev/internal/machineconfig/transition"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/transition"
 )
 
 // LinkProblem returns what is wrong with the links that a machine's config names, or "". withheld is set

@@ -4,7 +4,7 @@ import (
 	"cmp"
 
 	"ichor.maesh.dev/cmd/ichor/internal/author/scaffold"
-	"ichor.maesh.dev/internal/rule/fact"
+	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )

@@ -17,7 +17,7 @@ import (
 	"github.com/mattn/go-shellwords"
 
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/localpath"
-	"ichor.maesh.dev/internal/problem/failure"
+	"ichor.maesh.dev/internal/helper/failure"
 )
 
 // exitTime is how long an editor has to restore the terminal before it is killed.

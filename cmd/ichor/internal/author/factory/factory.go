@@ -11,7 +11,7 @@ import (
 	"net/http"
 	"net/url"
 
-	"ichor.maesh.dev/internal/machineconfig/schematic"
+	"ichor.maesh.dev/schema/schematic"
 )
 
 // MismatchError means that the factory computed a different ID than Ichor.

@@ -10,9 +10,9 @@ import (
 	"slices"
 	"strings"
 
-	"ichor.maesh.dev/internal/machineconfig/installs"
-	"ichor.maesh.dev/internal/machineconfig/schematic"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/schema/schematic"
+	"ichor.maesh.dev/talos/machineconfig/installs"
 )
 
 // Image is an installer that a fleet gets from a factory.

@@ -8,10 +8,10 @@ import (
 	"path/filepath"
 	"slices"
 
+	"ichor.maesh.dev/backup/clustercopy"
 	"ichor.maesh.dev/cmd/ichor/internal/author/scaffold"
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/snapshots"
-	"ichor.maesh.dev/internal/problem/failure"
-	"ichor.maesh.dev/internal/snapshot/clustercopy"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/schema"
 )

@@ -10,7 +10,7 @@ import (
 
 	"github.com/siderolabs/talos/pkg/machinery/config"
 
-	"ichor.maesh.dev/internal/problem/failure"
+	"ichor.maesh.dev/internal/helper/failure"
 )
 
 // talmNodes matches the first line of a file that talm has written.

@@ -13,9 +13,9 @@ import (
 
 	"golang.org/x/mod/semver"
 
-	"ichor.maesh.dev/internal/machineconfig/talosrelease"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/talosrelease"
 )
 
 // declare fills in the fields of the cluster and its machines. Whatever it leaves out becomes a patch.

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"ichor.maesh.dev/internal/problem/failure"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/talos"
 )
 

@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/cmd/ichor/internal/author/configdiff"
-	"ichor.maesh.dev/internal/machineconfig/noderestriction"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/talos/machineconfig/noderestriction"
 )
 
 // topics name the shared patch files. The first match applies.

@@ -16,9 +16,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/cmd/ichor/internal/author/configdiff"
-	"ichor.maesh.dev/internal/machineconfig/talosrelease"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/talosrelease"
 )
 
 const cp, w1, w2 = "10.0.0.1", "10.0.0.2", "10.0.0.3"

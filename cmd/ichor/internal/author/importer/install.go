@@ -9,12 +9,12 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/cmd/ichor/internal/author/configdiff"
-	"ichor.maesh.dev/internal/machineconfig/installation"
-	"ichor.maesh.dev/internal/machineconfig/installation/imagename"
-	"ichor.maesh.dev/internal/machineconfig/schematic"
-	"ichor.maesh.dev/internal/machineconfig/talosrelease"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/schema/schematic"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/installation"
+	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
+	"ichor.maesh.dev/talos/machineconfig/talosrelease"
 )
 
 // installer returns the name and tag of the machine's installer. The tag may include a digest.

@@ -8,7 +8,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config"
 
 	"ichor.maesh.dev/cmd/ichor/internal/author/configdiff"
-	"ichor.maesh.dev/internal/machineconfig/meaning"
+	"ichor.maesh.dev/talos/machineconfig/meaning"
 )
 
 // keyForms are the documents of Talos 1.14 that hold the bundle's keys, each with the fields that it replaces.

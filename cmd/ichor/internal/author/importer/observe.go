@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"ichor.maesh.dev/cmd/ichor/internal/author/configdiff"
-	"ichor.maesh.dev/internal/problem/failure"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/talos"
 )
 

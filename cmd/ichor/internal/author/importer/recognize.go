@@ -6,7 +6,7 @@ import (
 	"regexp"
 	"strings"
 
-	"ichor.maesh.dev/internal/problem/failure"
+	"ichor.maesh.dev/internal/helper/failure"
 )
 
 // Format is a kind of file that users bring to an import.

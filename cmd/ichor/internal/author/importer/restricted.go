@@ -8,8 +8,8 @@ import (
 	k8sconfig "github.com/siderolabs/talos/pkg/machinery/config/types/k8s"
 
 	"ichor.maesh.dev/cmd/ichor/internal/author/configdiff"
-	"ichor.maesh.dev/internal/machineconfig/noderestriction"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/talos/machineconfig/noderestriction"
 )
 
 // takeRestricted removes from a worker's config the taints and labels that Kubernetes does not let

@@ -11,10 +11,10 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 	"go.yaml.in/yaml/v4"
 
-	"ichor.maesh.dev/internal/machineconfig/moves"
-	"ichor.maesh.dev/internal/machineconfig/talosrelease"
 	"ichor.maesh.dev/internal/yaml/yamlnode"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/talos/machineconfig/moves"
+	"ichor.maesh.dev/talos/machineconfig/talosrelease"
 )
 
 // patch is the documents of one patch while they are converted.

@@ -10,9 +10,9 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config"
 	"go.yaml.in/yaml/v4"
 
-	"ichor.maesh.dev/internal/machineconfig/meaning"
-	"ichor.maesh.dev/internal/machineconfig/talosrelease"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/talos/machineconfig/meaning"
+	"ichor.maesh.dev/talos/machineconfig/talosrelease"
 )
 
 // newDefaults are what contracts have turned on, each with the patch document that turns it off.

@@ -14,12 +14,12 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/author/rekey"
 	"ichor.maesh.dev/cmd/ichor/internal/author/yamledit"
-	"ichor.maesh.dev/internal/machineconfig/moves"
-	"ichor.maesh.dev/internal/problem/failure"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/internal/yaml/yamlnode"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/moves"
 )
 
 const onControlPlanes = `machine.role == "controlplane"`

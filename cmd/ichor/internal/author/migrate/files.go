@@ -8,9 +8,9 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/types/cri"
 	"go.yaml.in/yaml/v4"
 
-	"ichor.maesh.dev/internal/machineconfig/machinefiles"
-	"ichor.maesh.dev/internal/machineconfig/moves"
 	"ichor.maesh.dev/internal/yaml/yamlnode"
+	"ichor.maesh.dev/talos/machineconfig/machinefiles"
+	"ichor.maesh.dev/talos/machineconfig/moves"
 )
 
 // containerdName returns a name for containerd's entry that no document has. Talos merges the

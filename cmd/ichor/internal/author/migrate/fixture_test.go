@@ -9,8 +9,8 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config"
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/testing/fleettest"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/test/support/fleettest"
 )
 
 var (

@@ -3,9 +3,9 @@ package migrate
 import (
 	"strings"
 
-	"ichor.maesh.dev/internal/machineconfig/moves"
-	"ichor.maesh.dev/internal/problem/failure"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/moves"
 )
 
 // noteIdleDeletions lists the deletions that take effect once they are converted, and refuses those

@@ -13,13 +13,13 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/internal/file/wholefile"
-	"ichor.maesh.dev/internal/machineconfig/moves"
-	"ichor.maesh.dev/internal/machineconfig/talosrelease"
-	"ichor.maesh.dev/internal/problem/failure"
-	"ichor.maesh.dev/internal/secret/bundles"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/bundles"
+	"ichor.maesh.dev/talos/machineconfig/moves"
+	"ichor.maesh.dev/talos/machineconfig/talosrelease"
 )
 
 // Plan is a verified migration that is not yet written.

@@ -7,7 +7,7 @@ import (
 	"testing/fstest"
 
 	"ichor.maesh.dev/cmd/ichor/internal/author/scaffold"
-	"ichor.maesh.dev/internal/problem/failure"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"

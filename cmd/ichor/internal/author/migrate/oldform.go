@@ -11,8 +11,8 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 	"go.yaml.in/yaml/v4"
 
-	"ichor.maesh.dev/internal/machineconfig/moves"
 	"ichor.maesh.dev/internal/yaml/yamlnode"
+	"ichor.maesh.dev/talos/machineconfig/moves"
 )
 
 // inOldForm writes a config as an old-form patch expects to find it. Settings without an old form are lost.

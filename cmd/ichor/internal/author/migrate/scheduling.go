@@ -6,8 +6,8 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 	"go.yaml.in/yaml/v4"
 
-	"ichor.maesh.dev/internal/machineconfig/moves"
 	"ichor.maesh.dev/internal/yaml/yamlnode"
+	"ichor.maesh.dev/talos/machineconfig/moves"
 )
 
 // In the old form, Talos adds a control plane's role label and taint itself. In the new form, they

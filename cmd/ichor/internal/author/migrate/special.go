@@ -5,8 +5,8 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
-	"ichor.maesh.dev/internal/machineconfig/moves"
 	"ichor.maesh.dev/internal/yaml/yamlnode"
+	"ichor.maesh.dev/talos/machineconfig/moves"
 )
 
 // These conversions do more than move one field.

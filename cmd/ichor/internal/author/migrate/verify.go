@@ -12,15 +12,15 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config"
 
 	"ichor.maesh.dev/cmd/ichor/internal/author/configdiff"
-	"ichor.maesh.dev/internal/machineconfig/machinefiles"
-	"ichor.maesh.dev/internal/machineconfig/meaning"
-	"ichor.maesh.dev/internal/machineconfig/moves"
-	"ichor.maesh.dev/internal/problem/failure"
-	"ichor.maesh.dev/internal/secret/plainvalues"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/schema/plainvalues"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/machinefiles"
+	"ichor.maesh.dev/talos/machineconfig/meaning"
+	"ichor.maesh.dev/talos/machineconfig/moves"
 	"ichor.maesh.dev/validate"
 )
 

@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 
 	"ichor.maesh.dev/internal/file/wholefile"
-	"ichor.maesh.dev/internal/problem/failure"
+	"ichor.maesh.dev/internal/helper/failure"
 )
 
 // Apply replaces all files, and rolls back if one fails. It refuses if a file changed since [Prepare].

@@ -7,7 +7,7 @@ import (
 	"io/fs"
 	"slices"
 
-	"ichor.maesh.dev/internal/problem/failure"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )

@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/change"
-	"ichor.maesh.dev/internal/problem/failure"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/secret/sealed"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/change"
 	"ichor.maesh.dev/internal/secret/sealed"
-	"ichor.maesh.dev/internal/testing/agetest"
+	"ichor.maesh.dev/test/support/agetest"
 )
 
 func prepared(t *testing.T, folder, identity string) *Plan {

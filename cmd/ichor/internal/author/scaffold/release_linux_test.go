@@ -20,7 +20,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"ichor.maesh.dev/cmd/ichor/internal/author/scaffold"
-	"ichor.maesh.dev/internal/testing/tier"
+	"ichor.maesh.dev/test/support/tier"
 )
 
 // archiveThatPrints returns a release archive whose ichor prints a text.

@@ -4,7 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 
-	"ichor.maesh.dev/internal/problem/failure"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/schema"
 )
 

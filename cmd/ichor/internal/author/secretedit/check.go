@@ -12,7 +12,7 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/author/rekey"
 	"ichor.maesh.dev/internal/file/userfile"
-	"ichor.maesh.dev/internal/problem/failure"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/internal/yaml/yamllimit"
 	"ichor.maesh.dev/statefile"

@@ -15,9 +15,9 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/author/sealfile"
 	"ichor.maesh.dev/internal/file/boundedfile"
 	"ichor.maesh.dev/internal/file/wholefile"
-	"ichor.maesh.dev/internal/problem/failure"
-	"ichor.maesh.dev/internal/problem/remedy"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/secret/sealed"
+	"ichor.maesh.dev/problem/remedy"
 )
 
 // Options say how to open a file.

@@ -12,14 +12,14 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/gitsource"
-	"ichor.maesh.dev/internal/fleet/relocation"
-	"ichor.maesh.dev/internal/secret/plainvalues"
+	"ichor.maesh.dev/gitsource/relocation"
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/setup"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/schema/plainvalues"
 	"ichor.maesh.dev/statefile"
 )
 

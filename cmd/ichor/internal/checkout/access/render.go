@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"ichor.maesh.dev/internal/problem/failure"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/setup"
 	"ichor.maesh.dev/schema"

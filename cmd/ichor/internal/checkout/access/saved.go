@@ -6,8 +6,8 @@ import (
 	"strings"
 	"sync"
 
+	"ichor.maesh.dev/gitsource/relocation"
 	"ichor.maesh.dev/internal/file/filecache"
-	"ichor.maesh.dev/internal/fleet/relocation"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/schema"
 )

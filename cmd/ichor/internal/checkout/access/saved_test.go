@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/testing/fleettest"
+	"ichor.maesh.dev/test/support/fleettest"
 )
 
 func TestFleets_PreferTheSavedPaths(t *testing.T) {

@@ -7,8 +7,8 @@ import (
 	"iter"
 
 	"ichor.maesh.dev/gitsource"
-	"ichor.maesh.dev/internal/fleet/relocation"
-	"ichor.maesh.dev/internal/problem/failure"
+	"ichor.maesh.dev/gitsource/relocation"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/validate"
 )

@@ -4,7 +4,7 @@ package change
 import (
 	"fmt"
 
-	"ichor.maesh.dev/internal/problem/failure"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/validate"
 )

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing/fstest"
 
-	"ichor.maesh.dev/internal/fleet/relocation"
+	"ichor.maesh.dev/gitsource/relocation"
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/validate"

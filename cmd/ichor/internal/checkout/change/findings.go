@@ -6,12 +6,12 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/internal/helper/xslices"
-	"ichor.maesh.dev/internal/rule/reuse"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/plan"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/validate"
+	"ichor.maesh.dev/validate/reuse"
 )
 
 // PlanFindings validates a change as the agent would, with what the states show.

@@ -8,9 +8,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/problem/failure"
-	"ichor.maesh.dev/internal/testing/gittest"
-	"ichor.maesh.dev/internal/testing/tier"
+	"ichor.maesh.dev/internal/helper/failure"
+	"ichor.maesh.dev/test/support/gittest"
+	"ichor.maesh.dev/test/support/tier"
 )
 
 func TestFetchHint_MakesBaseReadable(t *testing.T) {

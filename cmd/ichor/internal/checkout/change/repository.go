@@ -11,9 +11,9 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/foldertree"
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/locate"
 	"ichor.maesh.dev/gitsource"
-	"ichor.maesh.dev/internal/fleet/relocation"
+	"ichor.maesh.dev/gitsource/relocation"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/helper/xslices"
-	"ichor.maesh.dev/internal/problem/failure"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/validate"
 )

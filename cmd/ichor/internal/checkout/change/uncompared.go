@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"ichor.maesh.dev/internal/fleet/relocation"
+	"ichor.maesh.dev/gitsource/relocation"
 	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/validate"

@@ -8,7 +8,7 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/backup/drill"
-	"ichor.maesh.dev/internal/snapshot/survivor"
+	"ichor.maesh.dev/backup/survivor"
 )
 
 // sectorSize divides the length of a database file. The checksum of a snapshot makes it 32 bytes longer.

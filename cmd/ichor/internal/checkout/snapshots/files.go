@@ -10,10 +10,10 @@ import (
 	"slices"
 	"strings"
 
-	"ichor.maesh.dev/internal/problem/failure"
+	"ichor.maesh.dev/backup/clustercopy"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/internal/secret/sealed"
-	"ichor.maesh.dev/internal/snapshot/clustercopy"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"

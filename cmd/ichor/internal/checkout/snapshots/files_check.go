@@ -8,8 +8,8 @@ import (
 	"path/filepath"
 
 	"ichor.maesh.dev/backup"
-	"ichor.maesh.dev/internal/problem/failure"
-	"ichor.maesh.dev/internal/snapshot/clustercopy"
+	"ichor.maesh.dev/backup/clustercopy"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"

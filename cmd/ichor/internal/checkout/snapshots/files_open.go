@@ -9,14 +9,14 @@ import (
 	"testing/fstest"
 
 	"ichor.maesh.dev/backup"
-	"ichor.maesh.dev/internal/problem/failure"
-	"ichor.maesh.dev/internal/secret/bundles"
+	"ichor.maesh.dev/backup/clustercopy"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/secret/sealed"
-	"ichor.maesh.dev/internal/snapshot/clustercopy"
 	"ichor.maesh.dev/reconcile/setup"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/bundles"
 )
 
 // openFiles opens a copy, and compares it with the index and the record beside it.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/snapshot/clustercopy"
+	"ichor.maesh.dev/backup/clustercopy"
 )
 
 func TestSelectFiles(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 
 	"ichor.maesh.dev/backup"
-	"ichor.maesh.dev/internal/problem/failure"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/text/plural"
 )
 

@@ -12,7 +12,7 @@ import (
 	"ichor.maesh.dev/backup/drill"
 	"ichor.maesh.dev/backup/keyspace"
 	"ichor.maesh.dev/backup/revision"
-	"ichor.maesh.dev/internal/problem/failure"
+	"ichor.maesh.dev/internal/helper/failure"
 )
 
 // Decrypt returns the snapshot's plaintext.

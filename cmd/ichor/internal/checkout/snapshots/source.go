@@ -16,14 +16,14 @@ import (
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/access"
 	"ichor.maesh.dev/internal/file/boundedfile"
-	"ichor.maesh.dev/internal/problem/failure"
-	"ichor.maesh.dev/internal/secret/bundles"
-	"ichor.maesh.dev/internal/secret/plainvalues"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/schema/plainvalues"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/bundles"
 )
 
 // Options select a cluster, its snapshots and the keys that decrypt them.

@@ -11,8 +11,8 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
-	"ichor.maesh.dev/internal/fleet/teamfile"
 	"ichor.maesh.dev/internal/text/plural"
+	"ichor.maesh.dev/schema/teamfile"
 )
 
 // TeamFile is the name of the file, at the root of a repository, that says where its shared state is.

@@ -20,7 +20,7 @@ import (
 	"ichor.maesh.dev/internal/file/boundedfile"
 	"ichor.maesh.dev/internal/file/fileurl"
 	"ichor.maesh.dev/internal/file/wholefile"
-	"ichor.maesh.dev/internal/problem/failure"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/statefile"
 )
 

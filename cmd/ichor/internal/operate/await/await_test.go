@@ -10,11 +10,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/access"
-	"ichor.maesh.dev/internal/testing/fleettest"
-	"ichor.maesh.dev/internal/testing/gittest"
-	"ichor.maesh.dev/internal/testing/tier"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/test/support/fleettest"
+	"ichor.maesh.dev/test/support/gittest"
+	"ichor.maesh.dev/test/support/tier"
 )
 
 // readyAt returns the status of a Ready cluster that has applied the first of the commits.

@@ -11,15 +11,15 @@ import (
 	"strings"
 	"time"
 
+	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/internal/network/nodeproxy"
-	"ichor.maesh.dev/internal/rule/fact"
-	"ichor.maesh.dev/internal/rule/health"
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/compare"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/health"
 )
 
 // Description is the state of a machine. Its JSON form is the output of 'ichor node describe'.

@@ -8,12 +8,12 @@ import (
 	"strings"
 	"time"
 
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/helper/xslices"
-	"ichor.maesh.dev/internal/problem/failure"
-	"ichor.maesh.dev/internal/rule/health"
 	"ichor.maesh.dev/internal/text/bytesize"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/health"
 )
 
 // The bounds of a log, and of one that is followed.

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"ichor.maesh.dev/internal/helper/xslices"
-	"ichor.maesh.dev/internal/rule/exclusion"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/exclusion"
 )
 
 // excluded returns the approved control planes of the checkout that a recovery leaves out.

@@ -13,16 +13,16 @@ import (
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/backup/drill"
 	"ichor.maesh.dev/backup/revision"
+	"ichor.maesh.dev/backup/survivor"
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/snapshots"
 	"ichor.maesh.dev/internal/file/wholefile"
-	"ichor.maesh.dev/internal/problem/failure"
-	"ichor.maesh.dev/internal/problem/remedy"
-	"ichor.maesh.dev/internal/rule/fact"
-	"ichor.maesh.dev/internal/secret/cainfo"
-	"ichor.maesh.dev/internal/snapshot/survivor"
+	"ichor.maesh.dev/internal/helper/fact"
+	"ichor.maesh.dev/internal/helper/failure"
+	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/cainfo"
 )
 
 // Replaced is the etcd data that a recovery's wipes would erase. The zero value means that there is none.

@@ -11,18 +11,18 @@ import (
 	"sync"
 
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/access"
-	"ichor.maesh.dev/internal/machineconfig/installation"
-	"ichor.maesh.dev/internal/machineconfig/installdisk"
-	"ichor.maesh.dev/internal/problem/diag"
-	"ichor.maesh.dev/internal/problem/failure"
-	"ichor.maesh.dev/internal/problem/remedy"
-	"ichor.maesh.dev/internal/rule/fact"
-	"ichor.maesh.dev/internal/rule/restorecheck"
+	"ichor.maesh.dev/internal/helper/fact"
+	"ichor.maesh.dev/internal/helper/failure"
+	"ichor.maesh.dev/problem/diag"
+	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/compare"
 	"ichor.maesh.dev/recovery"
+	"ichor.maesh.dev/recovery/restorecheck"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/installation"
+	"ichor.maesh.dev/talos/machineconfig/installdisk"
 )
 
 // loadFleet reads the cluster's machines from the checkout.

@@ -10,13 +10,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/snapshots"
-	"ichor.maesh.dev/internal/testing/fleettest"
-	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/internal/yaml/yamllimit"
 	"ichor.maesh.dev/reconcile/compare"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/test/model"
+	"ichor.maesh.dev/test/support/fleettest"
 )
 
 func TestFirstConfig_DHCPAddressAndBootImage(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/backup/revision"
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/snapshots"
-	"ichor.maesh.dev/internal/problem/failure"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/statefile"
 )

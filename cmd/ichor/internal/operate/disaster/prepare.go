@@ -11,13 +11,13 @@ import (
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/backup/revision"
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/snapshots"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/helper/sleep"
-	"ichor.maesh.dev/internal/problem/failure"
-	"ichor.maesh.dev/internal/problem/reason"
-	"ichor.maesh.dev/internal/rule/restorecheck"
-	"ichor.maesh.dev/internal/rule/storage"
-	"ichor.maesh.dev/internal/secret/cainfo"
+	"ichor.maesh.dev/kube/storage"
+	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/recovery"
+	"ichor.maesh.dev/recovery/restorecheck"
+	"ichor.maesh.dev/talos/cainfo"
 )
 
 // How long Prepare waits for the control planes to answer.

@@ -8,13 +8,13 @@ import (
 	"time"
 
 	"ichor.maesh.dev/backup"
-	"ichor.maesh.dev/internal/rule/restorecheck"
-	"ichor.maesh.dev/internal/secret/bundles"
-	"ichor.maesh.dev/internal/secret/cainfo"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/recovery"
+	"ichor.maesh.dev/recovery/restorecheck"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/bundles"
+	"ichor.maesh.dev/talos/cainfo"
 )
 
 // selectCAs decides which CAs new configs get if the checkout has a next secrets bundle. The state

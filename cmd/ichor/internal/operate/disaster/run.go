@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"ichor.maesh.dev/backup"
-	"ichor.maesh.dev/internal/problem/failure"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/statefile"
 )

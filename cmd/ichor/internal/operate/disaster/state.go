@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"time"
 
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/helper/sleep"
-	"ichor.maesh.dev/internal/problem/failure"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/snapshots"
-	"ichor.maesh.dev/internal/rule/fact"
-	"ichor.maesh.dev/internal/rule/storage"
-	"ichor.maesh.dev/internal/rule/storage/live"
+	"ichor.maesh.dev/internal/helper/fact"
+	"ichor.maesh.dev/kube/storage"
+	"ichor.maesh.dev/kube/storage/live"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/talos"
 )

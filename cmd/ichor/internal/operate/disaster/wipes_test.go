@@ -5,8 +5,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/rule/fact"
-	"ichor.maesh.dev/internal/rule/storage"
+	"ichor.maesh.dev/internal/helper/fact"
+	"ichor.maesh.dev/kube/storage"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/talos"
 )

@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/internal/helper/xslices"
-	"ichor.maesh.dev/internal/problem/remedy"
 	"ichor.maesh.dev/internal/text/plural"
+	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile"
 )

@@ -10,9 +10,9 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/screen"
 	"ichor.maesh.dev/internal/helper/xslices"
-	"ichor.maesh.dev/internal/problem/remedy"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/internal/text/printable"
+	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile"
 )
 

@@ -12,8 +12,8 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/operate/runlog"
 	"ichor.maesh.dev/cmd/ichor/internal/operate/submit"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/helper/sleep"
-	"ichor.maesh.dev/internal/problem/failure"
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/reconcile"

@@ -8,11 +8,11 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/worktree"
-	"ichor.maesh.dev/internal/problem/failure"
-	"ichor.maesh.dev/internal/rule/contract"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/reconcile/plan"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile/contract"
 )
 
 // agreement is what the user has confirmed for one run.

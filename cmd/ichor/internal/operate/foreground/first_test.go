@@ -10,8 +10,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/testing/fleettest"
 	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/test/support/fleettest"
 )
 
 type storedStatus struct {

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/cmd/ichor/internal/operate/progress"
-	"ichor.maesh.dev/internal/problem/failure"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/runop"

@@ -5,9 +5,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/rule/contract"
 	"ichor.maesh.dev/reconcile/plan"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile/contract"
 )
 
 func TestAdoptionWithUnreachableMachine(t *testing.T) {

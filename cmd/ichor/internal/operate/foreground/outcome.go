@@ -9,8 +9,8 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/operate/explain"
 	"ichor.maesh.dev/cmd/ichor/internal/screen"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/helper/xslices"
-	"ichor.maesh.dev/internal/problem/failure"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/reconcile"

@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"ichor.maesh.dev/cmd/ichor/internal/operate/progress"
-	"ichor.maesh.dev/internal/rule/contract"
-	"ichor.maesh.dev/internal/rule/exclusion"
 	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/statefile/contract"
+	"ichor.maesh.dev/statefile/exclusion"
 )
 
 // runProgress shows a foreground run. stop may be called twice.

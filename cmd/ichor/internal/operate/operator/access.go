@@ -9,8 +9,8 @@ import (
 	"net/url"
 	"sync"
 
-	"ichor.maesh.dev/internal/problem/failure"
-	"ichor.maesh.dev/internal/ui"
+	"ichor.maesh.dev/internal/helper/failure"
+	"ichor.maesh.dev/web/ui"
 )
 
 const (

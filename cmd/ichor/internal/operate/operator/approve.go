@@ -7,10 +7,10 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/operate/submit"
 	"ichor.maesh.dev/internal/network/nodeproxy"
 	"ichor.maesh.dev/internal/secret/sealed"
-	"ichor.maesh.dev/internal/ui"
 	"ichor.maesh.dev/reconcile/setup"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/web/ui"
 )
 
 // prepareApproval plans the commit that approves a machine. It always goes to Git.

@@ -24,11 +24,11 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/operate/submit"
 	"ichor.maesh.dev/internal/secret/scrub"
-	"ichor.maesh.dev/internal/testing/fleettest"
-	"ichor.maesh.dev/internal/testing/gittest"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/test/support/fleettest"
+	"ichor.maesh.dev/test/support/gittest"
 	"ichor.maesh.dev/validate"
 )
 

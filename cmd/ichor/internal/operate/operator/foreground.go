@@ -5,7 +5,7 @@ import (
 	"errors"
 
 	"ichor.maesh.dev/cmd/ichor/internal/operate/submit"
-	"ichor.maesh.dev/internal/problem/failure"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/schema"

@@ -13,12 +13,12 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/access"
 	"ichor.maesh.dev/cmd/ichor/internal/operate/diagnose"
 	"ichor.maesh.dev/cmd/ichor/internal/operate/submit"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/network/nodeproxy"
-	"ichor.maesh.dev/internal/problem/failure"
 	"ichor.maesh.dev/internal/text/bytesize"
-	"ichor.maesh.dev/internal/ui"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/web/ui"
 )
 
 // fleetTimeout is how long the Git server may take before the checkout is read instead.

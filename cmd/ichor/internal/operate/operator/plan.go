@@ -11,12 +11,12 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/worktree"
 	"ichor.maesh.dev/cmd/ichor/internal/operate/submit"
-	"ichor.maesh.dev/internal/problem/failure"
-	"ichor.maesh.dev/internal/ui"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/web/ui"
 )
 
 // prepared is a planned action. It is valid while its workspace is open.

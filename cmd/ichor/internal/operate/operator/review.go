@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"ichor.maesh.dev/cmd/ichor/internal/operate/submit"
-	"ichor.maesh.dev/internal/problem/failure"
-	"ichor.maesh.dev/internal/ui"
+	"ichor.maesh.dev/internal/helper/failure"
+	"ichor.maesh.dev/web/ui"
 )
 
 const (

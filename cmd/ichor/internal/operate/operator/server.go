@@ -16,13 +16,13 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/localhead"
 	"ichor.maesh.dev/cmd/ichor/internal/operate/submit"
-	"ichor.maesh.dev/internal/problem/failure"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/secret/scrub"
-	"ichor.maesh.dev/internal/ui"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/validate"
+	"ichor.maesh.dev/web/ui"
 )
 
 // Config configures a [Server].

@@ -13,8 +13,8 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/author/approval"
 	"ichor.maesh.dev/internal/network/nodeproxy"
-	"ichor.maesh.dev/internal/problem/reason"
-	"ichor.maesh.dev/internal/problem/remedy"
+	"ichor.maesh.dev/problem/reason"
+	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )

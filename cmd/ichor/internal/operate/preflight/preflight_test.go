@@ -10,8 +10,8 @@ import (
 
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/statefile/storetest"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/test/support/storetest"
 )
 
 func TestCheckClock(t *testing.T) {

@@ -6,10 +6,10 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/access"
-	"ichor.maesh.dev/internal/rule/reuse"
 	"ichor.maesh.dev/reconcile/setup"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/validate/reuse"
 )
 
 // removedMachines returns the machines that the state records as removed. If it cannot be read,

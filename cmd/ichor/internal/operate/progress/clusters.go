@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"ichor.maesh.dev/internal/problem/reason"
 	"ichor.maesh.dev/internal/text/stepname"
+	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/statefile"

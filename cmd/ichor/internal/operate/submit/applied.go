@@ -8,12 +8,12 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/access"
-	"ichor.maesh.dev/internal/problem/failure"
-	"ichor.maesh.dev/internal/rule/controlplanes"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/validate/controlplanes"
 )
 
 // findTarget returns the request's target. If the sources ask for it and the operation needs no

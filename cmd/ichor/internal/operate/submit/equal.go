@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
-	"ichor.maesh.dev/internal/problem/failure"
-	"ichor.maesh.dev/internal/problem/remedy"
+	"ichor.maesh.dev/internal/helper/failure"
+	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/schema"

@@ -11,9 +11,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/testing/gittest"
 	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/test/support/gittest"
 	"ichor.maesh.dev/validate"
 )
 

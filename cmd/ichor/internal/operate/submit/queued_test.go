@@ -13,13 +13,13 @@ import (
 	testclock "k8s.io/utils/clock/testing"
 
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/access"
-	"ichor.maesh.dev/internal/problem/failure"
-	"ichor.maesh.dev/internal/testing/gittest"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/test/support/gittest"
 )
 
 var tenOClock = time.Date(2026, 11, 30, 10, 0, 0, 0, time.UTC)

@@ -7,10 +7,10 @@ import (
 
 	"github.com/siderolabs/talos/pkg/machinery/config"
 
-	"ichor.maesh.dev/internal/machineconfig/installdisk"
-	"ichor.maesh.dev/internal/rule/storage/live"
+	"ichor.maesh.dev/kube/storage/live"
 	"ichor.maesh.dev/reconcile/compare"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/installdisk"
 )
 
 // prepareRemoval names the declared volumes that a reset keeps and erases. If the machine was not

@@ -3,10 +3,10 @@ package submit
 import (
 	"fmt"
 
-	"ichor.maesh.dev/internal/problem/failure"
-	"ichor.maesh.dev/internal/secret/bundles"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/reconcile/setup"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/bundles"
 )
 
 // prepareRotation takes the two CAs of a rotation from the secrets bundles in Git.

@@ -1,6 +1,6 @@
 package submit
 
-import "ichor.maesh.dev/internal/problem/remedy"
+import "ichor.maesh.dev/problem/remedy"
 
 // Route is how an operation reaches whatever manages a cluster.
 type Route struct {

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"time"
 
-	"ichor.maesh.dev/internal/rule/fact"
-	"ichor.maesh.dev/internal/rule/storage"
-	"ichor.maesh.dev/internal/rule/storage/live"
+	"ichor.maesh.dev/internal/helper/fact"
+	"ichor.maesh.dev/kube/storage"
+	"ichor.maesh.dev/kube/storage/live"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/plan"
 	"ichor.maesh.dev/schema"

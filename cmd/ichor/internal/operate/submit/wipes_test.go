@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/rule/storage"
+	"ichor.maesh.dev/kube/storage"
 	"ichor.maesh.dev/reconcile"
 )
 

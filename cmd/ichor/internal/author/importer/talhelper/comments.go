@@ -6,7 +6,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"ichor.maesh.dev/internal/machineconfig/schematic"
+	"ichor.maesh.dev/schema/schematic"
 )
 
 // comments are saved by node, because talhelper removes them before it substitutes variables.

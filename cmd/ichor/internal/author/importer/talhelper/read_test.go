@@ -18,7 +18,7 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/author/importer"
 	"ichor.maesh.dev/internal/secret/sealed"
-	"ichor.maesh.dev/internal/testing/fleettest"
+	"ichor.maesh.dev/test/support/fleettest"
 )
 
 var update = flag.Bool("update", false, "rewrite the expected fleets")

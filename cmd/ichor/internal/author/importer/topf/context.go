@@ -8,8 +8,8 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/config"
 	"golang.org/x/mod/semver"
 
-	"ichor.maesh.dev/internal/machineconfig/schematic"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/schema/schematic"
 	"ichor.maesh.dev/talos"
 )
 

@@ -14,8 +14,8 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/author/importer"
 	"ichor.maesh.dev/cmd/ichor/internal/author/importer/gotemplate"
-	"ichor.maesh.dev/internal/machineconfig/schematic"
 	"ichor.maesh.dev/internal/yaml/yamllimit"
+	"ichor.maesh.dev/schema/schematic"
 )
 
 // patchFile is a patch or a schematic.

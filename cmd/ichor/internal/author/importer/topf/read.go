@@ -16,7 +16,7 @@ import (
 	"golang.org/x/mod/semver"
 
 	"ichor.maesh.dev/cmd/ichor/internal/author/importer"
-	"ichor.maesh.dev/internal/problem/failure"
+	"ichor.maesh.dev/internal/helper/failure"
 )
 
 // Talos 1.14 splits the config into more documents.

@@ -28,9 +28,9 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/author/configdiff"
 	"ichor.maesh.dev/cmd/ichor/internal/author/importer"
-	"ichor.maesh.dev/internal/machineconfig/schematic"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/schema/schematic"
 )
 
 // This contract has no slow RSA key.

@@ -14,7 +14,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"ichor.maesh.dev/cmd/ichor/internal/author/importer"
-	"ichor.maesh.dev/internal/problem/failure"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/yaml/yamllimit"
 	"ichor.maesh.dev/internal/yaml/yamlnode"
 )

@@ -1,0 +1,163 @@
+package decide
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"ichor.maesh.dev/internal/helper/fact"
+	"ichor.maesh.dev/kube/drain"
+	"ichor.maesh.dev/problem/diag"
+	"ichor.maesh.dev/problem/remedy"
+	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/reconcile/engine/steps"
+	"ichor.maesh.dev/statefile"
+)
+
+// conditionCordoned marks a machine that keeps a cordon of Ichor although no work advances on it.
+const conditionCordoned = "Cordoned"
+
+// heldCordon is a cordon of Ichor. why is what keeps it, or "" while its work advances.
+type heldCordon struct {
+	drain *statefile.Evacuation
+	why   string
+}
+
+// heldCordons returns the cordons that a state records, by machine. A machine that was shut down
+// on request is meant to have one.
+func heldCordons(s *statefile.State) map[string]heldCordon {
+	held := map[string]heldCordon{}
+	add := func(name string, e *statefile.Evacuation, stalled bool, why string) {
+		if !stalled {
+			why = ""
+		}
+		if drain.CordonPending(e) {
+			held[name] = heldCordon{e, why}
+		}
+	}
+	for n, left := range s.Cordons {
+		add(left.Machine, &s.Cordons[n].Evacuation, true, "Ichor could not remove the cordon yet")
+	}
+	for _, op := range s.Operations {
+		if op.Phase != statefile.OperationShutDown {
+			add(op.Target, op.Evacuation, op.Phase != statefile.OperationRunning, fmt.Sprintf("operation %s is %s", op.Name, op.Phase))
+		}
+	}
+	for _, f := range core.Flights(s) {
+		add(f.Machine(), core.DrainOf(f), !core.Stopped(f).None(), "its change has stopped")
+	}
+	return held
+}
+
+// pausedAfterShutdown returns the cordons of the machines that are back from a shutdown, which a pause keeps from completing.
+func pausedAfterShutdown(d *steps.Decision) map[string]heldCordon {
+	held := map[string]heldCordon{}
+	for _, op := range d.Next.Operations {
+		if op.Phase != statefile.OperationShutDown || !drain.CordonPending(op.Evacuation) {
+			continue
+		}
+		memory := d.Next.Machines[op.Target]
+		if memory == nil || memory.BootID == op.BootID {
+			continue
+		}
+		if d.Cluster.Reason == "Paused" || machinePaused(d, op.Target) {
+			held[op.Target] = heldCordon{drain: op.Evacuation}
+		}
+	}
+	return held
+}
+
+// reportCordons keeps conditionCordoned up to date. It must run after the calls are planned.
+func reportCordons(d *steps.Decision) {
+	held, before := heldCordons(d.Next), heldCordons(d.In.State)
+	maps.Copy(held, pausedAfterShutdown(d))
+	longest := d.In.Cluster.Object.Spec.Rollout.Drain.Limit() + core.InstallTimeout(d.In.Timing) + d.In.Timing.Return
+	for name, memory := range d.Next.Machines {
+		c, has := held[name]
+		switch seen, _ := d.In.Observed(name); {
+		case has || memory.Removed || seen.Unschedulable == fact.No:
+			core.DropCondition(memory, core.ConditionUnschedulable)
+		case seen.Unschedulable == fact.Yes && seen.CordonedBy == "":
+			core.RaiseCondition(d.In, memory, core.ConditionUnschedulable, diag.New("the Node is cordoned, but not by Ichor"))
+		}
+		if !has && !memory.Removed {
+			reportOrphanedCordon(d, name)
+			continue
+		}
+		if memory.Removed || uncordoned(d, name) {
+			core.DropCondition(memory, conditionCordoned)
+			continue
+		}
+		limit, why := d.In.Timing.Patience, c.why
+		switch {
+		case d.Cluster.Reason == "Paused":
+			why = "the cluster is paused"
+		case machinePaused(d, name):
+			why = "the machine is paused"
+		case why == "" || before[name].why == "": // Work that has just stopped uncordons next.
+			limit, why = longest, "its change has not finished"
+		}
+		if core.FindCondition(memory, conditionCordoned) != nil || cordonAge(d, c.drain) >= limit {
+			core.RaiseCondition(d.In, memory, conditionCordoned, diag.Newf("Ichor cordoned %s at %s, and %s", name, c.drain.Since.Format(core.MinuteFormat), why).
+				With(remedy.Run("kubectl uncordon %s", c.drain.Node).When("once the machine can run pods")))
+		}
+	}
+}
+
+// reportOrphanedCordon reports a cordon of Ichor that the state does not record, as after a restore,
+// from the first failure to remove it, or the pause of that restore, until it is gone.
+func reportOrphanedCordon(d *steps.Decision, name string) {
+	memory := d.Next.Machines[name]
+	seen, _ := d.In.Observed(name)
+	if seen.CordonedBy == "" || uncordoned(d, name) {
+		core.DropCondition(memory, conditionCordoned)
+		return
+	}
+	node, known := core.NodeOf(d.In, name)
+	restore := core.Restoring(d.Next)
+	paused := restore != nil && restore.Phase == statefile.OperationPaused
+	if paused || known && d.In.Deferred[name] != "" {
+		core.RaiseCondition(d.In, memory, conditionCordoned, diag.Newf("Ichor cordoned %s, and could not remove the cordon yet", name).
+			With(remedy.Run("kubectl uncordon %s", cmp.Or(node.Name, d.In.Hostname(name))).When("once the machine can run pods")))
+	}
+}
+
+func machinePaused(d *steps.Decision, name string) (paused bool) {
+	if m := d.In.Cluster.Machine(name); m != nil {
+		_, paused = core.Paused(m.Metadata)
+	}
+	return paused
+}
+
+// cordonAge uses the wall clock, because it only starts a report.
+func cordonAge(d *steps.Decision, e *statefile.Evacuation) time.Duration {
+	return d.In.Now.Sub(e.Since)
+}
+
+// uncordoned reports whether the cordon is gone or about to be removed.
+func uncordoned(d *steps.Decision, name string) bool {
+	raised := core.FindCondition(d.Next.Machines[name], conditionCordoned) != nil
+	if !raised && uncordonIsNext(d, name) {
+		return true
+	}
+	if raised {
+		d.In.RequestKubernetes() // A machine that is down cannot tell.
+	}
+	if node, known := core.NodeOf(d.In, name); known {
+		return !node.Unschedulable
+	}
+	seen, _ := d.In.Observed(name)
+	return seen.Unschedulable == fact.No
+}
+
+// uncordonIsNext reports whether cordons are being removed, one in each pass, and that has not failed for the machine.
+func uncordonIsNext(d *steps.Decision, name string) bool {
+	if d.In.Deferred[name] != "" {
+		return false
+	}
+	return slices.ContainsFunc(d.Plan.Actions, func(a core.Action) bool {
+		return a.Kind == core.ActUncordon && d.In.Deferred[a.Machine] == ""
+	})
+}

@@ -1,0 +1,168 @@
+package decide
+
+import (
+	"strings"
+
+	"ichor.maesh.dev/problem/diag"
+	"ichor.maesh.dev/problem/reason"
+	"ichor.maesh.dev/problem/remedy"
+	"ichor.maesh.dev/reconcile/engine/converge"
+	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/reconcile/engine/steps"
+	"ichor.maesh.dev/reconcile/engine/upgrade"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
+)
+
+// A Ready condition has room for one reason. The conditions in this file record every observed
+// fault beside it, so that a pause, a rollout or another fault hides none of them.
+
+// Faults of the whole cluster, which are recorded on its control planes.
+const (
+	conditionEtcdSplit    = "EtcdSplit"
+	conditionEtcdNoSpace  = "EtcdNoSpace"
+	conditionEtcdCorrupt  = "EtcdCorrupt"
+	conditionEndpointDown = "EndpointDown"
+)
+
+// recordDownMachines keeps the condition Down from a machine's first unplanned failure until it has
+// been healthy for its quiet period.
+func recordDownMachines(d *steps.Decision, planned core.Downtime) {
+	// Work that ended in this decision may have caused what was observed before it.
+	ending := core.PlannedDowntime(d.In.State, d.In.Now, d.Cluster.Reason == "Paused")
+	for name, memory := range d.Next.Machines {
+		m, before := d.In.Cluster.Machine(name), d.In.Record(name)
+		if m == nil || !m.Spec.Approved || memory.Removed {
+			core.DropCondition(memory, core.ConditionDown)
+			continue
+		}
+		seen, responds := d.In.Observed(name)
+		failing := core.Failing(d.Next, name) || !responds
+		newBoot := before.BootID != "" && before.BootID != memory.BootID
+		rebooted := newBoot && before.Unhealthy == nil && !ending.Explains(name)
+		wasHealthy := before.Managed && before.Unhealthy == nil
+		failsAgain := ending.Returned(name) && !core.RunsReady(seen)
+		switch down := core.FindCondition(memory, core.ConditionDown); {
+		case down != nil && failing:
+			v := downVerdict(d, m, seen, responds)
+			down.Reason = v.Reason
+			down.SetMessage(v.Message)
+		case down != nil && (memory.Unhealthy == nil || seen.Mode == talos.ModeMaintenance):
+			core.DropCondition(memory, core.ConditionDown)
+		case down != nil:
+			down.Reason = "Stabilizing"
+			down.SetMessage(diag.New(name + " is recovering: " + core.Unhealthy(d.In, d.Next, name)))
+		case failing && upgradeCrashLoops(d, name, seen):
+			raise(d, memory, core.ConditionDown, downVerdict(d, m, seen, responds))
+		case failing && newBoot && ending.OnlyRestarts(name):
+			raise(d, memory, core.ConditionDown, downVerdict(d, m, seen, responds))
+		case planned.ExplainsFailure(name, seen) && !failsAgain, planned.Starting(name) && !wasHealthy:
+		case failing:
+			raise(d, memory, core.ConditionDown, downVerdict(d, m, seen, responds))
+		case rebooted && memory.Unhealthy != nil: // A single observation has no quiet period to wait for.
+			raise(d, memory, core.ConditionDown, core.Verdictf("Stabilizing", "%s has rebooted, and Ichor did not request that", name))
+		}
+	}
+}
+
+// downVerdict says why a machine is down, also if its Ready condition reports something else.
+func downVerdict(d *steps.Decision, m *schema.TalosMachine, seen core.Seen, responds bool) core.Verdict {
+	name := m.Metadata.Name
+	var v core.Verdict
+	switch ready := d.Next.Machines[name].Ready; {
+	case reason.Status.Of(ready.Reason).Is(reason.Down):
+		return core.Verdict{Reason: ready.Reason, Message: ready.Diagnose()}
+	case !responds:
+		v = d.Unobserved(m)
+	case seen.Mode == talos.ModeMaintenance:
+		v = core.Verdictf("NotRunning", "%s is in maintenance mode", name)
+		if core.LostOnlyConfig(d.Next, name, seen) && converge.NeedsNewApproval(d, name) {
+			v = v.With(remedy.Do("check its console").Then(steps.Approve(name)))
+		}
+	default:
+		v = core.Verdictf("NotReady", "%s is not ready: %s", name, core.Unhealthy(d.In, d.Next, name))
+		if b := core.FlightOf(d.Next, name).Rollback; b != nil && b.Superseded { // No failed commit shows that rollback.
+			v = v.With(rollbackRemedies(d, name)...)
+		}
+		v = v.With(core.RegisterAgain(d.In, name), configRemedy(d, name, ready.Reason), core.Inspect(d.In, name))
+		// The config in Git may be the repair, and a failed machine gets its image only by a signed upgrade.
+		if ready.Reason == "ChangePending" && upgrade.NeedsImageFirst(d, name) {
+			v.Message = diag.Newf("%s; %s", v.Message, ready.Diagnose())
+		}
+	}
+	return v
+}
+
+func raise(d *steps.Decision, memory *statefile.MachineState, condition string, v core.Verdict) {
+	c := v.Condition(condition, d.In.Timestamp())
+	if had := core.FindCondition(memory, condition); had != nil {
+		c.Since = had.Since
+		*had = c
+		return
+	}
+	memory.Conditions = append(memory.Conditions, c)
+}
+
+// recordClusterFaults updates the faults of etcd and the endpoint. One that cannot be observed stays.
+func recordClusterFaults(d *steps.Decision, planned core.Downtime, quorum core.Verdict) {
+	set := func(condition string, v core.Verdict) {
+		for name, memory := range d.Next.Machines {
+			if m := d.In.Cluster.Machine(name); !v.None() && m != nil && core.IsControlPlane(m) && m.Spec.Approved && !memory.Removed {
+				raise(d, memory, condition, v)
+			} else {
+				core.DropCondition(memory, condition)
+			}
+		}
+	}
+	when := func(condition string, holds bool, message func(*steps.Decision) diag.Message) {
+		var v core.Verdict
+		if holds {
+			v.Reason, v.Message = condition, message(d)
+		}
+		set(condition, v)
+	}
+	set(core.ConditionNoQuorum, quorum)
+	if d.Etcd.Known || steps.AllSeenEmpty(d) {
+		when(conditionEtcdSplit, d.Etcd.Split != "", describeSplit)
+		when(conditionEtcdCorrupt, d.Etcd.Corrupt(), describeAlarm)
+		when(conditionEtcdNoSpace, d.Etcd.ReadOnly() && !d.Etcd.Corrupt(), describeAlarm)
+	}
+	if d.Etcd.Known {
+		when(core.ConditionMembersMissing, missingMembers(d) != diag.None, missingMembers)
+	}
+	had := recordedFault(d.Next, conditionEndpointDown)
+	switch outside := d.In.Outside(); {
+	case outside == nil:
+	case outside.EndpointProblem == "", had != nil && !strings.Contains(had.Message, core.EndpointName(d.In.Cluster)):
+		set(conditionEndpointDown, core.Verdict{})
+	case !outside.EndpointAnswered: // The fault would outlast a restart, although the agent may only lack a route.
+	case outside.EndpointDown && !planned.ControlPlane():
+		when(conditionEndpointDown, true, describeEndpoint)
+	}
+}
+
+// recordedFault returns the condition of a fault of the cluster, or nil.
+func recordedFault(s *statefile.State, condition string) *statefile.Condition {
+	for _, memory := range s.Machines {
+		if c := core.FindCondition(memory, condition); c != nil {
+			return c
+		}
+	}
+	return nil
+}
+
+func describeSplit(d *steps.Decision) diag.Message {
+	if !d.Etcd.SplitUndecided() {
+		return diag.New(d.Etcd.Split).With(converge.StaleSideRemedies(d)...)
+	}
+	return diag.Newf("%s; no changes are made", d.Etcd.Split).With(remedy.Do("inspect both, and restore one from a backup"))
+}
+
+func describeAlarm(d *steps.Decision) diag.Message {
+	alarm := d.Etcd.DescribeAlarms() + " and refuses writes"
+	if !d.Cluster.None() || repairingEtcd(d.Next) != nil {
+		return diag.Newf("%s%s", alarm, endpointSuffix(d)) // No further repair can start.
+	}
+	return diag.Newf("%s; %s%s", alarm, core.AlarmRemedy(d.In, d.Etcd, steps.RestoreRemedy(d)), endpointSuffix(d))
+}

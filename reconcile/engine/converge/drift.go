@@ -1,0 +1,45 @@
+package converge
+
+import (
+	"slices"
+
+	"ichor.maesh.dev/problem/diag"
+	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/reconcile/engine/steps"
+)
+
+// TrackDrift keeps the condition Drifted from the first sight of a config that Ichor neither sent
+// nor adopted, until the machine has the config in Git again. It must run before the boot ID is recorded.
+func TrackDrift(d *steps.Decision, name string, seen core.Seen) {
+	s, memory, view := d.Next, d.Next.Machines[name], seen.Config
+	if !memory.Managed || memory.Removed || view.Active == "" || view.Wanted == "" {
+		return
+	}
+	if !core.Marked(d.In, memory, view.Owner) { // Another Ichor has changed it, and nothing undoes that.
+		core.DropCondition(memory, core.ConditionDrifted)
+		return
+	}
+	own := []string{memory.ConfigDigest, memory.PersistentDigest, memory.StagedDigest}
+	f := core.FlightOf(s, name)
+	changing := f.Intent != nil || f.Component != nil || s.Rotation != nil || core.Restoring(s) != nil
+	if r := f.Rollout; r != nil {
+		own, changing = append(own, r.Digest, r.From), changing || r.Stopped == ""
+	}
+	if b := f.Rollback; b != nil {
+		own = append(own, b.Digest, b.To)
+	}
+	// A config that is not stored can be one of Ichor's tries that has outlived its rollout.
+	stored := view.Persistent == view.Active || view.Persistent == "" && seen.BootID != memory.BootID
+	if !changing && stored && view.Active == view.Wanted {
+		memory.ConfigDigest = view.Active // Whoever applied it, the next commit must not find it foreign.
+	}
+	switch state := CompareConfigs(s, name, view); {
+	case changing:
+	case state == ConfigSame:
+		core.DropCondition(memory, core.ConditionDrifted)
+	case view.Active == memory.ConfigDigest && memory.StagedDigest == "":
+		core.DropCondition(memory, core.ConditionDrifted) // Someone else has undone it.
+	case state == configChange && stored && view.Fields != "" && !slices.Contains(own, view.Active):
+		core.RaiseCondition(d.In, memory, core.ConditionDrifted, diag.New(core.DriftMessage(view.Fields)))
+	}
+}

@@ -1,0 +1,70 @@
+package converge
+
+import (
+	"slices"
+
+	"ichor.maesh.dev/problem/diag"
+	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/reconcile/engine/steps"
+	"ichor.maesh.dev/reconcile/engine/virtualip"
+	"ichor.maesh.dev/statefile"
+)
+
+// owner returns the row of an intent. It returns the zero row for a call that an operation
+// resolves, or that this version does not know.
+func owner(intent statefile.Intent) row {
+	c := callOf(intent)
+	if n := slices.IndexFunc(table, func(r row) bool { return slices.Contains(r.owns, c) }); n >= 0 {
+		return table[n]
+	}
+	return row{}
+}
+
+// Resolver returns the function that finds the outcome of an intent, or nil if no row owns it.
+func Resolver(intent statefile.Intent) func(*steps.Decision, statefile.Intent) steps.Outcome {
+	return owner(intent).resolve
+}
+
+// RecordIntent records an intent and all that must be stored atomically with it: the cluster lock,
+// an operation's count of calls, and the step of the work that owns it.
+func RecordIntent(s *statefile.State, a core.Action, intent statefile.Intent) {
+	if a.InWave {
+		core.EditFlight(s, a.Machine, func(f *statefile.Flight) { f.Intent = &intent })
+	} else {
+		s.Intent = &intent
+	}
+	virtualip.CountMove(s, intent)
+	recordKubeletRestart(s, intent)
+	if a.Lock != "" && s.Lock == nil {
+		s.Lock = &statefile.Lock{Holder: a.Lock, Reason: a.Why, Since: intent.At}
+	}
+	if op := core.AcceptedOperation(s, a.Operation); a.Operation != "" && op != nil {
+		if op.Sent == nil {
+			op.Sent = map[string]int{}
+		}
+		op.Sent[string(a.Kind)]++
+	}
+	if record := owner(intent).record; record != nil {
+		record(s, a, intent)
+	}
+}
+
+// ReportPending returns the cluster's status while an intent is pending.
+func ReportPending(d *steps.Decision, intent statefile.Intent, message diag.Message) core.Verdict {
+	progress := core.Verdict{Reason: "InProgress", Message: message}
+	if report := owner(intent).report; report != nil {
+		return report(d, intent, progress)
+	}
+	return progress
+}
+
+// EndIntent clears a resolved intent, and releases the cluster lock unless its holder keeps it. The
+// holder need not be the owner: a kubelet restarts under the lock of the work that it prepares.
+func EndIntent(s *statefile.State, intent statefile.Intent, outcome steps.Outcome) {
+	core.DropIntent(s, intent)
+	for _, r := range table {
+		if r.work != "" && (r.keepsLock == nil || !r.keepsLock(s, intent, outcome)) {
+			core.ReleaseLock(s, r.work.Holder())
+		}
+	}
+}

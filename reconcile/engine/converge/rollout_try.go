@@ -1,0 +1,96 @@
+package converge
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"ichor.maesh.dev/problem/diag"
+	"ichor.maesh.dev/reconcile/engine/activity"
+	"ichor.maesh.dev/reconcile/engine/admit"
+	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos/health"
+)
+
+// verifyTry confirms a tried config once the machine is healthy with it. Talos rolls back a config
+// that is not confirmed in time.
+func (f *roller) verifyTry(m *schema.TalosMachine, r *statefile.RolloutState, seen core.Seen, tried core.Wait) *core.Action {
+	name := m.Metadata.Name
+	if memory := f.Next.Machines[name]; memory.ConfigSentTo != "" && memory.LastReconciled.IsZero() && core.NodeIsNew(r, seen) {
+		r.WasReady, r.Failing = false, health.Node // A new cluster may not have its CNI yet.
+	}
+	why, caused := core.Unhealthy(f.In, f.Next, name), newProblems(r, seen)
+	if !core.Bootstrapped(f.Next) { // The try may have begun before Talos listed etcd, which cannot run yet.
+		caused = slices.DeleteFunc(caused, func(p health.Problem) bool { return p.Component == health.Etcd })
+	}
+	// A machine may be unable to become healthy for unrelated reasons, such as a missing CNI.
+	noWorse := !r.WasReady && len(caused) == 0 && !core.RunsReady(seen) && tried.Age >= tried.Limit/2
+	lost, blame := core.LostCheck(f.In, r)
+	if lost == "" && (why == "" || noWorse) {
+		if f.Queued(activity.Rollout) != diag.None || admit.HeldByAlarm(f.Decision, name) {
+			return nil
+		}
+		return configAction(f.In, core.ActConfirm, name, seen)
+	}
+	otherwiseHealthy := why == "" || core.AwaitsLease(f.In, f.Next, name)
+	why = cmp.Or(why, lost)
+	switch {
+	case lockedAgentOut(r):
+	case len(caused) > 0:
+		r.Cause = caused.String()
+	case blame:
+		r.Cause = lost
+	case lost != "" && otherwiseHealthy:
+		r.Cause = "" // The try is repeated, with the checks that pass then.
+	}
+	// If From was only staged, or was edited by hand, leave the rollback to Talos.
+	if apiServerCrashes(r, seen) && r.From == f.Next.Machines[name].ConfigDigest && startRollback(f.Next, r, r.Cause) {
+		return nil
+	}
+	f.verdicts[name] = core.Verdictf("RollingOut", "%s is trying a new config: %s; it rolls back unless it is healthy within %s", name, why, tried.Limit)
+	return nil
+}
+
+// BlameTry records that a machine refuses new connections while it tries a config, as behind a
+// firewall that keeps established ones. If the try then expires, it is not repeated.
+func BlameTry(s *statefile.State, machine string) {
+	if r := core.FlightOf(s, machine).Rollout; r != nil && r.Phase == core.PhaseTried {
+		r.Cause = core.NoNewConnection
+	}
+}
+
+// problemKeys lists a machine's problems in the form of RolloutState.Failing.
+func problemKeys(seen core.Seen) string {
+	var keys []string
+	for _, problem := range core.Problems(seen) {
+		keys = append(keys, problem.Key())
+	}
+	return strings.Join(keys, ",")
+}
+
+// newProblems returns the problems that the machine did not have before the change. A component
+// that the change reconfigured always counts.
+func newProblems(r *statefile.RolloutState, seen core.Seen) health.Problems {
+	before := strings.Split(r.Failing, ",")
+	return slices.DeleteFunc(core.Problems(seen), func(p health.Problem) bool {
+		return slices.Contains(before, p.Key())
+	})
+}
+
+// apiServerCrashes reports a failure that is not worth waiting out. Other components do not
+// qualify: they exit whenever their API server restarts.
+func apiServerCrashes(r *statefile.RolloutState, seen core.Seen) bool {
+	return r.WasReady && slices.ContainsFunc(core.Problems(seen), func(p health.Problem) bool {
+		return p.Component == health.APIServer && p.CrashLoop
+	})
+}
+
+// recovered reports whether the rollout may leave a machine that has its new config.
+func recovered(in *core.Input, next *statefile.State, r *statefile.RolloutState, seen core.Seen) bool {
+	if r.WasReady || rollsBack(next, r.Machine) {
+		return core.Unhealthy(in, next, r.Machine) == ""
+	}
+	return seen.Stage == "running" || seen.Stage == "booting"
+}

@@ -1,0 +1,86 @@
+package core
+
+import (
+	"time"
+
+	"ichor.maesh.dev/internal/helper/xslices"
+	"ichor.maesh.dev/problem/diag"
+	"ichor.maesh.dev/problem/remedy"
+	"ichor.maesh.dev/statefile"
+)
+
+// Verdict is a status reason and a message with the remedy. The zero value means no verdict.
+type Verdict struct {
+	Reason  string
+	Message diag.Message
+}
+
+func (v Verdict) None() bool { return v.Reason == "" }
+
+func FindCondition(m *statefile.MachineState, kind string) *statefile.Condition {
+	return xslices.Find(m.Conditions, func(c statefile.Condition) bool { return c.Type == kind })
+}
+
+func SetCondition(m *statefile.MachineState, c statefile.Condition) {
+	if had := FindCondition(m, c.Type); had != nil {
+		if had.Status == c.Status && had.Reason == c.Reason {
+			c.Since = had.Since
+		}
+		*had = c
+		return
+	}
+	m.Conditions = append(m.Conditions, c)
+}
+
+// RaiseCondition sets a condition that is true and is its own reason.
+func RaiseCondition(in *Input, m *statefile.MachineState, condition string, message diag.Message) {
+	SetCondition(m, Verdict{Reason: condition, Message: message}.Condition(condition, in.Timestamp()))
+}
+
+func DropCondition(m *statefile.MachineState, condition string) {
+	for i := range m.Conditions {
+		if m.Conditions[i].Type == condition {
+			m.Conditions = append(m.Conditions[:i:i], m.Conditions[i+1:]...)
+			if len(m.Conditions) == 0 {
+				m.Conditions = nil // Match the decoded form.
+			}
+			return
+		}
+	}
+}
+
+// Verdictf returns a Verdict with a formatted message.
+func Verdictf(reason, format string, args ...any) Verdict {
+	return Verdict{Reason: reason, Message: diag.Newf(format, args...)}
+}
+
+// ConditionUpgradePending marks a machine that is behind the versions in Git.
+const ConditionUpgradePending = "UpgradePending"
+
+// ConditionAhead marks a machine that runs a newer version than Git declares.
+const ConditionAhead = "Ahead"
+
+// ConditionKubeletTooNew marks a machine whose kubelet has a newer minor version than an API server.
+const ConditionKubeletTooNew = "KubeletTooNew"
+
+// ConditionMembersMissing marks the control planes while Git approves fewer of them than it declares.
+const ConditionMembersMissing = "EtcdMembersMissing"
+
+// ConditionUnschedulable marks a machine that someone other than Ichor has cordoned.
+const ConditionUnschedulable = "Unschedulable"
+
+// With adds remedies to the message.
+func (v Verdict) With(remedies ...remedy.Remedy) Verdict {
+	v.Message = v.Message.With(remedies...)
+	return v
+}
+
+// Condition returns the verdict as a condition that is true.
+func (v Verdict) Condition(kind string, since time.Time) statefile.Condition {
+	c := statefile.Condition{Type: kind, Status: true, Reason: v.Reason, Since: since}
+	c.SetMessage(v.Message)
+	return c
+}
+
+// NotInEffect are the conditions of a Ready machine that does not run all that Git declares.
+var NotInEffect = []string{ConditionUpgradePending, ConditionAhead, "NotInEffect"}

@@ -1,0 +1,82 @@
+package core
+
+import (
+	"slices"
+	"strings"
+
+	"ichor.maesh.dev/internal/helper/fact"
+	"ichor.maesh.dev/statefile"
+)
+
+// A need that was unmet before a change is no concern of that change. A need whose probe could not
+// run is different: the change may break it unnoticed, so the commit's outcome names it.
+
+// ConditionPathUntested names the needs that a machine's last change may have broken unnoticed.
+const ConditionPathUntested = "PathUntested"
+
+// UntestedPaths returns, by need, why a change that starts now cannot be tested. It keeps the
+// causes of an earlier change that has not ended, unless the need is among the working ones.
+func UntestedPaths(in *Input, name string, working []string, earlier map[string]string) (untested map[string]string) {
+	for _, n := range needs() {
+		if n.baseline != beforeChange || n.isWaived(in, name) {
+			continue
+		}
+		cause := n.prove(in, name).Doubt
+		if cause == "" && !slices.Contains(working, n.name) {
+			cause = earlier[n.name]
+		}
+		untested = withCause(untested, n.name, cause)
+	}
+	return untested
+}
+
+// UntestedByBoot adds the needs that only Ichor's own reboot records, for a staged config that has booted without one.
+func UntestedByBoot(memory *statefile.MachineState) map[string]string {
+	untested := memory.UntestedPaths
+	for _, n := range needs() {
+		if n.external && !slices.Contains(strings.Fields(memory.Paths.Working), n.name) {
+			untested = withCause(untested, n.name, "the config was not booted by Ichor")
+		}
+	}
+	return untested
+}
+
+func withCause(causes map[string]string, need, cause string) map[string]string {
+	if cause == "" {
+		return causes
+	}
+	if causes == nil {
+		causes = map[string]string{}
+	}
+	causes[need] = cause
+	return causes
+}
+
+// InDoubt reports whether a machine runs a changed config, and a need could not be tested before that.
+func InDoubt(in *Input, name, need string) bool {
+	record, active := in.Record(name), in.Seen[name].Config.Active
+	return record.UntestedPaths[need] != "" && active != "" && active != record.Paths.Config
+}
+
+// DescribeUntested names the needs that a machine's change may have broken unnoticed, or returns "".
+// One that could not be tested before the change is settled if it works now.
+func DescribeUntested(in *Input, s *statefile.State, name string) string {
+	healthy := in.outside != nil && Unhealthy(in, s, name) == ""
+	var paths []string
+	for _, n := range needs() {
+		cause := s.Machines[name].UntestedPaths[n.name]
+		switch {
+		case healthy && MustKeep(in, name, n.name):
+			cause = n.prove(in, name).Doubt
+		case cause != "" && in.outside != nil && n.prove(in, name).Works == fact.Yes:
+			cause = ""
+		}
+		if cause != "" {
+			paths = append(paths, "the path "+n.title+" ("+cause+")")
+		}
+	}
+	if len(paths) == 0 {
+		return ""
+	}
+	return "the change was not tested for " + strings.Join(paths, ", or ")
+}

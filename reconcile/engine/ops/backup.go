@@ -1,0 +1,145 @@
+package ops
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/problem/diag"
+	"ichor.maesh.dev/problem/remedy"
+	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/reconcile/engine/steps"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+)
+
+const stepRequested = "snapshot"
+
+func (s Situation) backup() *schema.TalosEtcdBackup {
+	for _, b := range s.In.Cluster.Backups {
+		if b.Metadata.Name == s.Spec.EtcdBackup.BackupRef.Name {
+			return b
+		}
+	}
+	return nil
+}
+
+// RunBackups is [Run] for a paused cluster. Only signed backups and the return from a cluster shutdown
+// proceed, because they change no machine.
+func RunBackups(d *steps.Decision) {
+	runMatching(d, func(op *statefile.OperationState) bool {
+		return op.Kind == string(schema.OperationEtcdBackup) || core.IsClusterShutdown(op) && op.Phase == statefile.OperationShutDown
+	})
+}
+
+// refuseBackup requires a backup that exists and is not suspended.
+func refuseBackup(s Situation) (refuse, wait diag.Message) {
+	name := s.Spec.EtcdBackup.BackupRef.Name
+	b := s.backup()
+	switch {
+	case b == nil:
+		return diag.Newf("TalosEtcdBackup %s is not in the applied revision (%.12s), or backups are disabled on this agent", name, s.In.Cluster.Commit), diag.None
+	case b.Spec.Suspend:
+		return diag.Newf("backup %s is suspended", name).With(remedy.Edit("set spec.suspend: false").Then(remedy.Resume)), diag.None
+	}
+	if other := steps.Elsewhere(s.Next); other != "" { // It stays pending, so that it can be cancelled.
+		return diag.None, diag.Newf("%s is managed by another Ichor instance, so this one takes no snapshots", other).
+			With(remedy.UseOtherState, remedy.Run("ichor node adopt %s", other).As("take it over"))
+	}
+	return diag.None, diag.None
+}
+
+// nextBackup requests one snapshot and waits for the result. Only a resume retries it.
+func nextBackup(s Situation) move {
+	name := s.Spec.EtcdBackup.BackupRef.Name
+	var request *statefile.BackupRequest
+	memory := s.In.State.Backups[name]
+	if memory != nil {
+		request = memory.Request
+	}
+	mine := request != nil && request.Digest == s.Op.Digest
+	asked := s.Op.Sent[stepRequested] > s.Op.Pause // since the last resume
+	m := move{Step: stepRequested}
+	switch {
+	case mine && request.Started.IsZero() && request.Done.IsZero():
+		m.Wait = diag.Newf("waiting for backup %s to start the snapshot", name)
+		if !memory.Ready.Status && memory.Ready.Message != "" {
+			m.Wait = diag.Newf("%s: %s", m.Wait, memory.Ready.Diagnose())
+		}
+	case mine && request.Done.IsZero():
+		m.Wait = diag.Newf("taking and uploading a snapshot (backup %s)", name)
+		if request.Survivors != "" {
+			m.Wait = diag.Newf("copying, drilling and uploading the etcd database of %s (backup %s)", request.Survivors, name)
+		}
+	case mine && asked && request.Stored():
+		m.Done = diag.Newf("backup %s %s", name, request.Outcome)
+		if request.Unread != "" {
+			m.Done = diag.Newf("%s, which may not be the newest data: %s", m.Done, request.Unread)
+		}
+	case mine && asked:
+		m.Pause = diag.Newf("backup %s did not store a snapshot: %s", name, request.Outcome)
+	case asked:
+		m.Pause = diag.Newf("the result of the snapshot is unknown, because backup %s has since received another request", name).
+			With(remedy.Run("ichor backup list").As("look for the snapshot").Then(remedy.Cancel))
+	case request != nil && request.Done.IsZero(), slices.ContainsFunc(s.Plan.Backups, func(o core.BackupOrder) bool { return o.Backup == name }):
+		m.Wait = diag.Newf("waiting for backup %s to finish another requested snapshot", name)
+	default:
+		s.ask(name)
+		m.Wait = diag.Newf("requesting a snapshot (backup %s)", name)
+	}
+	return m
+}
+
+// ask adds the request to the plan. It is stored atomically with the count in Sent.
+func (s Situation) ask(name string) {
+	if s.Op.Sent == nil {
+		s.Op.Sent = map[string]int{}
+	}
+	s.Op.Sent[stepRequested] = s.Op.Pause + 1
+	survivors := strings.Join(steps.Survivors(s.Decision), ",")
+	s.Plan.Backups = append(s.Plan.Backups, core.BackupOrder{Backup: name, Digest: s.Op.Digest, At: operationTime(s.Decision), Survivors: survivors})
+}
+
+// nextSignedBackup offers the last snapshot if the remaining data turns out to be of no use.
+func nextSignedBackup(s Situation) move {
+	m := nextBackup(s)
+	memory := s.In.State.Backups[s.Spec.EtcdBackup.BackupRef.Name]
+	if m.Pause != diag.None && (memory.SurvivorsUnusable() || s.Etcd.NeedsRestore()) {
+		m.Pause = m.Pause.With(steps.RestoreRemedy(s.Decision))
+	}
+	return m
+}
+
+// lateBackup ends a failed backup once a later attempt has stored a snapshot.
+func lateBackup(s Situation) diag.Message {
+	name := s.Spec.EtcdBackup.BackupRef.Name
+	memory := s.In.State.Backups[name]
+	if memory == nil || memory.LastError != "" || memory.LastSuccess.Before(s.Op.StartedAt.Truncate(time.Second)) {
+		return diag.None
+	}
+	return diag.Newf("backup %s has since stored %s", name, backup.ObjectName(memory.LastSuccess))
+}
+
+func describeBackup(d *description) {
+	name := d.spec.EtcdBackup.BackupRef.Name
+	where := ""
+	for _, b := range d.cluster.Backups {
+		if b.Metadata.Name != name {
+			continue
+		}
+		if s3 := b.Spec.Destination.S3; s3 != nil {
+			where = fmt.Sprintf(" to s3://%s/%s", s3.Bucket, s3.Prefix)
+		} else if directory := b.Spec.Destination.Directory; directory != "" {
+			where = " to the directory " + directory
+		}
+		if b.Spec.Suspend {
+			d.refuse(diag.Newf("backup %s is suspended", name).With(remedy.Edit("set spec.suspend: false in %s", b.Source.File)))
+		}
+	}
+	d.step("a snapshot is taken from a healthy control plane, preferably a follower, and its digest is verified")
+	d.step("if etcd has no quorum, the newest surviving member's database is copied and drilled instead")
+	d.step("the snapshot is encrypted and uploaded%s, then the retention policy of %s is applied", where, name)
+	d.warn("the next scheduled snapshot is counted from this one")
+}

@@ -1,0 +1,89 @@
+package ops
+
+import (
+	"ichor.maesh.dev/problem/diag"
+	"ichor.maesh.dev/reconcile/engine/converge"
+	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/reconcile/engine/steps"
+	"ichor.maesh.dev/statefile"
+)
+
+// A retry sends no call. It changes the record of the stopped work in the write that completes the
+// operation, so it takes effect exactly once. That work then makes its attempt under the usual rules.
+
+const stepRetry = "retry"
+
+// awaitsDrainPermit reports whether a rollout or an upgrade has stopped at a machine's drain.
+func awaitsDrainPermit(s *statefile.State, name string) bool {
+	flight := core.FlightOf(s, name)
+	if !core.DrainFailed(flight.Rollout) && !core.UpgradeDrainFailed(flight.Node) {
+		return false
+	}
+	failed := s.Machines[name].FailedDrain
+	return failed == nil || !failed.Permitted
+}
+
+// nothingToRetry returns why the state has no work on a machine that a retry could continue, or diag.None.
+func nothingToRetry(s *statefile.State, name string) diag.Message {
+	flight := core.FlightOf(s, name)
+	if flight.Rollback != nil || flight.Rollout != nil && flight.Rollout.Stopped != "" {
+		return diag.None
+	}
+	if op := steps.PausedDisruption(s, name); op != nil {
+		return diag.Newf("%s waits for the paused operation %s", name, op.Name).With(core.Resume(op))
+	}
+	if awaitsDrainPermit(s, name) {
+		return diag.None
+	}
+	if memory := s.Machines[name]; memory != nil && memory.FailedDrain != nil && memory.FailedDrain.Permitted {
+		return diag.Newf("the drain of %s is already being repeated", name).With(core.SeeStatus)
+	}
+	return diag.Newf("%s has no failed drain and no config that was rolled back", name).With(core.SeeStatus)
+}
+
+// declineRetry adds what only an observation shows to nothingToRetry.
+func declineRetry(s Situation) diag.Message {
+	name := s.Spec.Node.MachineRef.Name
+	if why := nothingToRetry(s.Next, name); why != diag.None {
+		return why
+	}
+	if core.FlightOf(s.Next, name).Rollback != nil || awaitsDrainPermit(s.Next, name) || converge.MayRetryConfig(s.Decision, name) {
+		return diag.None
+	}
+	return diag.Newf("%s is not seen to run its previous config, so the failed one cannot be tried again", name).With(core.SeeStatus)
+}
+
+// checkRetry lets the rollbacks finish first.
+func checkRetry(s Situation) (refuse, wait diag.Message) {
+	if core.RollingBack(s.Next) && !awaitsDrainPermit(s.Next, s.Spec.Node.MachineRef.Name) {
+		return diag.None, diag.New("waiting until the failed config is rolled back")
+	}
+	return diag.None, diag.None
+}
+
+func nextRetry(s Situation) move {
+	name := s.Spec.Node.MachineRef.Name
+	failed := s.Next.Machines[name].FailedDrain
+	switch {
+	case converge.MayRetryConfig(s.Decision, name):
+		converge.RetryConfig(s.Decision)
+		return move{Step: stepRetry, Done: diag.Newf("the config that failed on %s gets one more attempt; the status shows its result", name)}
+	case failed != nil:
+		failed.Permitted = true
+		return move{Step: stepRetry, Done: diag.Newf("the drain of %s gets one more attempt; the status shows its result", name)}
+	}
+	return move{Step: stepRetry, Done: diag.Newf("nothing is left to retry on %s", name)}
+}
+
+func describeRetry(d *description) {
+	name := d.spec.Node.MachineRef.Name
+	d.target(d.spec.Node.MachineRef)
+	d.step("the rollout or upgrade that has stopped at %s makes one more attempt, with its usual drain, windows and checks", name)
+	d.step("if that succeeds, it continues with the other machines; the operation itself completes before the attempt")
+	if d.state == nil {
+		return
+	}
+	if why := nothingToRetry(d.state, name); why != diag.None {
+		d.refuse(why)
+	}
+}

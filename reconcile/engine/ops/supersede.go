@@ -1,0 +1,120 @@
+package ops
+
+import (
+	"slices"
+
+	"ichor.maesh.dev/problem/diag"
+	"ichor.maesh.dev/reconcile/engine/activity"
+	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/reconcile/engine/steps"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+)
+
+// Work that waits for a broken machine holds the cluster lock, which the machine's repair needs.
+// A signed repair therefore ends that wait.
+
+var (
+	repairActions = []string{schema.ActionReboot, schema.ActionUpgrade, schema.ActionRemove, schema.ActionEtcdRejoin}
+	// supersededActions leave nothing half done that a repair does not take over.
+	supersededActions = []string{schema.ActionReboot, schema.ActionUpgrade, schema.ActionShutdown, schema.ActionRestartService}
+)
+
+// PendingRepair returns an operation on a broken machine that could start but for other work, or nil.
+func PendingRepair(d *steps.Decision) *statefile.OperationState {
+	if d.In.Operations == nil {
+		return nil
+	}
+	for _, op := range d.Next.Operations {
+		if op.Phase != statefile.OperationPending || !slices.Contains(repairActions, op.Action) || !signedForFailure(d, op) {
+			continue
+		}
+		held := activity.Check(d.Next, activity.Holds, activity.Of(op.Kind, op.Action), op)
+		if held.Why != diag.None && !superseded(d.Next, held.Operation, op) {
+			continue
+		}
+		if why, _ := waitsFor(d.Next, op); why == diag.None && len(d.Next.Intents()) == 0 || cannotVerify(d) != diag.None {
+			continue
+		}
+		spec, refusal := verifyToStart(d, op)
+		if refusal != nil || targetPaused(d, spec) != diag.None {
+			continue
+		}
+		if refuse, wait := procedureOf(op).check(newSituation(d, op, spec)); refuse == diag.None && wait == diag.None {
+			return op
+		}
+	}
+	return nil
+}
+
+// signedForFailure reports whether an operation's machine is broken. One that responds must have
+// failed before the operation arrived, so that a queued reboot cannot cut a slow boot short.
+func signedForFailure(d *steps.Decision, op *statefile.OperationState) bool {
+	if !core.RecordedDown(d.Next, op.Target) {
+		return false
+	}
+	_, responds := d.In.Observed(op.Target)
+	return !responds || core.NeedsRepair(d.In, d.Next, op.Target) && op.AcceptedAt.After(d.Next.Machines[op.Target].Unhealthy.Since)
+}
+
+// superseded reports whether a repair replaces an operation. That includes the reboot of another
+// machine that is back and still failing: it may need this machine to recover.
+func superseded(s *statefile.State, op, repair *statefile.OperationState) bool {
+	switch {
+	case op == nil || op.Phase != statefile.OperationRunning && op.Phase != statefile.OperationPaused || op.Override && !repair.Override:
+		return false
+	case op.Action == schema.ActionRemove: // Its machine may have died before it was wiped.
+		return repair.Action == schema.ActionRemove && op.Target == repair.Target && op.Phase == statefile.OperationPaused
+	case !slices.Contains(supersededActions, op.Action):
+		return false
+	case op.Target == repair.Target:
+		return true
+	}
+	rebooted := op.Action == schema.ActionReboot && op.Sent[string(core.ActReboot)] > 0
+	return rebooted && core.RecordedDown(s, op.Target) && s.Machines[op.Target].BootID != op.BootID
+}
+
+// Supersede cancels the operations that a repair replaces. The agent removes their cordons later.
+func Supersede(d *steps.Decision, repair *statefile.OperationState) {
+	for _, op := range d.Next.Operations {
+		if superseded(d.Next, op, repair) && (op.Target == repair.Target || core.NeedsRepair(d.In, d.Next, op.Target)) {
+			finish(d, op, statefile.OperationCancelled, diag.Newf("superseded by %s at %s; %s was not Ready", repair.Name, stepOf(op), op.Target))
+		}
+	}
+}
+
+// EndsIntent reports whether a repair ends the wait for the pending call. A machine that responds
+// may still be acting on the call, so only an unreachable one qualifies.
+func EndsIntent(d *steps.Decision, repair *statefile.OperationState, intent statefile.Intent) bool {
+	if _, responds := d.In.Observed(intent.Machine); responds || intent.Machine != repair.Target || intent.Carrier != "" ||
+		intent.Action == string(core.ActBootstrap) || !steps.Elapsed(d.In, d.Next, intent, d.In.Timing.WriterQuiet) {
+		return false
+	}
+	return intent.Operation == "" || superseded(d.Next, core.AcceptedOperation(d.Next, intent.Operation), repair)
+}
+
+// supersedes adds a step and returns true if the described operation would end the work that holds it.
+func (d *description) supersedes() bool {
+	node := d.spec.Node
+	if node == nil || !slices.Contains(repairActions, node.Action) || !core.RecordedDown(d.state, node.MachineRef.Name) {
+		return false
+	}
+	name, work := node.MachineRef.Name, activity.Work(KindName(d.spec))
+	c := activity.Check(d.state, activity.Holds, work, nil)
+	if c.Why == diag.None {
+		c = activity.Check(d.state, activity.Queues, work, nil)
+	}
+	switch f := core.FlightOf(d.state, name); {
+	case superseded(d.state, c.Operation, &statefile.OperationState{Action: node.Action, Target: name, Override: d.spec.NeedsOverride()}):
+		d.step("operation %s, which waits for %s, is cancelled", c.Operation.Name, c.Operation.Target)
+	case c.Why == diag.None || c.Operation != nil || d.state.Rotation != nil:
+		return false
+	case f.Node != nil || f.Component != nil:
+		d.step("the upgrade stops waiting for %s", name)
+	case f.Rollout != nil:
+		d.step("the rollout stops waiting for %s", name)
+	default:
+		return false
+	}
+	return true
+}

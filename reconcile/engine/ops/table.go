@@ -1,0 +1,94 @@
+package ops
+
+import (
+	"ichor.maesh.dev/reconcile/engine/activity"
+	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/reconcile/engine/steps"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+)
+
+// operationKey identifies a procedure. Only node operations have an action.
+type operationKey struct {
+	kind   schema.OperationKind
+	action string
+}
+
+// procedureFor returns the procedure of an operation. Pause, resume and cancel have none, because
+// they only change another operation.
+func procedureFor(spec schema.OperationSpec) (Procedure, bool) {
+	key := operationKey{kind: spec.Kind}
+	if spec.Node != nil {
+		key.action = spec.Node.Action
+	}
+	proc, known := procedures()[key]
+	proc.lock = known && activity.Of(key.kind, key.action).NeedsLock()
+	return proc, known
+}
+
+// procedureOf returns the procedure of a recorded operation, or the zero Procedure.
+func procedureOf(op *statefile.OperationState) Procedure {
+	return procedures()[operationKey{schema.OperationKind(op.Kind), op.Action}]
+}
+
+// procedures registers every operation. It is a function because a restore runs other
+// operations, which would make the initialization of a variable cyclic.
+func procedures() map[operationKey]Procedure {
+	node := func(action string) operationKey { return operationKey{schema.OperationNode, action} }
+	return map[operationKey]Procedure{
+		{kind: schema.OperationAdopt}:        {check: refuseAdopt, next: nextAdopt},
+		{kind: schema.OperationAdoptCluster}: {check: refuseAdoptCluster, next: nextAdoptCluster},
+		{kind: schema.OperationBootstrap}:    {check: refuseSignedBootstrap, next: nextSignedBootstrap, late: bootstrapDone},
+		{kind: schema.OperationCARotation}:   {check: checkRotation, next: nextRotation, pausable: betweenMachines, cancellable: cancelRotation},
+		{kind: schema.OperationEtcdBackup}:   {decline: declineWhileOff, check: refuseBackup, next: nextSignedBackup, late: lateBackup},
+		{kind: schema.OperationEtcdRestore}:  {check: RefuseRestore, next: NextRestore, cancellable: cancelRestore, exclusive: runRestore},
+		{kind: schema.OperationShutdown}:     {decline: declineWhileOff, check: checkClusterShutdown, next: nextClusterShutdown, pausable: always, cancellable: cancelClusterShutdown, exclusive: runClusterShutdown},
+		node(schema.ActionEtcdDefrag):        {check: refuseDefragment, next: nextDefragment},
+		node(schema.ActionEtcdDisarm):        {check: refuseDisarm, next: nextDisarm},
+		node(schema.ActionEtcdRejoin):        {check: refuseRejoin, next: nextRejoin, late: lateRejoin},
+		node(schema.ActionEtcdForfeit):       {check: refuseForfeit, next: nextForfeit},
+		node(schema.ActionReboot):            {check: refuseReboot, next: nextReboot, late: lateReboot},
+		node(schema.ActionReclaim):           {check: checkReclaim, next: nextReclaim, late: lateReclaim},
+		node(schema.ActionRemove):            {check: RefuseRemove, next: NextRemove},
+		node(schema.ActionRestartService):    {check: refuseRestartService, next: nextRestartService},
+		node(schema.ActionRetry):             {decline: declineRetry, check: checkRetry, next: nextRetry},
+		node(schema.ActionUpgrade):           {check: checkUpgrade, next: nextUpgrade, late: lateUpgrade, obsolete: obsoleteUpgrade, pausable: beforeInstall},
+		node(schema.ActionShutdown):          {check: refuseShutdown, next: nextShutdown},
+	}
+}
+
+// SignedResolvers find the outcome of the calls that operations make.
+var SignedResolvers = map[core.ActionKind]func(Situation, statefile.Intent) steps.Outcome{
+	core.ActRemoveMember:   resolveLeave,
+	core.ActResetMachine:   resolveWipe,
+	core.ActWipeDisks:      resolveWipeDisks,
+	core.ActReboot:         func(s Situation, intent statefile.Intent) steps.Outcome { return steps.ResolveReboot(s.In, intent) },
+	core.ActShutdown:       resolveShutdown,
+	core.ActRestartService: resolveRestartService,
+	core.ActDefragment:     resolveDefragment,
+	core.ActForfeit:        resolveForfeit,
+	core.ActDisarm:         resolveDisarm,
+	core.ActReset:          resolveRejoin,
+	core.ActTryCAs:         resolveCAs,
+	core.ActSetCAs:         resolveCAs,
+	core.ActDeleteNode:     resolveDeleteNode,
+}
+
+// IsControl reports whether an operation acts on another operation.
+func IsControl(kind schema.OperationKind) bool {
+	return kind.Type("").Target == schema.TargetOperation
+}
+
+// Supported reports whether this version implements an operation.
+func Supported(spec schema.OperationSpec) bool {
+	_, is := procedureFor(spec)
+	return is || IsControl(spec.Kind)
+}
+
+// KindName returns an operation's kind and action, such as "node reboot".
+func KindName(spec schema.OperationSpec) string {
+	if spec.Node != nil {
+		return string(spec.Kind) + " " + spec.Node.Action
+	}
+	return string(spec.Kind)
+}

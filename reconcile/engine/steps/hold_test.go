@@ -1,0 +1,19 @@
+package steps
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/statefile"
+)
+
+func TestIsMember_WithoutAMemberList(t *testing.T) {
+	in := &core.Input{State: &statefile.State{Machines: map[string]*statefile.MachineState{
+		"kept":    {MemberID: "a1"},
+		"removed": {MemberID: "a2", Conditions: []statefile.Condition{{Type: core.ConditionMemberRemoved, Status: true}}},
+	}}}
+	require.True(t, isMember(in, core.EtcdView{}, "kept"))
+	require.False(t, isMember(in, core.EtcdView{}, "removed"), "stale data must not take a member's slot")
+}

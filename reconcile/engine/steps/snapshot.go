@@ -1,0 +1,76 @@
+package steps
+
+import (
+	"cmp"
+
+	"ichor.maesh.dev/problem/diag"
+	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+)
+
+// ActiveBackup returns the backup that takes snapshots around risky changes, or nil.
+func ActiveBackup(c core.Cluster) *schema.TalosEtcdBackup {
+	for _, b := range c.Backups {
+		if !b.Spec.Suspend {
+			return b
+		}
+	}
+	return nil
+}
+
+// AwaitSnapshot requests a snapshot under a key, and is done once that is stored. After a failure it
+// is stuck for a while and then requests another.
+func AwaitSnapshot(d *Decision, backup, key string) Progress {
+	memory := cmp.Or(d.In.State.Backups[backup], &statefile.BackupState{})
+	failed := func(why diag.Message) Progress { return Progress{Stuck: cmp.Or(why, diag.New("it has not started"))} }
+	if hold := BackupHold(d.Next, *d.In); hold.Reason != "" {
+		return failed(diag.New(hold.Message))
+	}
+	switch snapshotPhaseOf(d.In, memory.Request, key) {
+	case snapshotOverdue:
+		return failed(memory.Ready.Diagnose())
+	case snapshotStored:
+		return Progress{}
+	case snapshotFailed:
+		return failed(diag.New(memory.Request.Outcome))
+	case snapshotDue:
+		if len(d.Plan.Backups) == 0 {
+			d.Plan.Backups = []core.BackupOrder{{Backup: backup, Digest: key, At: d.In.Timestamp()}}
+		}
+	}
+	return Progress{Wait: diag.Newf("taking a snapshot (backup %s)", backup)}
+}
+
+// snapshotPhase is the phase of a snapshot that some work needs.
+type snapshotPhase int
+
+const (
+	snapshotDue snapshotPhase = iota
+	// snapshotPending waits for the backup's only request, which may be for other work.
+	snapshotPending
+	// snapshotOverdue waits for a request that has not started in time.
+	snapshotOverdue
+	snapshotStored
+	// snapshotFailed becomes due again after a delay.
+	snapshotFailed
+)
+
+func snapshotPhaseOf(in *core.Input, r *statefile.BackupRequest, key string) snapshotPhase {
+	switch {
+	case r == nil:
+		return snapshotDue
+	case r.Done.IsZero():
+		if r.Started.IsZero() && in.Now.Sub(r.At) >= in.Timing.ComeBack {
+			return snapshotOverdue
+		}
+		return snapshotPending
+	case r.Digest != key:
+		return snapshotDue
+	case r.Stored():
+		return snapshotStored
+	case in.Now.Sub(r.Done).Abs() < in.Timing.ComeBack:
+		return snapshotFailed
+	}
+	return snapshotDue
+}

@@ -1,0 +1,41 @@
+package steps
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
+)
+
+func TestRemedies_OmitRemovalDuringTry(t *testing.T) {
+	for name, c := range map[string]struct {
+		state   statefile.State
+		removal bool
+	}{
+		"no try":           {statefile.State{}, true},
+		"another's try":    {statefile.State{Rollout: &statefile.RolloutState{Machine: "b", Phase: core.PhaseTried}}, true},
+		"a stopped try":    {statefile.State{Rollout: &statefile.RolloutState{Machine: "a", Phase: core.PhaseTried, Stopped: "late"}}, true},
+		"a try being sent": {statefile.State{Rollout: &statefile.RolloutState{Machine: "a", Phase: core.PhaseTry}}, false},
+		"an active try":    {statefile.State{Rollout: &statefile.RolloutState{Machine: "a", Phase: core.PhaseTried}}, false},
+		"a try of CAs":     {statefile.State{Intent: &statefile.Intent{Machine: "a", Action: string(core.ActTryCAs)}}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			silent := &schema.TalosMachine{}
+			silent.Metadata.Name, silent.Spec.Role, silent.Spec.Approved = "a", schema.RoleWorker, true
+			in := &core.Input{State: &c.state, Cluster: core.Cluster{Object: &schema.TalosCluster{}, Machines: []*schema.TalosMachine{silent}}}
+			etcd := core.EtcdView{Members: []talos.EtcdMember{{ID: 1}}, Machine: map[uint64]string{1: "a"}}
+			for _, remedy := range []string{TooManyWorkersDown(&Decision{In: in, Next: in.State}, "b", false).String(), core.DeadMemberHint(in, etcd).String()} {
+				if c.removal {
+					require.Contains(t, remedy, "remove a --gone")
+				} else {
+					require.NotContains(t, remedy, "remove")
+					require.Contains(t, remedy, "the config that it is trying")
+				}
+			}
+		})
+	}
+}

@@ -1,0 +1,96 @@
+package trial
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+
+	"ichor.maesh.dev/internal/helper/xslices"
+	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/reconcile/engine/steps"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
+)
+
+// convertChecks turns stored records for each machine into a Trial.
+func convertChecks(d *steps.Decision) {
+	checks, changed := d.Next.Workloads, d.Next.Changed
+	d.Next.Workloads = nil
+	d.Next.Changed = nil
+	if len(checks) == 0 {
+		return
+	}
+	t := recordOf(d)
+	t.Phase = statefile.TrialWatching
+	t.Commit = d.In.State.Revision.Applied
+	t.Taken = checks[0].Taken
+	for _, name := range changed {
+		addMachine(t, name)
+	}
+	for _, c := range checks {
+		if !setAside(d, c.Machine) {
+			convertCheck(d, t, c)
+		}
+	}
+}
+
+// convertPauses checks the changed machines that are stored as accepted only because they were paused.
+// A machine that an operator has accepted has no parts.
+func convertPauses(t *statefile.Trial) {
+	for _, m := range t.Machines {
+		if m.Phase == statefile.MachineAccepted && len(m.Parts) > 0 {
+			m.Phase = statefile.MachineChecking
+		}
+	}
+}
+
+func convertCheck(d *steps.Decision, t *statefile.Trial, c *statefile.WorkloadCheck) {
+	m := addMachine(t, c.Machine)
+	*m = statefile.TrialMachine{Phase: statefile.MachineChanging, Parts: []statefile.Part{partOfCheck(d, c)}, Commit: t.Commit, Taken: c.Taken, BootID: c.BootID, Placement: c.Placement}
+	m.Before = append(xslices.Filter(c.Before, func(w statefile.Workload) bool { return !movesPods(w.Kind) }), healthOf(c.Machine))
+	t.Last = c.Machine
+	for _, w := range c.Before {
+		// Those records listed only the owners that had all their replicas.
+		b := statefile.OwnerBaseline{Kind: w.Kind, Name: w.Name, Ready: math.MaxInt32}
+		if movesPods(w.Kind) && !slices.Contains(t.Baseline, b) {
+			t.Baseline = append(t.Baseline, b)
+		}
+		if w.Worse && c.Regressed {
+			t.Findings = append(t.Findings, findingOfCheck(d, c, w, m.Parts))
+		}
+	}
+}
+
+func findingOfCheck(d *steps.Decision, c *statefile.WorkloadCheck, w statefile.Workload, parts []statefile.Part) statefile.Finding {
+	f := statefile.Finding{Machine: c.Machine, Kind: w.Kind, Name: w.Name, Symptom: statefile.SymptomFails, Phase: statefile.FindingFailed,
+		Message: fmt.Sprintf("%s %s is worse on %s", w.Kind, w.Name, c.Machine), Since: d.In.Timestamp(), Commit: d.In.State.Revision.Applied, Parts: slices.Clone(parts)}
+	if movesPods(w.Kind) && c.From == "" { // Those records did not say where the pods failed.
+		f.Symptom = statefile.SymptomElsewhere
+	}
+	if c.Retried {
+		f.Phase = statefile.FindingRetrying
+	}
+	return f
+}
+
+// partOfCheck infers the change, which those records did not name, from what the machine runs.
+func partOfCheck(d *steps.Decision, c *statefile.WorkloadCheck) statefile.Part {
+	memory := d.Next.Machines[c.Machine]
+	receivedDuringUpgrade := c.From != "" && c.Versions == ""
+	switch {
+	case c.Component == string(talos.Talos), receivedDuringUpgrade:
+		if n := core.FlightOf(d.Next, c.Machine).Node; n != nil {
+			return statefile.Part{Kind: statefile.PartTalos, To: n.Image}
+		}
+		return statefile.Part{Kind: statefile.PartTalos, To: "installer:" + memory.TalosVersion}
+	case c.Component != "":
+		image := d.In.Seen[c.Machine].Config.Images.Of(talos.Component(c.Component))
+		return statefile.Part{Kind: statefile.PartKubernetes, Component: c.Component, To: cmp.Or(image, c.Component+":"+memory.Kubernetes)}
+	}
+	part := statefile.Part{Kind: statefile.PartConfig, From: c.Config, To: c.Suspect}
+	if c.Reverted {
+		part.Revert = statefile.RevertDone
+	}
+	return part
+}

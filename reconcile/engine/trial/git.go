@@ -1,0 +1,113 @@
+package trial
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"fmt"
+	"slices"
+
+	"golang.org/x/mod/semver"
+
+	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/reconcile/engine/steps"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/noderestriction"
+)
+
+// declared returns a digest of the config, or of the labels and taints, that Git declares for a machine.
+func declared(d *steps.Decision, m *schema.TalosMachine, kind statefile.PartKind) (digest string, known bool) {
+	if core.FlightOf(d.Next, m.Metadata.Name).Rollback != nil {
+		return "", false // The decision sees an earlier commit for this machine.
+	}
+	if kind == statefile.PartConfig {
+		digest = d.In.Seen[m.Metadata.Name].Config.WantedSettings
+		return digest, digest != ""
+	}
+	return shortDigest(noderestriction.Forbidden(&m.Spec)), true
+}
+
+// lacks reports whether Ichor has yet to give a machine, which must respond, a part that Git declares.
+func lacks(d *steps.Decision, m *schema.TalosMachine, part statefile.Part) bool {
+	view := d.In.Seen[m.Metadata.Name].Config
+	memory := d.Next.Machines[m.Metadata.Name]
+	switch part.Kind {
+	case statefile.PartConfig:
+		return view.Wanted != "" && view.WantedSettings != view.ActiveSettings
+	case statefile.PartTalos:
+		return memory.Upgrade != nil
+	case statefile.PartKubernetes:
+		c := talos.Component(part.Component)
+		requested := d.Next.Upgrade != nil && d.Next.Upgrade.Kubernetes
+		return requested && older(talos.ReleaseOf(view.Images.Of(c)), talos.ReleaseOf(view.Targets.Of(c)))
+	case statefile.PartManifests:
+		return d.Next.Manifests.Pending()
+	}
+	want := noderestriction.Forbidden(&m.Spec)
+	if memory.Node == nil {
+		return len(want) > 0
+	}
+	return !memory.Node.InSync || !slices.Equal(memory.Node.Owned, want)
+}
+
+// lacksAny reports whether a machine responds, and has yet to get one of the parts.
+func lacksAny(d *steps.Decision, name string, parts []statefile.Part) bool {
+	return d.Eligible(name) && slices.ContainsFunc(parts, func(p statefile.Part) bool { return lacks(d, d.In.Cluster.Machine(name), p) })
+}
+
+// older is false if either version is not known.
+func older(version, than string) bool {
+	return version != "" && than != "" && semver.Compare(version, than) < 0
+}
+
+// followReverts records which parts of a finding Git has reverted.
+func followReverts(d *steps.Decision, f *statefile.Finding) {
+	m := d.In.Cluster.Machine(f.Machine)
+	for n, part := range f.Parts {
+		switch {
+		case part.Kind == statefile.PartConfig, part.Kind == statefile.PartNode:
+			f.Parts[n].Revert = settingsRevert(d, m, part)
+		case versionReverted(d, m, part):
+			f.Parts[n].Revert = statefile.RevertDeclared
+		default:
+			f.Parts[n].Revert = statefile.NotReverted
+		}
+	}
+}
+
+// versionReverted reports whether Git declares an older version, or the previous image. The machine need not respond.
+func versionReverted(d *steps.Decision, m *schema.TalosMachine, p statefile.Part) bool {
+	spec := d.In.Cluster.Object.Spec
+	view := d.In.Seen[m.Metadata.Name].Config
+	if p.Kind == statefile.PartKubernetes {
+		version := cmp.Or(talos.ReleaseOf(view.Targets.Of(talos.Component(p.Component))), spec.KubernetesVersion)
+		return older(version, talos.ReleaseOf(p.To))
+	}
+	image := cmp.Or(view.Installer.Image, spec.Target(m.Spec).Image)
+	restored := image == p.From && image != p.To
+	return restored || older(talos.ReleaseOf(image), talos.ReleaseOf(p.To))
+}
+
+// settingsRevert returns the next phase of the revert of a config or of taints. The machine need not respond.
+func settingsRevert(d *steps.Decision, m *schema.TalosMachine, p statefile.Part) statefile.RevertPhase {
+	digest, known := declared(d, m, p.Kind)
+	whole := cmp.Or(d.In.Seen[m.Metadata.Name].Config.Wanted, digest) // A converted record has the digests of whole configs.
+	switch {
+	case !known:
+		return p.Revert
+	case p.To == digest, p.To == whole:
+		return statefile.NotReverted
+	case p.Revert == statefile.RevertDone:
+		return statefile.RevertDone
+	case p.From != digest && p.From != whole:
+		return statefile.NotReverted
+	case lacks(d, m, p):
+		return statefile.RevertDeclared
+	}
+	return statefile.RevertDone
+}
+
+func shortDigest(parts ...any) string {
+	return fmt.Sprintf("%.6x", sha256.Sum256(fmt.Appendln(nil, parts...)))
+}

@@ -1,0 +1,20 @@
+package upgrade
+
+import (
+	"strings"
+
+	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/statefile"
+)
+
+// Format version 1 has no fields for these facts. The reason of a stopped machine is decoded in node_phases.go.
+
+// wasBehindGit reports whether a machine already needed an upgrade when its conditions were last updated.
+func wasBehindGit(memory *statefile.MachineState) bool {
+	return core.FindCondition(memory, core.ConditionUpgradePending) != nil
+}
+
+// hasEtcdImageSnapshot reports whether the last snapshot was taken for a new etcd image. u may be nil.
+func hasEtcdImageSnapshot(u *statefile.Upgrade) bool {
+	return u != nil && strings.HasSuffix(u.Snapshot, etcdImageOccasion)
+}

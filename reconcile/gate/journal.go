@@ -1,0 +1,130 @@
+package gate
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strconv"
+	"sync"
+
+	"ichor.maesh.dev/reconcile/engine/converge"
+	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/statefile"
+)
+
+// checkedCall is a call that has passed the gate's checks on its connection.
+type checkedCall struct {
+	delivery
+	intent statefile.Intent
+}
+
+// newIntent returns the record of a call that is about to be sent.
+func newIntent(a Attempt) statefile.Intent {
+	intent := statefile.Intent{
+		Nonce: statefile.NewNonce(), Action: string(a.Action.Kind), Machine: a.Action.Machine, UUID: a.UUID, BootID: a.Boot,
+		Carrier: a.Action.Via, Digest: a.Action.Digest, Operation: a.Action.Operation, Facts: a.Action.Facts, Attempt: max(1, a.Action.Attempt),
+	}
+	if a.Action.Member != 0 {
+		intent.Member = core.HexID(a.Action.Member)
+	}
+	return intent
+}
+
+// writeIntents stores the intents in one write. It succeeds only if the write is acknowledged or a
+// read shows a nonce.
+func (g *Gate) writeIntents(ctx context.Context, calls []*checkedCall) error {
+	var events []statefile.Event
+	for _, c := range calls {
+		c.intent.At = core.Stamp(g.Clock.Now())
+		// These details identify the call in the audit.
+		events = append(events, statefile.Event{Action: "Intent", Machine: c.Action.Machine, Operation: c.Action.Operation, Message: c.Action.Why, Details: map[string]string{
+			"call": c.Action.String(), "nonce": c.intent.Nonce, "action": c.intent.Action, "carrier": core.Recipient(c.Action), "boot": c.intent.BootID,
+			"attempt": strconv.Itoa(c.intent.Attempt),
+		}})
+	}
+	err := g.State.Swap(ctx, func(s *statefile.State) error {
+		if !core.SameState(s, calls[0].Base) {
+			return core.ErrStale
+		}
+		for n, c := range calls {
+			c.intent.Writer = s.Writer
+			converge.RecordIntent(s, c.Action, c.intent)
+			delete(events[n].Details, "lock")
+			if s.Lock != nil {
+				events[n].Details["lock"] = s.Lock.Holder
+			}
+		}
+		return nil
+	}, events...)
+	if errors.Is(err, statefile.ErrUnacknowledged) {
+		if now, loadErr := g.State.Load(ctx); loadErr == nil && findIntent(now, calls[0].intent.Nonce) != nil {
+			err = nil
+		}
+	}
+	if err != nil {
+		return err
+	}
+	for _, c := range calls {
+		g.Log.Info("starting call", "action", c.Action.Kind, "machine", c.Action.Machine, "why", c.Action.Why, "boot", c.intent.BootID, "attempt", c.intent.Attempt)
+	}
+	return nil
+}
+
+func findIntent(s *statefile.State, nonce string) *statefile.Intent {
+	intents := s.Intents()
+	if n := slices.IndexFunc(intents, func(i *statefile.Intent) bool { return i.Nonce == nonce }); n >= 0 {
+		return intents[n]
+	}
+	return nil
+}
+
+// outcomeWriter stores each outcome as soon as it can. Those that arrive during a write share the next.
+type outcomeWriter struct {
+	gate *Gate
+	// writing has one slot, which the current write holds.
+	writing chan struct{}
+
+	mu   sync.Mutex
+	next *outcomeBatch
+}
+
+// outcomeBatch is the audit events of the outcomes in one write, and its result.
+type outcomeBatch struct {
+	events  []statefile.Event
+	written bool
+	err     error
+}
+
+func (w *outcomeWriter) record(ctx context.Context, c *checkedCall, outcome statefile.Outcome, message string) error {
+	w.mu.Lock()
+	if w.next == nil {
+		w.next = &outcomeBatch{}
+	}
+	batch := w.next
+	batch.events = append(batch.events, statefile.Event{Action: "Outcome", Machine: c.Action.Machine, Operation: c.Action.Operation, Message: message,
+		Details: map[string]string{"call": c.intent.Action, "nonce": c.intent.Nonce, "outcome": string(outcome)}})
+	w.mu.Unlock()
+
+	w.writing <- struct{}{}
+	defer func() { <-w.writing }()
+	if !batch.written {
+		w.mu.Lock()
+		w.next = nil
+		w.mu.Unlock()
+		batch.written, batch.err = true, w.write(ctx, batch.events)
+	}
+	return batch.err
+}
+
+func (w *outcomeWriter) write(ctx context.Context, events []statefile.Event) error {
+	return w.gate.State.Swap(ctx, func(s *statefile.State) error {
+		err := core.ErrStale // A repair may have ended some of the intents.
+		for _, e := range events {
+			if intent := findIntent(s, e.Details["nonce"]); intent != nil {
+				intent.Outcome, intent.Message, intent.OutcomeAt = statefile.Outcome(e.Details["outcome"]), e.Message, core.Stamp(w.gate.Clock.Now())
+				err = nil
+			}
+		}
+		return err
+	}, events...)
+}

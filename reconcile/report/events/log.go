@@ -1,0 +1,59 @@
+package events
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"strings"
+
+	"ichor.maesh.dev/problem/diag"
+	"ichor.maesh.dev/problem/reason"
+	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/statefile"
+)
+
+// Log writes the events of a cluster to the agent's log.
+func Log(log *slog.Logger, cluster string, events []Event) {
+	for _, e := range events {
+		switch e.Action {
+		case Resolved:
+			log.Info("resolved", "action", e.Details["call"], "machine", e.Machine, "outcome", e.Message)
+		case ClusterChanged:
+			LogStatus(log, "cluster", cluster, "", e.To, "ready", e.To.Status)
+		case MachineChanged:
+			LogStatus(log, "machine", cluster, e.Machine, e.To, "machine", e.Machine, "ready", e.To.Status)
+		case OperationChanged:
+			logOperation(log, e.Op)
+		case RevisionRefused:
+			log.Error("revision refused; the cluster stays on the last good revision", "commit", e.Revision.Refused.Commit,
+				"applied", e.Revision.Applied, "findings", strings.Join(e.Revision.Refused.Findings, "; "))
+		case DocumentsIgnored:
+			log.Warn("ignoring unsupported documents", "documents", strings.Join(e.Revision.NotYet, "; "))
+		}
+	}
+}
+
+// LogStatus logs a Ready condition at the level of its reason, with the remedy if it needs a person.
+func LogStatus(log *slog.Logger, msg, cluster, machine string, c statefile.Condition, args ...any) {
+	info := reason.Status.Of(c.Reason)
+	args = append(args, "reason", c.Reason, "message", c.Message)
+	hasRemedy := c.Diagnosis != diag.None
+	if remedy := info.RemedyFor(cluster, machine); !hasRemedy && info.Is(reason.NeedsOperator) {
+		args = append(args, "remedy", remedy)
+	}
+	log.Log(context.Background(), info.Severity.Level(), msg, args...)
+}
+
+func logOperation(log *slog.Logger, op *statefile.OperationState) {
+	args := []any{"operation", op.Name, "digest", core.Short(op.Digest), "phase", op.Phase, "what", strings.TrimSpace(op.Kind + " " + op.Action),
+		"target", op.Target, "message", op.Message}
+	if op.Step != "" {
+		args = append(args, "step", op.Step)
+	}
+	switch op.Phase {
+	case statefile.OperationRefused, statefile.OperationPaused, statefile.OperationSkipped:
+		log.Warn("operation", append(args, "reason", cmp.Or(op.Refusal, op.FailureReason))...)
+	default:
+		log.Info("operation", args...)
+	}
+}

@@ -1,0 +1,96 @@
+package events
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"ichor.maesh.dev/internal/text/plural"
+	"ichor.maesh.dev/reconcile/engine/ops"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+)
+
+// maxNamed limits how many operations one event names.
+const maxNamed = 20
+
+// operationEvents returns an audited event for each acceptance, refusal, step, pause and end, and
+// one OperationChanged for each operation that has moved on.
+func operationEvents(prev, next *statefile.State) []Event {
+	known := map[string]*statefile.OperationState{}
+	for _, op := range prev.Operations {
+		known[op.Digest+" "+op.File] = op
+	}
+	var events []Event
+	var skipped []string
+	for _, op := range next.Operations {
+		old := cmp.Or(known[op.Digest+" "+op.File], &statefile.OperationState{})
+		phaseChanged := old.Phase != op.Phase || old.Pause != op.Pause || old.Refusal != op.Refusal
+		if phaseChanged || old.Step != op.Step {
+			events = append(events, Event{Event: statefile.Event{Action: OperationChanged, Operation: op.Digest, Message: op.Message}, Op: op})
+		}
+		if op.Phase == statefile.OperationSkipped && old.Phase != op.Phase {
+			skipped = append(skipped, op.Name)
+			continue
+		}
+		if old.AcceptedAt.IsZero() && !op.AcceptedAt.IsZero() {
+			events = append(events, operationEvent(op, "OperationAccepted", op.Source+" "+op.File))
+		}
+		if action := phaseAction(old, op); phaseChanged && action != "" {
+			events = append(events, operationEvent(op, action, op.Message))
+		}
+		if old.Step != op.Step && op.Step != "" {
+			events = append(events, operationEvent(op, "OperationStep", op.Message))
+		}
+	}
+	if len(skipped) > 0 {
+		message := fmt.Sprintf("skipped %s that another state may have run: %s",
+			plural.Count(len(skipped), "operation"), plural.List(skipped, maxNamed))
+		events = append(events, audited(statefile.Event{Action: "OperationsSkipped", Message: message}))
+	}
+	if prev.RefusedMore == 0 && next.RefusedMore > 0 {
+		events = append(events, audited(statefile.Event{Action: "OperationsRefused",
+			Message: fmt.Sprintf("%s refused in addition to the %d listed; only their count is recorded",
+				ops.IsOrAre(next.RefusedMore, "more operation"), ops.MaxRefused)}))
+	}
+	return events
+}
+
+// phaseAction names the event for entering a phase. It returns "" if another event covers that.
+func phaseAction(old, op *statefile.OperationState) string {
+	word := string(op.Phase)
+	switch op.Phase {
+	case statefile.OperationSkipped:
+		return ""
+	case statefile.OperationPending:
+		if old.Phase != statefile.OperationRunning {
+			return ""
+		}
+		word = "PutBack"
+	case statefile.OperationRunning:
+		word = "Started"
+		if old.Phase == statefile.OperationPaused {
+			word = "Resumed"
+		}
+	case statefile.OperationShutDown:
+		word = "Resting"
+	}
+	return "Operation" + word
+}
+
+func operationEvent(op *statefile.OperationState, action, message string) Event {
+	details := map[string]string{"name": op.Name, "kind": strings.TrimSpace(op.Kind + " " + op.Action)}
+	for key, value := range map[string]string{"signer": op.Signer, "step": op.Step, "refusal": op.Refusal, "target": op.Target} {
+		if value != "" {
+			details[key] = value
+		}
+	}
+	if op.Pause > 0 {
+		details["pause"] = fmt.Sprint(op.Pause)
+	}
+	machine := ""
+	if op.Kind != string(schema.OperationEtcdBackup) && !ops.IsControl(schema.OperationKind(op.Kind)) {
+		machine = op.Target
+	}
+	return audited(statefile.Event{Action: action, Machine: machine, Operation: op.Digest, Message: message, Details: details})
+}

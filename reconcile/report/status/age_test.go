@@ -1,0 +1,38 @@
+package status_test
+
+import (
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/reconcile/report/status"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/test/support/storetest"
+)
+
+// skewedStore is an S3 store whose reader's clock is an hour ahead of the server's.
+type skewedStore struct{ statefile.Store }
+
+func (skewedStore) Skew() time.Duration { return time.Hour }
+
+func TestFreshness_SkewedClocks(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := skewedStore{storetest.NewMemory()}
+		lease := `{"schemaVersion":1,"shard":0,"holder":"a","token":1,"generation":1,"nonce":"n","renewedAt":"AT"}`
+		_, err := store.Put(t.Context(), "leases/0.json", []byte(strings.Replace(lease, "AT", status.OptionalTime(time.Now().Add(-time.Hour)), 1)), statefile.If{})
+		require.NoError(t, err)
+		heartbeat, err := statefile.ReadHeartbeat(t.Context(), store, 0, "prod")
+		require.NoError(t, err)
+		require.False(t, heartbeat.Current, "a lease alone confirms no cluster")
+
+		progress := `{"schemaVersion":1,"token":1,"clusters":{"prod":{"current":true}}}`
+		_, err = store.Put(t.Context(), "leases/0.progress.json", []byte(progress), statefile.If{})
+		require.NoError(t, err)
+		heartbeat, err = statefile.ReadHeartbeat(t.Context(), store, 0, "prod")
+		require.NoError(t, err)
+		require.EqualValues(t, 7, status.FreshnessOf(&statefile.State{}, heartbeat, time.Now().Add(time.Hour+7*time.Second)).AgeSeconds)
+	})
+}

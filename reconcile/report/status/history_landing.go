@@ -1,0 +1,121 @@
+package status
+
+import (
+	"fmt"
+	"slices"
+
+	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/statefile"
+)
+
+// A result is that of all that a commit declares, so only the newest commit can succeed. A commit lands
+// when its own change has taken effect, which can be earlier, or together with a later commit.
+
+// Fate is what the applied commit has left of an earlier commit's change.
+type Fate int
+
+// The fates.
+const (
+	// Kept means that no later commit has edited the same files or versions.
+	Kept Fate = iota
+	// Edited means that one has, for example to correct the change.
+	Edited
+	// Reverted means that its machines are as they were before the commit, or that a later one has undone exactly its lines.
+	Reverted
+)
+
+// open returns the applied commits since the last success that have not landed, oldest first.
+func (h *recorder) open() []*statefile.HistoryEntry {
+	return slices.DeleteFunc(h.sinceSuccess(), func(e *statefile.HistoryEntry) bool { return !e.LandedAt.IsZero() })
+}
+
+// sinceSuccess returns the applied commits since the last success, oldest first.
+func (h *recorder) sinceSuccess() (entries []*statefile.HistoryEntry) {
+	for n, e := range h.entries {
+		switch {
+		case !isApplied(e):
+		case e.Result == statefile.ResultSuccess:
+			entries = nil
+		default:
+			entries = append(entries, &h.entries[n])
+		}
+	}
+	return entries
+}
+
+// markReverted records the commits that Git has undone before they landed. A failure stays one.
+func (h *recorder) markReverted(fates map[string]Fate) {
+	newest := h.last(isApplied)
+	for _, e := range h.open() {
+		if e != newest && fates[e.Hash] == Reverted && e.Result == statefile.ResultSuperseded && e.Reason == "" {
+			e.Reason = statefile.ReasonReverted
+			e.Message = fmt.Sprintf("it was reverted before it had landed, by commit %.12s or an earlier one", newest.Hash)
+			e.FinishedAt = h.now
+		}
+	}
+}
+
+// land records the commits whose change has taken effect. outcome is that of the applied commit.
+func (h *recorder) land(c *ClusterStatus, outcome statefile.Result, fates map[string]Fate) {
+	for _, e := range h.open() {
+		corrected := e.Result == statefile.ResultFailure && fates[e.Hash] != Kept
+		if e.WasReverted() || corrected || e.Result == statefile.ResultObserved || !c.hasLanded(e.Changes, outcome) {
+			continue
+		}
+		e.LandedAt = h.now
+		if e.Result == statefile.ResultFailure && e != h.last(isApplied) { // A retry has succeeded.
+			e.CommitOutcome = statefile.CommitOutcome{Result: statefile.ResultSuperseded}
+		}
+	}
+}
+
+// hasLanded reports whether some changes, which may be unknown, are in effect.
+func (c *ClusterStatus) hasLanded(changes *statefile.Changes, outcome statefile.Result) bool {
+	switch {
+	case outcome == statefile.ResultSuccess:
+		return true
+	case changes == nil:
+		return false
+	case changes.Machines == "":
+		return true
+	}
+	// A config does not wait for the upgrade of a later commit.
+	return len(changes.Upgrade) == 0 && outcome == statefile.ResultPending && c.awaitsOnlyUpgrade()
+}
+
+// awaitsOnlyUpgrade reports whether the machines are healthy, and have all that Git declares but its versions.
+func (c *ClusterStatus) awaitsOnlyUpgrade() bool {
+	defersConfig := func(condition statefile.Condition) bool {
+		return condition.Status && condition.Type != core.ConditionUpgradePending && slices.Contains(core.NotInEffect, condition.Type)
+	}
+	lacksConfig := c.anyMember(func(m MachineStatus) bool {
+		return m.outOfSync() || slices.ContainsFunc(m.otherConditions(), defersConfig)
+	})
+	return c.Ready && c.Upgrade != nil && c.Rollout == nil && !lacksConfig
+}
+
+// fail records the failure of the commits that are behind that of the applied one.
+func (h *recorder) fail(c *ClusterStatus, failure statefile.CommitOutcome) {
+	suspects := c.suspectsOfFailure()
+	if h.failCommits(suspects, failure) {
+		return
+	}
+	// Git does not tell which it is, so it is taken to be the last one that has changed machines.
+	for _, e := range slices.Backward(h.open()) {
+		if e.Changes == nil || e.Changes.Machines != "" && c.Suspects == nil {
+			h.settle(e, failure)
+			return
+		}
+	}
+}
+
+// failCommits reports whether the history has any of the commits.
+func (h *recorder) failCommits(commits []string, failure statefile.CommitOutcome) (found bool) {
+	for _, e := range h.sinceSuccess() {
+		if slices.Contains(commits, e.Hash) {
+			h.settle(e, failure)
+			found = true
+		}
+	}
+	return found
+}

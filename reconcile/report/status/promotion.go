@@ -1,0 +1,76 @@
+package status
+
+import (
+	"fmt"
+	"slices"
+
+	"ichor.maesh.dev/problem/reason"
+	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/statefile"
+)
+
+// Soaking reports whether the time that passes in a state counts towards a promotion. A machine
+// that Ichor is changing does not degrade the cluster, but it has not shown that it works either.
+func Soaking(s *statefile.State) bool {
+	c := StatusOf(s, nil)
+	return c.Health.Status == reason.HealthHealthy && c.Sync.Result != statefile.ResultFailure && !checksWorkloads(s) &&
+		!slices.ContainsFunc(c.Machines, func(m MachineStatus) bool { return m.member() && !m.Healthy })
+}
+
+// CommitFailure describes the failure of a cluster's newest commit, or returns "".
+func CommitFailure(s *statefile.State) string {
+	if sync := StatusOf(s, nil).Sync; sync.Result == statefile.ResultFailure {
+		return fmt.Sprintf("its commit %.12s has failed with %s", sync.Attempted.Hash, sync.Reason)
+	}
+	return ""
+}
+
+// AppliedCommitSucceeded reports whether a cluster's machines have shown what its applied commit declares.
+func AppliedCommitSucceeded(s *statefile.State) bool {
+	c := StatusOf(s, nil)
+	return c.OutcomeOf(s.Revision.Applied).Result == statefile.ResultSuccess
+}
+
+// Standstill returns why no change can succeed in a cluster now, or "". It leaves out the steps of a rollout,
+// because each would change the status of the clusters that wait.
+func Standstill(s *statefile.State) string {
+	switch c := StatusOf(s, nil); {
+	case c.Observing:
+		return "it is in observe mode"
+	case c.Reason == "Paused":
+		return "it is paused"
+	case c.Freeze != nil:
+		return "it is frozen until " + c.Freeze.Until.UTC().Format(core.MinuteFormat)
+	case s.SharedWait != nil:
+		return "it waits for another cluster itself"
+	case c.Health.Status != reason.HealthHealthy:
+		return "it is not healthy"
+	case c.anyMember(func(m MachineStatus) bool { return needsPerson(m.Reason) }):
+		return "one of its machines waits for a person"
+	}
+	return ""
+}
+
+// HaltOf returns what keeps a cluster's newest commit from succeeding, or nil if it may succeed at any time.
+func HaltOf(s *statefile.State) *statefile.Standstill {
+	c := StatusOf(s, nil)
+	halt := &statefile.Standstill{Commit: c.Sync.Attempted.Hash, Reason: c.Reason}
+	// A refusal does not stop the applied commit, which may have the files that a follower waits for.
+	continues := c.OutcomeOf(s.Revision.Applied).Result == statefile.ResultPending
+	switch {
+	case c.Sync.Result == statefile.ResultFailure && c.Verdict.NeedsPerson && !continues, c.Reason == "Paused":
+		return halt
+	case c.Freeze != nil && !c.Ready && !slices.ContainsFunc(s.AllFlights(), unfinished) && c.anyMember(MachineStatus.outOfSync):
+		halt.Until = c.Freeze.Until
+		return halt
+	}
+	return nil
+}
+
+// checksWorkloads reports whether the workloads have yet to show that a change did them no harm.
+func checksWorkloads(s *statefile.State) bool {
+	if s.Trial == nil {
+		return len(s.Workloads) > 0
+	}
+	return s.Trial.Phase != statefile.TrialWaiting || len(s.Trial.Findings) > 0
+}

@@ -1,0 +1,131 @@
+package status
+
+import (
+	"maps"
+	"slices"
+
+	"ichor.maesh.dev/problem/diag"
+	"ichor.maesh.dev/problem/reason"
+	"ichor.maesh.dev/problem/remedy"
+	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+)
+
+// limitedWaits returns, by machine, the waits that nobody has asked for and that no problem reports.
+// If several kinds of work wait, it returns only the one that the others follow.
+func limitedWaits(s *statefile.State, waits core.Waits) map[string]core.Verdict {
+	if s.Observing || stopsAllWork(s) {
+		return nil
+	}
+	if own := machineWaits(s, waits, func(_ string, w *reason.Wait) bool { return w.Independent }); len(own) > 0 {
+		return own
+	}
+	if waits.Declared || holdsUpOthers(s) {
+		return nil
+	}
+	// MachinesNotReady only counts the machines, which have their own reasons.
+	if why := s.Ready.Reason; reason.WaitOf(why) != nil && why != "MachinesNotReady" {
+		return sharedWait(awaitedMachines(s, waits), why, s.Ready.Diagnose(), waits)
+	}
+	if op := core.FindOperation(s, isOpen); op != nil {
+		message := diag.Newf("operation %s: %s", op.Name, op.Diagnose())
+		if op.Phase == statefile.OperationPending {
+			message = message.With(core.Cancel(op).When("if you no longer need it"))
+		}
+		return sharedWait(orControlPlanes(s, []string{op.Target}), "Operating", message, waits)
+	}
+	if s.Ready.Reason == "Transitioning" {
+		return nil // The other changes follow the replacement, which unfinishedChanges has.
+	}
+	awaited := awaitedMachines(s, waits)
+	if first := machineWaits(s, waits, func(name string, _ *reason.Wait) bool { return slices.Contains(awaited, name) }); len(first) > 0 {
+		return first
+	}
+	return machineWaits(s, waits, func(string, *reason.Wait) bool { return true })
+}
+
+func isOpen(op *statefile.OperationState) bool {
+	return op.Phase == statefile.OperationPending || op.Phase == statefile.OperationRunning
+}
+
+// stopsAllWork reports whether the whole cluster is stopped on purpose, or already has a problem.
+func stopsAllWork(s *statefile.State) bool {
+	why := s.Ready.Reason
+	return why == "Paused" || why == "ShutDown" || reason.Status.Of(why).Severity >= reason.Warning
+}
+
+// holdsUpOthers reports whether changes may be waiting for something that the status already reports.
+func holdsUpOthers(s *statefile.State) bool {
+	paused := core.FindOperation(s, func(op *statefile.OperationState) bool { return op.Phase == statefile.OperationPaused })
+	if paused != nil {
+		return true
+	}
+	for _, m := range s.Machines {
+		info := reason.Status.Of(m.Ready.Reason)
+		switch {
+		case m.Removed, info.Name == "Unmanaged", info.Is(reason.Waits):
+		case core.FindCondition(m, core.ConditionDown) != nil:
+			return true
+		case info.Is(reason.Down): // Without the condition, the failure is excused and is no problem.
+		case info.Severity >= reason.Warning, info.Name == "Paused", info.Name == "ShutDown":
+			return true
+		}
+	}
+	return false
+}
+
+// machineWaits returns the selected waits of the machines that are not already reported as down.
+func machineWaits(s *statefile.State, waits core.Waits, selects func(machine string, w *reason.Wait) bool) map[string]core.Verdict {
+	found := map[string]core.Verdict{}
+	for name, m := range s.Machines {
+		wait := reason.WaitOf(m.Ready.Reason)
+		if wait != nil && selects(name, wait) && core.FindCondition(m, core.ConditionDown) == nil {
+			maps.Copy(found, sharedWait([]string{name}, m.Ready.Reason, m.Ready.Diagnose(), waits))
+		}
+	}
+	return found
+}
+
+// sharedWait gives one wait to each machine. The remedies of the message and the exits of the
+// machine's refusal stay first, because they suit its case.
+func sharedWait(machines []string, why string, message diag.Message, waits core.Waits) map[string]core.Verdict {
+	found := map[string]core.Verdict{}
+	for _, name := range machines {
+		exits := remedy.Merge(waits.Refusal(name).Remedies(), reason.WaitOf(why).Remedies)
+		found[name] = core.Verdict{Reason: why, Message: message.With(exits...)}
+	}
+	return found
+}
+
+// awaitedMachines returns the machines whose call or change is under way, or else those that are next.
+func awaitedMachines(s *statefile.State, waits core.Waits) (names []string) {
+	for _, intent := range s.Intents() {
+		names = append(names, intent.Machine)
+	}
+	for _, f := range s.AllFlights() {
+		if unfinished(f) {
+			names = append(names, f.Machine())
+		}
+	}
+	if len(names) == 0 {
+		for _, step := range waits.Steps {
+			names = append(names, step.Machine)
+		}
+	}
+	return orControlPlanes(s, names)
+}
+
+// orControlPlanes returns the names that are machines. If there is none, the control planes stand for the cluster.
+func orControlPlanes(s *statefile.State, names []string) []string {
+	names = slices.DeleteFunc(names, func(name string) bool { return s.Machines[name] == nil })
+	if len(names) > 0 {
+		return names
+	}
+	for name, m := range s.Machines {
+		if m.Role == string(schema.RoleControlPlane) && !m.Removed && m.Ready.Reason != "NotApproved" && m.Ready.Reason != "Unmanaged" {
+			names = append(names, name)
+		}
+	}
+	return names
+}

@@ -1,0 +1,205 @@
+package status
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"ichor.maesh.dev/internal/helper/xslices"
+	"ichor.maesh.dev/internal/text/plural"
+	"ichor.maesh.dev/internal/text/printable"
+	"ichor.maesh.dev/problem/remedy"
+	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/statefile"
+)
+
+// maxSubject bounds the subject of a commit in a remedy.
+const maxSubject = 50
+
+// UpgradeWaits reports whether an upgrade is requested, but has yet to change any machine.
+func UpgradeWaits(s *statefile.State) bool {
+	if s.Upgrade == nil || s.Upgrade.Done > 0 || len(core.Upgrades(s)) > 0 {
+		return false
+	}
+	if s.Trial == nil {
+		return true
+	}
+	isVersion := func(p statefile.Part) bool {
+		return p.Kind == statefile.PartTalos || p.Kind == statefile.PartKubernetes
+	}
+	for _, m := range s.Trial.Machines {
+		if slices.ContainsFunc(m.Parts, isVersion) {
+			return false
+		}
+	}
+	return true
+}
+
+// suspectsOf returns the commits that may have caused a problem, the newest first. Those are the commits
+// since the last success that its machines have been sent.
+func (c *ClusterStatus) suspectsOf(p Problem) []string {
+	if c.Suspects == nil {
+		return nil
+	}
+	if isHold(p) {
+		var causes []string
+		for _, held := range slices.Backward(c.held) {
+			causes = append(causes, xslices.Filter(c.Suspects.Held[held], func(commit string) bool { return !slices.Contains(causes, commit) })...)
+		}
+		return causes
+	}
+	ofUpgrade := c.Upgrade != nil && c.Upgrade.Reason == p.Reason
+	if ofUpgrade && p.Reason == "ImagePullFailed" {
+		kind := statefile.PartKubernetes
+		if c.Upgrade.Stage == GoalTalos {
+			kind = statefile.PartTalos
+		}
+		// Only the image that Git declares now is pulled.
+		if commits := c.changing(p.Machines, kind); len(commits) > 0 {
+			return commits[:1]
+		}
+	}
+	if c.upgradeWaits && !ofUpgrade {
+		return c.changing(p.Machines, statefile.PartConfig)
+	}
+	return c.changing(p.Machines, statefile.PartConfig, statefile.PartTalos, statefile.PartKubernetes)
+}
+
+// changing returns the suspects that change one of some parts on any of the machines. No machines stand for all.
+func (c *ClusterStatus) changing(machines []string, kinds ...statefile.PartKind) (commits []string) {
+	for _, suspect := range c.Suspects.Commits {
+		changes := slices.ContainsFunc(kinds, func(kind statefile.PartKind) bool {
+			changed, has := suspect.Parts[kind]
+			return has && (len(changed) == 0 || len(machines) == 0 || core.ContainsAny(changed, machines))
+		})
+		if changes {
+			commits = append(commits, suspect.Commit)
+		}
+	}
+	return commits
+}
+
+// commitsToRevert returns the arguments of 'git revert', or nil if only a person can tell.
+func (c *ClusterStatus) commitsToRevert(p Problem) []string {
+	if p.ID == RefusedID {
+		return c.refusalOrigins()
+	}
+	held, suspects := c.heldChanges(), c.suspectsOf(p)
+	switch {
+	case isHold(p), len(suspects) > 0 && containsAll(held, suspects): // One revert ends both problems.
+		return held
+	case len(suspects) == 1:
+		return suspects
+	}
+	return nil // A revert of several could remove a new machine, or undo a finished upgrade.
+}
+
+// refusalOrigins returns the commits for which the newest one is refused, or nil if they are not known.
+func (c *ClusterStatus) refusalOrigins() []string {
+	refused := c.Revision.Refused
+	at := c.position(refused.Commit)
+	if at >= 0 && c.position(c.Revision.Applied) == at+1 || c.isPull(refused.Commit) {
+		return []string{refused.Commit}
+	}
+	return refused.origins
+}
+
+// withRevert gives a renderer the commits that the remedies of a problem revert, and the words for them.
+func (c *ClusterStatus) withRevert(renderer remedy.Renderer, p Problem) remedy.Renderer {
+	commits := c.commitsToRevert(p)
+	renderer.Commits = shortHashes(commits)
+	switch suspects := c.suspectsOf(p); {
+	case p.ID == RefusedID && len(commits) == 0:
+	case len(commits) > 1:
+		renderer.RevertText = "revert the commits behind the failure" + c.byAuthors(commits)
+	case len(commits) == 1 && commits[0] != c.newestOf(p):
+		renderer.RevertText = "revert the earlier commit" + c.quotedSubject(commits[0]) + c.byAuthors(commits)
+	case len(commits) == 1, isHold(p), c.Suspects == nil:
+	case len(suspects) > 1:
+		renderer.RevertText = "revert whichever commits are at fault, of " + strings.Join(shortHashes(suspects), ", ") + c.byAuthors(suspects)
+	case len(p.Machines) > 0: // The newest commits have changed only other machines.
+		renderer.RevertText = "revert the commit that last changed " + plural.List(p.Machines, 3)
+	}
+	pulls := xslices.Filter(commits, c.isPull)
+	switch {
+	case len(pulls) == 0:
+	case len(pulls) == len(commits):
+		renderer.KeepSecondParent = true
+	default: // No single command reverts both kinds.
+		renderer.Commits = nil
+		renderer.RevertText = fmt.Sprintf("revert %s in this order, with -m 2 for %s",
+			strings.Join(shortHashes(commits), ", "), strings.Join(shortHashes(pulls), ", "))
+	}
+	return renderer
+}
+
+func (c *ClusterStatus) isPull(commit string) bool {
+	return c.Pulls != nil && slices.Contains(*c.Pulls, commit)
+}
+
+// newestOf returns the newest commit that has a problem.
+func (c *ClusterStatus) newestOf(p Problem) string {
+	if p.ID == RefusedID {
+		return c.Revision.Refused.Commit
+	}
+	return c.Revision.Applied
+}
+
+// quotedSubject returns "" or a text that starts with a space.
+func (c *ClusterStatus) quotedSubject(hash string) string {
+	subject := c.Commit(hash).Subject
+	if subject == "" {
+		return ""
+	}
+	return fmt.Sprintf(` "%s"`, printable.Truncate(subject, maxSubject))
+}
+
+// byAuthors returns "" or a text that starts with a space.
+func (c *ClusterStatus) byAuthors(commits []string) string {
+	var authors []string
+	for _, hash := range commits {
+		if author := c.Commit(hash).Author; author != "" && !slices.Contains(authors, author) {
+			authors = append(authors, author)
+		}
+	}
+	if len(authors) == 0 {
+		return ""
+	}
+	return " (by " + plural.List(authors, 3) + ")"
+}
+
+func shortHashes(commits []string) []string {
+	return xslices.Map(commits, func(hash string) string { return fmt.Sprintf("%.12s", hash) })
+}
+
+// failedCommit returns the value of Sync.Failed.
+func (c *ClusterStatus) failedCommit() *statefile.Commit {
+	if c.Sync.Result != statefile.ResultFailure {
+		return nil
+	}
+	suspects := c.suspectsOfFailure()
+	if c.Revision.Refused != nil {
+		suspects = c.refusalOrigins()
+	}
+	if len(suspects) == 0 || suspects[0] == c.Sync.Attempted.Hash {
+		return nil
+	}
+	return new(c.Commit(suspects[0]))
+}
+
+// suspectsOfFailure returns the suspects of the problem that fails the applied commit, or nil.
+func (c *ClusterStatus) suspectsOfFailure() []string {
+	if p := c.failingProblem(); p != nil {
+		return c.suspectsOf(*p)
+	}
+	return nil
+}
+
+// FailingMachine returns a machine that fails after a change, or "", and the commits that it is suspected of.
+func FailingMachine(c *ClusterStatus) (machine string, commits []string) {
+	p := xslices.Find(c.Problems, blamesCommit)
+	if p == nil {
+		return "", nil
+	}
+	return p.Machines[0], c.suspectsOf(*p)
+}

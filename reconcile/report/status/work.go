@@ -1,0 +1,69 @@
+package status
+
+import (
+	"slices"
+
+	"ichor.maesh.dev/kube/drain"
+	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
+)
+
+// Work is the change that advances on a machine, in a few words.
+type Work struct {
+	// Step is what happens now, and Goal what the machine has once it is Ready again.
+	Step, Goal string
+	// Talos is the version that an upgrade installs.
+	Talos string
+}
+
+// GoalTalos is the goal of a Talos upgrade, which may also end on the previous version.
+const GoalTalos = "Talos"
+
+const stepDraining = "draining"
+
+var rolloutSteps = map[string]string{
+	core.PhaseTry: "trying the new config", core.PhaseTried: "trying the new config", core.PhaseConfirm: "confirming the new config",
+	core.PhaseSettle: "confirming the new config", core.PhaseStage: "staging the new config", core.PhaseDrain: stepDraining, core.PhaseReboot: "rebooting",
+	core.PhaseUncordon: "uncordoning", core.PhaseAgain: "waiting to retry", core.PhaseLater: "waiting to drain again",
+	core.PhaseRecover: "recovering from a rollback",
+}
+
+func workOf(f statefile.Flight) Work {
+	const config = "the config in Git"
+	switch {
+	case f.Rollback != nil:
+		return Work{Step: "rolling back its config", Goal: config}
+	case !core.Stopped(f).None():
+		return Work{}
+	case f.Rollout != nil:
+		return Work{Step: rolloutSteps[f.Rollout.Phase], Goal: config}
+	case f.Component != nil:
+		images := core.DescribeImages(f.Component) + " at " + talos.ReleaseOf(f.Component.To)
+		return Work{Step: "starting " + images, Goal: images}
+	case f.Node == nil:
+		return Work{}
+	}
+	work := Work{Step: "rebooting into Talos " + f.Node.Version, Goal: GoalTalos, Talos: f.Node.Version}
+	switch f.Node.Phase {
+	case core.UpgradeDrain:
+		work.Step = stepDraining
+	case core.UpgradeInstall, core.UpgradeInstalling:
+		work.Step = "installing Talos " + f.Node.Version
+	case core.UpgradeInstalled:
+		work.Step = "waiting to reboot into Talos " + f.Node.Version
+	case core.UpgradeUncordon:
+		work.Step = "uncordoning"
+	}
+	return work
+}
+
+// cordoned reports whether Ichor or anyone else has cordoned a machine.
+func cordoned(s *statefile.State, name string) bool {
+	memory := s.Machines[name]
+	return core.FindCondition(memory, core.ConditionUnschedulable) != nil || drain.CordonPending(core.DrainOf(core.FlightOf(s, name))) ||
+		slices.ContainsFunc(s.Cordons, func(c statefile.LeftCordon) bool { return c.Machine == name }) ||
+		slices.ContainsFunc(s.Operations, func(op *statefile.OperationState) bool {
+			return op.Target == name && drain.CordonPending(op.Evacuation)
+		})
+}

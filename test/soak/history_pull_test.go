@@ -1,0 +1,51 @@
+package soak
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/test/model"
+)
+
+// pullWith lets Bob's change succeed, and pushes the merge of a patch that Alice has committed without it.
+func (s *scenario) pullWith(patch string) (merge string) {
+	s.cluster.live++
+	s.pushAs("bob", "a good change")
+	s.requireVerdict(statefile.ResultSuccess, "")
+	s.sleep(time.Minute)
+
+	s.patchOnly(patch, "w-1")
+	commit := func(digit string) gitsource.Revision {
+		return gitsource.Revision{Commit: strings.Repeat(digit, 40), Tree: s.fleet.tree(), Committed: time.Now().UTC().Truncate(time.Second), Author: "alice"}
+	}
+	s.cluster.live--
+	own := commit("a")
+	s.cluster.live++
+	s.locked(func() { s.w.monitor.reports.pushed(strings.Repeat("b", 40), s.fleet) })
+	return s.w.git.Pull(own, commit("b"))
+}
+
+func TestPull_RollsBackToTheSecondParent(t *testing.T) {
+	tryChange(t, 2, func(s *scenario) {
+		merge := s.pullWith(fileWith(model.SettingStopsBoot))
+		s.requireVerdict(statefile.ResultFailure, "RolloutStopped")
+		s.sleep(time.Hour)
+		require.NotContains(s.t, s.read().Sync.Message, "cannot roll it back")
+		s.locked(func() { require.False(s.t, s.machine("w-1").Faulty()) })
+		require.Contains(s.t, s.shownRemedies(), "git revert --no-edit -m 2 "+merge[:12])
+	}, unreported)
+}
+
+func TestPull_RefusedMergeKeepsTheSecondParent(t *testing.T) {
+	tryChange(t, 1, func(s *scenario) {
+		merge := s.pullWith("machine: {sysctl: {vm.swappiness: '1'}}")
+		s.requireVerdict(statefile.ResultFailure, "RevisionRefused")
+		s.sleep(time.Minute)
+		require.Contains(s.t, s.shownRemedies(), "git revert --no-edit -m 2 "+merge[:12])
+	}, unreported)
+}
