@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/internal/helper/fact"
+	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -67,7 +68,7 @@ func TestASignedAdoptTakesMachinesOver(t *testing.T) {
 	onBoth(t, 1, 1, func(t *testing.T, l *lab) {
 		l.byHand("cp-1", "")
 		l.byHand("w-1", "elsewhere")
-		l.call("cp-1", func(ctx context.Context, s Session) error { return s.Bootstrap(ctx) })
+		l.call("cp-1", func(ctx context.Context, s gate.Session) error { return s.Bootstrap(ctx) })
 
 		left := says(map[string]string{"cp-1": "Adopting", "w-1": "ManagedElsewhere"})
 		// What is in Git before the agent knows what was there when it came is skipped.

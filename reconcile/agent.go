@@ -19,8 +19,10 @@ import (
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/operation"
+	"ichor.maesh.dev/problem/notice"
 	"ichor.maesh.dev/reconcile/engine/activity"
 	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/reconcile/revisions"
 	"ichor.maesh.dev/reconcile/setup"
 	"ichor.maesh.dev/recovery"
@@ -45,11 +47,11 @@ type Config struct {
 	// Leases holds one lease per shard.
 	Leases []ShardLease
 	// OpenState opens a cluster's state, and OpenNodes returns a client for its machines.
-	OpenState func(cluster string, bundle *talos.Bundle) (StateStore, error)
-	OpenNodes func(bundle *talos.Bundle) Nodes
+	OpenState func(cluster string, bundle *talos.Bundle) (gate.StateStore, error)
+	OpenNodes func(bundle *talos.Bundle) gate.Nodes
 	// OpenKubernetes returns a client for a cluster's API servers. If it is nil, machines cannot be
 	// drained before a reboot.
-	OpenKubernetes func(bundle *talos.Bundle, servers []string) (Kubernetes, error)
+	OpenKubernetes func(bundle *talos.Bundle, servers []string) (gate.Kubernetes, error)
 	// Identities returns the identities that decrypt files. It is called on every use, so changes
 	// take effect without a restart.
 	Identities func() (*sealed.Identities, error)
@@ -87,11 +89,11 @@ type Config struct {
 	SingleAgent bool
 	// Notify, if set, receives each notification, without secrets. It must not block, and may be
 	// called from several goroutines.
-	Notify func(Notification)
+	Notify func(notice.Message)
 	// ForgeProblem, if set, returns why the forge refuses commit statuses, or "".
 	ForgeProblem func() string
 
-	Timing Timing
+	Timing core.Timing
 	// RecoveryTiming holds the timeouts of restores. It defaults to [recovery.DefaultTiming].
 	RecoveryTiming recovery.Timing
 	// RecoverFlags are the flags that give `ichor restore --recover-cluster` the same access as
@@ -108,7 +110,7 @@ type Config struct {
 
 // ShardLease is the lease of one shard. [*statefile.Lease] implements it.
 type ShardLease interface {
-	Lease
+	gate.Lease
 	Run(ctx context.Context, changed func(statefile.LeaseStatus)) error
 	Status() statefile.LeaseStatus
 	Release(ctx context.Context) error
@@ -123,7 +125,7 @@ type Agent struct {
 	backups  *Backups
 	mark     string
 	trusted  []netip.Prefix
-	timing   Timing
+	timing   core.Timing
 	clock    clock.WithTickerAndDelayedExecution
 	clocks   statefile.Clocks
 	log      *slog.Logger
@@ -158,7 +160,7 @@ type Agent struct {
 }
 
 func (c *Config) setDefaults() {
-	if c.Timing == (Timing{}) {
+	if c.Timing == (core.Timing{}) {
 		c.Timing = core.DefaultTiming()
 	}
 	if c.RecoveryTiming == (recovery.Timing{}) {

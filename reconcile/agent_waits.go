@@ -31,7 +31,7 @@ func (a *Agent) testingChange() bool {
 		if r.State == nil || r.Blocked {
 			return false
 		}
-		probes := slices.ContainsFunc(w.decided.Jobs, func(job Action) bool { return job.Kind == core.ActProbePod })
+		probes := slices.ContainsFunc(w.decided.Jobs, func(job core.Action) bool { return job.Kind == core.ActProbePod })
 		return (probes || r.State.Trial != nil) && w.calls.awaitsJobs()
 	})
 }

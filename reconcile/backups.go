@@ -27,8 +27,8 @@ type Backups struct {
 
 // list lists the destinations of a cluster's backups: a snapshot, or a destination that can't be listed, keeps the cluster from being
 // bootstrapped.
-func (b *Backups) list(ctx context.Context, fleet *schema.Fleet, backups []*schema.TalosEtcdBackup, owner backup.Owner, noOwner error) Listing {
-	listing := Listing{Snapshots: map[string][]string{}, Markers: map[string][]string{}, Problem: map[string]string{}}
+func (b *Backups) list(ctx context.Context, fleet *schema.Fleet, backups []*schema.TalosEtcdBackup, owner backup.Owner, noOwner error) core.Listing {
+	listing := core.Listing{Snapshots: map[string][]string{}, Markers: map[string][]string{}, Problem: map[string]string{}}
 	var mu sync.Mutex
 	var group sync.WaitGroup
 	for _, document := range backups {
@@ -110,9 +110,9 @@ func (br *backupRunner) close() {
 	}
 }
 
-func (br *backupRunner) list(ctx context.Context, desired Cluster) Listing {
+func (br *backupRunner) list(ctx context.Context, desired core.Cluster) core.Listing {
 	if br.places == nil {
-		return Listing{}
+		return core.Listing{}
 	}
 	owner, err := br.secrets.owner()
 	listing := br.places.list(ctx, br.revision.contents().Fleet, desired.Backups, owner, err)
@@ -123,7 +123,7 @@ func (br *backupRunner) list(ctx context.Context, desired Cluster) Listing {
 }
 
 // tend tells the keeper of the cluster's backups what this pass knows.
-func (br *backupRunner) tend(ctx context.Context, desired Cluster, plan Plan, in core.Input) {
+func (br *backupRunner) tend(ctx context.Context, desired core.Cluster, plan core.Plan, in core.Input) {
 	if br.places == nil {
 		return
 	}

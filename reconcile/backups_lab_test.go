@@ -138,7 +138,7 @@ func TestASnapshotIsTakenStoredAndDrilledWithoutBeingAskedFor(t *testing.T) {
 
 	result := status.StatusOf(report.Clusters[0].State, nil)
 	require.Len(t, result.Backups, 1)
-	require.Equal(t, []SnapshotStatus{{Name: stored.Name, Time: status.OptionalTime(stored.Time), Size: size, Revision: stored.Revision, Drill: "passed"}}, result.Backups[0].Snapshots)
+	require.Equal(t, []status.SnapshotStatus{{Name: stored.Name, Time: status.OptionalTime(stored.Time), Size: size, Revision: stored.Revision, Drill: "passed"}}, result.Backups[0].Snapshots)
 
 	asked := 0
 	for _, entry := range l.farm[0].Journal() {

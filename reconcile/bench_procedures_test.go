@@ -34,6 +34,7 @@ import (
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/health"
@@ -233,7 +234,7 @@ func restartingCalls(b *testing.B, l *lab, began time.Time) map[string]int {
 type upgradeScript struct {
 	*lab
 	client *talos.Client
-	api    Kubernetes
+	api    gate.Kubernetes
 	quiet  time.Duration
 }
 

@@ -20,6 +20,7 @@ import (
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/reconcile/compare"
 	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -57,7 +58,7 @@ type settledNodes struct {
 	// hang makes every machine answer nothing until the caller gives up; each says here that it was asked.
 	hang chan struct{}
 	// dialled takes the place of the stubs where it is there.
-	dialled Nodes
+	dialled gate.Nodes
 }
 
 func (n *settledNodes) Observe(ctx context.Context, target talos.Target) talos.Observation {
@@ -78,7 +79,7 @@ func (n *settledNodes) Observe(ctx context.Context, target talos.Target) talos.O
 
 var errSettled = errors.New("a settled machine needs no call")
 
-func (n *settledNodes) Dial(ctx context.Context, target talos.Target) (Session, error) {
+func (n *settledNodes) Dial(ctx context.Context, target talos.Target) (gate.Session, error) {
 	n.calls.dial.Add(1)
 	if n.dialled != nil {
 		return n.dialled.Dial(ctx, target)
@@ -86,7 +87,7 @@ func (n *settledNodes) Dial(ctx context.Context, target talos.Target) (Session, 
 	return nil, errSettled
 }
 
-func (n *settledNodes) DialMaintenance(ctx context.Context, target talos.Target, fingerprint string) (Session, error) {
+func (n *settledNodes) DialMaintenance(ctx context.Context, target talos.Target, fingerprint string) (gate.Session, error) {
 	n.calls.dial.Add(1)
 	if n.dialled != nil {
 		return n.dialled.DialMaintenance(ctx, target, fingerprint)
@@ -216,9 +217,9 @@ func (w *settledWorld) newAgent(tb testing.TB, store statefile.Store, given Conf
 	given.Source, given.Validator, given.Mark = a.source, engine, statefile.LocationHash(store)
 	given.Log, given.Scrubber = slog.New(slog.DiscardHandler), scrub.New()
 	given.Identities = func() (*sealed.Identities, error) { return w.identities, nil }
-	given.OpenNodes = func(bundle *talos.Bundle) Nodes { return w.nodes[bundle.ClusterID()] }
+	given.OpenNodes = func(bundle *talos.Bundle) gate.Nodes { return w.nodes[bundle.ClusterID()] }
 	states := statefile.InTurn(store, statefile.AtOnce)
-	given.OpenState = func(cluster string, bundle *talos.Bundle) (StateStore, error) {
+	given.OpenState = func(cluster string, bundle *talos.Bundle) (gate.StateStore, error) {
 		sealer := fleettest.Sealer(bundle)
 		return statefile.OpenCluster(states, statefile.Options{Name: cluster, Sealer: sealer, WriterID: writer, Clock: given.Clock})
 	}

@@ -17,6 +17,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/test/support/decidetest"
@@ -69,11 +70,11 @@ func TestFirstConfig_RefusalStaysDuringRetries(t *testing.T) {
 
 // unreachableInMaintenance is a farm of which one machine answers looks and refuses every connection of the gate.
 type unreachableInMaintenance struct {
-	Nodes
+	gate.Nodes
 	name string
 }
 
-func (n unreachableInMaintenance) DialMaintenance(ctx context.Context, target talos.Target, fingerprint string) (Session, error) {
+func (n unreachableInMaintenance) DialMaintenance(ctx context.Context, target talos.Target, fingerprint string) (gate.Session, error) {
 	if target.Name == n.name {
 		return nil, errors.New("its certificate is another at each connection")
 	}
@@ -84,7 +85,7 @@ func TestAMachineThatCannotBeGivenItsConfigKeepsNobodyElseWaiting(t *testing.T) 
 	onModel(t, 1, 2, func(t *testing.T, l *lab) {
 		config := l.config("agent-1")
 		open := config.OpenNodes
-		config.OpenNodes = func(bundle *talos.Bundle) Nodes { return unreachableInMaintenance{open(bundle), "w-1"} }
+		config.OpenNodes = func(bundle *talos.Bundle) gate.Nodes { return unreachableInMaintenance{open(bundle), "w-1"} }
 		report := l.run(config, func(r Report) bool {
 			state := r.Clusters
 			if len(state) == 0 || state[0].State == nil {
@@ -251,7 +252,7 @@ func TestTheWayOutOfABootstrapWhoseMachineIsGoneForGood(t *testing.T) {
 		l.farm.Node("cp-1").Inject(talossim.Fault{Method: "Bootstrap", Kind: talossim.DropEffect})
 		off := false
 		report := l.run(l.config("agent-1"), func(r Report) bool {
-			if state := stateOf(r); state != nil && state.Intent != nil && state.Intent.Action == string(ActBootstrap) && state.Intent.Outcome == statefile.OutcomeOK && !off {
+			if state := stateOf(r); state != nil && state.Intent != nil && state.Intent.Action == string(core.ActBootstrap) && state.Intent.Outcome == statefile.OutcomeOK && !off {
 				off = true
 				require.NoError(t, l.farm.Node("cp-1").PowerOff())
 			}

@@ -30,9 +30,9 @@ type callSender struct {
 	machines *machineObserver
 
 	keys  *keyring
-	lease Lease
+	lease gate.Lease
 	// configFor renders the config that an action sends.
-	configFor func(*schema.TalosMachine, Action, Seen) (*talos.Rendered, error)
+	configFor func(*schema.TalosMachine, core.Action, core.Seen) (*talos.Rendered, error)
 	// open counts the agent's calls that are under way.
 	open *atomic.Int64
 
@@ -51,7 +51,7 @@ type callSender struct {
 }
 
 // act does what the plan asks for, one call at a time; after a call that isn't a first config everything is looked at anew.
-func (cs *callSender) act(ctx context.Context, desired Cluster, plan Plan, in core.Input) (acted bool, err error) {
+func (cs *callSender) act(ctx context.Context, desired core.Cluster, plan core.Plan, in core.Input) (acted bool, err error) {
 	if len(plan.Actions) > 0 && plan.Actions[0].InWave {
 		return cs.actOnWave(ctx, desired, plan.Actions, in)
 	}
@@ -74,20 +74,20 @@ func (cs *callSender) act(ctx context.Context, desired Cluster, plan Plan, in co
 			if errors.Is(err, statefile.ErrOtherWriter) || errors.Is(err, statefile.ErrNotWriter) {
 				return false, cs.writer.fenced(err)
 			}
-			if action.Kind == ActFirstConfig && errors.Is(err, gate.ErrUntouched) || action.Kind == ActUpdateNode && !errors.Is(err, gate.ErrRefused) {
+			if action.Kind == core.ActFirstConfig && errors.Is(err, gate.ErrUntouched) || action.Kind == core.ActUpdateNode && !errors.Is(err, gate.ErrRefused) {
 				cs.deferMachine(action.Machine, err)
 				cs.log.Warn("cannot configure machine", "machine", action.Machine, "why", err)
 				continue
 			}
-			if action.Kind == ActUncordon {
+			if action.Kind == core.ActUncordon {
 				cs.deferMachine(action.Machine, err)
 			}
 			return acted, cmp.Or(cs.blameTry(ctx, action, err), trouble("NotDone", "%w", err))
 		}
-		if action.Kind == ActUncordon {
+		if action.Kind == core.ActUncordon {
 			delete(cs.deferred, action.Machine)
 		}
-		if action.Kind == ActUpdateNode {
+		if action.Kind == core.ActUpdateNode {
 			continue
 		}
 		if core.Idempotent(action.Kind) {
@@ -100,7 +100,7 @@ func (cs *callSender) act(ctx context.Context, desired Cluster, plan Plan, in co
 			}
 			continue
 		}
-		if action.Kind != ActFirstConfig {
+		if action.Kind != core.ActFirstConfig {
 			return true, nil
 		}
 	}
@@ -132,8 +132,8 @@ func (cs *callSender) deferMachine(name string, failure error) {
 
 // blameTry stores that a confirmation could not connect. No observation would show it, because
 // observations keep their connection.
-func (cs *callSender) blameTry(ctx context.Context, action Action, failure error) error {
-	if action.Kind != ActConfirm || !errors.As(failure, new(gate.DialError)) {
+func (cs *callSender) blameTry(ctx context.Context, action core.Action, failure error) error {
+	if action.Kind != core.ActConfirm || !errors.As(failure, new(gate.DialError)) {
 		return nil
 	}
 	base := cs.secrets.knownState()
@@ -142,14 +142,14 @@ func (cs *callSender) blameTry(ctx context.Context, action Action, failure error
 	}
 	next := core.CloneState(base)
 	converge.BlameTry(next, action.Machine)
-	return cs.writer.store(ctx, base, Plan{Next: next})
+	return cs.writer.store(ctx, base, core.Plan{Next: next})
 }
 
 // settled ends the intent of a first config that the machine took: its answer is all the proof there is, and enough. Nil: the
 // intent stands, and the next look at the machines settles it.
 func (cs *callSender) settled(ctx context.Context, base *statefile.State) (*statefile.State, error) {
 	intent := *base.Intent
-	if intent.Action != string(ActFirstConfig) || intent.Outcome != statefile.OutcomeOK {
+	if intent.Action != string(core.ActFirstConfig) || intent.Outcome != statefile.OutcomeOK {
 		return nil, nil
 	}
 	if err := cs.writer.resolveFirstConfig(ctx, intent); err != nil {
@@ -159,7 +159,7 @@ func (cs *callSender) settled(ctx context.Context, base *statefile.State) (*stat
 }
 
 // call puts together what an action is sent with.
-func (cs *callSender) call(desired Cluster, action Action, in core.Input, base *statefile.State) (gate.Call, error) {
+func (cs *callSender) call(desired core.Cluster, action core.Action, in core.Input, base *statefile.State) (gate.Call, error) {
 	carrier, found := reached(desired, base, core.Recipient(action))
 	if !found && !core.Idempotent(action.Kind) { // what is asked of Kubernetes is carried by no machine
 		return gate.Call{}, trouble("NotDone", "%s on %s: the machine is no longer in Git or in the state", action.Kind, action.Machine)
@@ -176,7 +176,7 @@ func (cs *callSender) call(desired Cluster, action Action, in core.Input, base *
 		c.ReadEtcd = func(ctx context.Context) core.EtcdView { return cs.etcdNow(ctx, desired, in) }
 	}
 	switch {
-	case action.Kind == ActBootstrap:
+	case action.Kind == core.ActBootstrap:
 		c.Objection = converge.BootstrapObjection(in, base, action.Operation != "").String()
 	case action.Kind == core.ActCreateManifests:
 		c.Manifests = initialmanifest.Load(cs.revision.contents().Fleet, desired.Object, cs.machines.identities())
@@ -227,7 +227,7 @@ type reachable struct {
 }
 
 // reached says where a machine is reached: by Git, else by what the state remembers of it.
-func reached(desired Cluster, s *statefile.State, name string) (reachable, bool) {
+func reached(desired core.Cluster, s *statefile.State, name string) (reachable, bool) {
 	if m := desired.Machine(name); m != nil {
 		return reachable{talos.Target{Name: name, Endpoint: m.Spec.Endpoint, ControlPlane: core.IsControlPlane(m)}, m.Spec.UUID}, true
 	}
@@ -239,18 +239,18 @@ func reached(desired Cluster, s *statefile.State, name string) (reachable, bool)
 }
 
 // etcdNow asks every control plane for its etcd.
-func (cs *callSender) etcdNow(ctx context.Context, desired Cluster, in core.Input) core.EtcdView {
+func (cs *callSender) etcdNow(ctx context.Context, desired core.Cluster, in core.Input) core.EtcdView {
 	now := in
 	now.Seen = maps.Clone(in.Seen)
 	targets := xslices.Filter(core.Targets(desired, in.State), func(target talos.Target) bool { return target.ControlPlane })
 	for name, o := range Observe(ctx, cs.secrets.nodes(), targets, cs.timing) {
-		now.Seen[name] = Seen{Observation: o, Config: in.Seen[name].Config}
+		now.Seen[name] = core.Seen{Observation: o, Config: in.Seen[name].Config}
 	}
 	return core.ViewEtcd(&now)
 }
 
-func (cs *callSender) gate() *Gate {
-	return &Gate{Nodes: cs.secrets.nodes(), Kubernetes: cs.kube.lastClient(), State: cs.writer.lend(), Lease: cs.lease, Clock: cs.clock, Clocks: cs.clocks,
+func (cs *callSender) gate() *gate.Gate {
+	return &gate.Gate{Nodes: cs.secrets.nodes(), Kubernetes: cs.kube.lastClient(), State: cs.writer.lend(), Lease: cs.lease, Clock: cs.clock, Clocks: cs.clocks,
 		Timing: cs.timing, Log: cs.log, Scrubber: cs.scrubber, BundleID: schema.ClusterID(cs.secrets.bundle().ClusterID()), Open: cs.open,
 		NotSent: cs.notSent, Detach: cs.detach, Contract: cs.contract}
 }

@@ -27,12 +27,12 @@ type jobs struct {
 }
 
 type jobKey struct {
-	kind                                           ActionKind
+	kind                                           core.ActionKind
 	machine, boot, image, digest, operation, nonce string
 	attempt                                        int
 }
 
-func jobKeyOf(a Action) jobKey {
+func jobKeyOf(a core.Action) jobKey {
 	return jobKey{a.Kind, a.Machine, a.Boot, a.Image, a.Digest, a.Operation, a.Nonce, a.Attempt}
 }
 
@@ -46,7 +46,7 @@ type job struct {
 }
 
 // results returns the results as of now, so that they do not change during a decision.
-func (j *jobs) results(now statefile.Instant) func(Action) core.JobResult {
+func (j *jobs) results(now statefile.Instant) func(core.Action) core.JobResult {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	results := make(map[jobKey]core.JobResult, len(j.byKey))
@@ -57,7 +57,7 @@ func (j *jobs) results(now statefile.Instant) func(Action) core.JobResult {
 			results[key] = one.result
 		}
 	}
-	return func(a Action) core.JobResult { return results[jobKeyOf(a)] }
+	return func(a core.Action) core.JobResult { return results[jobKeyOf(a)] }
 }
 
 // stop cancels all jobs and forgets their results.
@@ -74,14 +74,14 @@ func (j *jobs) stop() {
 }
 
 // startJobs starts the jobs of a stored plan, except those that run or failed a moment ago.
-func (cs *callSender) startJobs(ctx context.Context, plan Plan, in core.Input) error {
+func (cs *callSender) startJobs(ctx context.Context, plan core.Plan, in core.Input) error {
 	j := &cs.jobs
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.awaited = false
 	for key, one := range j.byKey {
 		// These must not continue into a pause or a restore, or apply outdated manifests.
-		if (key.kind == core.ActSyncManifests || key.kind == core.ActCreateManifests) && !slices.ContainsFunc(plan.Jobs, func(a Action) bool { return jobKeyOf(a) == key }) {
+		if (key.kind == core.ActSyncManifests || key.kind == core.ActCreateManifests) && !slices.ContainsFunc(plan.Jobs, func(a core.Action) bool { return jobKeyOf(a) == key }) {
 			if delete(j.byKey, key); one.cancel != nil {
 				one.cancel()
 			}
@@ -127,7 +127,7 @@ func (cs *callSender) startJobs(ctx context.Context, plan Plan, in core.Input) e
 	return nil
 }
 
-func runJob(ctx context.Context, g *Gate, call gate.Call) (result core.JobResult) {
+func runJob(ctx context.Context, g *gate.Gate, call gate.Call) (result core.JobResult) {
 	defer g.Scrubber.Recover(func(text string) { result.Failure = text })
 	call.Output = &result.Output
 	switch err := g.Do(ctx, call); {
@@ -142,7 +142,7 @@ func runJob(ctx context.Context, g *Gate, call gate.Call) (result core.JobResult
 // awaitsJobs reports whether the last decision lacked the result of a job.
 func (cs *callSender) awaitsJobs() bool { return cs.jobs.awaited }
 
-func (cs *callSender) jobResults() func(Action) core.JobResult {
+func (cs *callSender) jobResults() func(core.Action) core.JobResult {
 	return cs.jobs.results(cs.clocks.Now())
 }
 

@@ -19,7 +19,7 @@ type pacedCall struct {
 
 // skipPause reports whether the effect of a successful call is already visible. drain is the result
 // of the latest eviction round.
-func (p *pacer) skipPause(action Action, drain *kube.Drain) bool {
+func (p *pacer) skipPause(action core.Action, drain *kube.Drain) bool {
 	call := pacedCall{action.Kind, action.Machine}
 	complete := call.kind == core.ActCordon || call.kind == core.ActUncordon || call.kind == core.ActEvict && drain != nil && drain.Done()
 	if !complete || p.skipped[call] {

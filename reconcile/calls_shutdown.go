@@ -19,6 +19,6 @@ func (cs *callSender) settleShutdown(ctx context.Context) (accepted bool, err er
 	next := core.CloneState(state)
 	next.Intent = nil
 	ops.ShutdownSent(next, *state.Intent)
-	err = cs.writer.store(ctx, state, Plan{Next: next, Resolved: &core.ResolvedIntent{Intent: *state.Intent, Outcome: "the machine accepted the request"}})
+	err = cs.writer.store(ctx, state, core.Plan{Next: next, Resolved: &core.ResolvedIntent{Intent: *state.Intent, Outcome: "the machine accepted the request"}})
 	return err == nil, err
 }

@@ -38,7 +38,7 @@ func (cs *callSender) stillSending() map[string]bool {
 }
 
 // actOnWave makes the calls to the workers of a wave. One that fails does not hold up the others.
-func (cs *callSender) actOnWave(ctx context.Context, desired Cluster, actions []Action, in core.Input) (acted bool, err error) {
+func (cs *callSender) actOnWave(ctx context.Context, desired core.Cluster, actions []core.Action, in core.Input) (acted bool, err error) {
 	base := cs.secrets.knownState()
 	if base == nil {
 		return false, trouble("StateUnavailable", "the state of %s was not read", cs.name)

@@ -13,6 +13,7 @@ import (
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -266,9 +267,9 @@ func (f *twoClusters) requireStored(cluster, commit string) {
 // requireShown checks the commit in `ichor status` and in the agent's own report.
 func (f *twoClusters) requireShown(cluster, commit string) {
 	f.t.Helper()
-	status, err := StatusReader{Store: f.store, Sealer: func(string) (*statefile.Sealer, error) { return nil, nil }}.Read(f.t.Context(), []string{cluster})
+	current, err := status.StatusReader{Store: f.store, Sealer: func(string) (*statefile.Sealer, error) { return nil, nil }}.Read(f.t.Context(), []string{cluster})
 	require.NoError(f.t, err)
-	for _, r := range []RevisionStatus{status.Clusters[0].Revision, f.cluster(cluster).Status(time.Now()).Revision} {
+	for _, r := range []status.RevisionStatus{current.Clusters[0].Revision, f.cluster(cluster).Status(time.Now()).Revision} {
 		require.Equal(f.t, []string{commit, commit}, []string{r.Applied, r.Observed}, cluster)
 	}
 }

@@ -28,7 +28,7 @@ type killed struct {
 	calls []string
 	// pauses are the calls that the operation isn't sure of where its agent died with the intent written and the call not sent, and
 	// unsure those of which it isn't sure either where they were taken and the answer is lost. It pauses then, and never asks by itself.
-	pauses, unsure []ActionKind
+	pauses, unsure []core.ActionKind
 	// again says that a resume may ask once more; else it is cancelled.
 	again bool
 }
@@ -74,21 +74,21 @@ func everyOperation() []killed {
 		{name: "remove of one that is gone before the bootstrap", script: beforeEtcd + "machine cp-3 power=off", body: aboutNode("cp-3", "remove", "confirm: cp-3", "gone: true")},
 		{name: "restart-service", script: threeMachines, body: aboutNode("w-1", "restart-service", "service: kubelet"), calls: []string{"restart-service w-1"}, again: true},
 		{name: "etcd-defrag", script: ledByFirst, body: aboutNode("cp-2", "etcd-defrag"), calls: []string{"defragment cp-2"},
-			pauses: []ActionKind{ActDefragment}, unsure: []ActionKind{ActDefragment}, again: true},
+			pauses: []core.ActionKind{core.ActDefragment}, unsure: []core.ActionKind{core.ActDefragment}, again: true},
 		{name: "etcd-forfeit-leadership", script: ledByFirst, body: aboutNode("cp-1", "etcd-forfeit-leadership"), calls: []string{"forfeit-leadership cp-1"}},
 		{name: "etcd-disarm", script: ledByFirst + "machine cp-2 alarm=NOSPACE", body: aboutNode("cp-1", "etcd-disarm"), calls: []string{"disarm-alarms cp-1"},
-			pauses: []ActionKind{core.ActDisarm}, again: true},
+			pauses: []core.ActionKind{core.ActDisarm}, again: true},
 		{name: "etcd-rejoin", script: threeMachines + "machine cp-3 member=removed\npass", body: aboutNode("cp-3", "etcd-rejoin", "confirm: cp-3"),
-			calls: []string{"reset-ephemeral cp-3"}, pauses: []ActionKind{ActReset}},
+			calls: []string{"reset-ephemeral cp-3"}, pauses: []core.ActionKind{core.ActReset}},
 		{name: "etcd-rejoin of a corrupt member", script: threeMachines + "machine cp-3 alarm=CORRUPT\npass", body: aboutNode("cp-3", "etcd-rejoin", "confirm: cp-3"),
-			calls: []string{"remove-member cp-3", "reset-ephemeral cp-3"}, pauses: []ActionKind{ActReset}},
+			calls: []string{"remove-member cp-3", "reset-ephemeral cp-3"}, pauses: []core.ActionKind{core.ActReset}},
 		{name: "etcd-rejoin of a damaged member", script: threeMachines + "machine cp-3 data=damaged\nrun", body: aboutNode("cp-3", "etcd-rejoin", "confirm: cp-3"),
-			calls: []string{"remove-member cp-3", "reset-ephemeral cp-3"}, pauses: []ActionKind{ActReset}},
+			calls: []string{"remove-member cp-3", "reset-ephemeral cp-3"}, pauses: []core.ActionKind{core.ActReset}},
 		{name: "reclaim of a data disk", script: threeMachines + "disks w-1 add=data", body: reclaims("w-1", "/dev/sdb"), calls: []string{"wipe-disks w-1"},
-			pauses: []ActionKind{core.ActWipeDisks}},
-		{name: "reclaim in maintenance mode", script: oldInstallation, body: reclaims("w-2"), calls: []string{"wipe-disks w-2"}, pauses: []ActionKind{core.ActWipeDisks}},
+			pauses: []core.ActionKind{core.ActWipeDisks}},
+		{name: "reclaim in maintenance mode", script: oldInstallation, body: reclaims("w-2"), calls: []string{"wipe-disks w-2"}, pauses: []core.ActionKind{core.ActWipeDisks}},
 		{name: "reclaim of a removed machine", script: removedAndBack, prepare: forgetOperations, body: reclaims("cp-3"), calls: []string{"reset-machine cp-3", "delete-node cp-3"},
-			pauses: []ActionKind{ActResetMachine}},
+			pauses: []core.ActionKind{core.ActResetMachine}},
 		{name: "adopt", script: takenByOther, body: aboutMachine("adopt", "w-1", "")},
 		{name: "adopt-cluster", script: takenByOther, body: func(w *world) string { return decidetest.AdoptClusterBody(w.story.Drive.Cluster.Machines) }},
 		{name: "bootstrap", script: lostPast, body: aboutMachine("bootstrap", "cp-1", "    confirm: prod\n"), calls: []string{"bootstrap cp-1"}},
@@ -238,7 +238,7 @@ func (k killed) doubts(w *world) bool {
 	if s.Intent == nil || s.Intent.Outcome != "" {
 		return false
 	}
-	kind := ActionKind(s.Intent.Action)
+	kind := core.ActionKind(s.Intent.Action)
 	if w.model.Accepted[s.Intent.Action+" "+s.Intent.Machine] == 0 {
 		return slices.Contains(k.pauses, kind) || core.Repeats(s, s.Intent.Machine, kind, s.Intent.BootID) // A call is repeated only once.
 	}
@@ -269,7 +269,7 @@ func (k killed) completed(t *testing.T, w *world) {
 			"%s is %s: %s", op.Name, op.Phase, op.Message)
 	}
 	for call, count := range w.model.Accepted {
-		kind := ActionKind(strings.Fields(call)[0])
+		kind := core.ActionKind(strings.Fields(call)[0])
 		switch {
 		case core.Idempotent(kind): // is made again as often as need be
 		case slices.Contains(k.unsure, kind):

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -25,7 +26,7 @@ type unasked struct {
 	ended func(w *world) bool
 	// once are the calls that are never made twice on one boot of a machine: where their agent died with the intent written and nothing sent, a
 	// person must boot the machine.
-	once []ActionKind
+	once []core.ActionKind
 }
 
 // all says whether all machines run and store a config.
@@ -74,7 +75,7 @@ func everyMending() []unasked {
 			},
 			met: []string{"config-stage w-1"}, calls: map[string]int{"config-stage w-1": 2}},
 		{name: "join mending: a learner that nobody promotes", script: "machines 3 0\nrun until=bootstrap\ntick 2s\nmachine cp-2 power=cycle\nrun", ended: joinedAll,
-			met: []string{"remove-member cp-2", "reset-ephemeral cp-2"}, calls: map[string]int{"remove-member cp-2": 1, "reset-ephemeral cp-2": 1}, once: []ActionKind{ActReset}},
+			met: []string{"remove-member cp-2", "reset-ephemeral cp-2"}, calls: map[string]int{"remove-member cp-2": 1, "reset-ephemeral cp-2": 1}, once: []core.ActionKind{core.ActReset}},
 		{name: "join mending: a member that never started", script: "machines 3 0\nrun\nmachine cp-2 nameless=yes", ended: joinedAll,
 			met: []string{"remove-member cp-1"}, calls: map[string]int{"remove-member cp-1": 1}},
 		{name: "join mending: a former self under another name", script: "machines 3 0\nrun\nmachine cp-2 hostname=talos-x1y", ended: joinedAll,
@@ -153,7 +154,7 @@ func (u unasked) kill(t *testing.T, m *mortals, point string, n int) (neededPers
 	require.Equal(t, point, at)
 	unsent := false
 	if intent := w.state().Intent; intent != nil && intent.Outcome == "" && w.model.Accepted[intent.Action+" "+intent.Machine] == 0 {
-		unsent = slices.Contains(u.once, ActionKind(intent.Action))
+		unsent = slices.Contains(u.once, core.ActionKind(intent.Action))
 	}
 	w.live(nil, u.over(w))
 	stuck := u.stuck(w.state())

@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/test/support/fleettest"
 )
@@ -46,7 +47,7 @@ func (l *lab) startLeased(writer string, p *tap) *Agent {
 	config := tapped(l.config(writer), p)
 	lease, err := statefile.NewLease(tappedStore{l.store, p}, statefile.LeaseOptions{Holder: writer, Clock: config.Clock, Clocks: config.Clocks})
 	require.NoError(l.t, err)
-	config.Leases, config.Timing.WriterQuiet = []ShardLease{lease}, DefaultTiming().WriterQuiet
+	config.Leases, config.Timing.WriterQuiet = []ShardLease{lease}, core.DefaultTiming().WriterQuiet
 	agent, stop := start(config)
 	l.t.Cleanup(stop)
 	l.await(func() bool {

@@ -7,6 +7,7 @@ import (
 	"reflect"
 	"time"
 
+	"ichor.maesh.dev/problem/notice"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/internal/journal"
 	"ichor.maesh.dev/reconcile/report/announce"
@@ -160,7 +161,7 @@ func (hk *historyKeeper) advance(state *statefile.State) {
 	c.Assess()
 	changed := hk.tracer.ChangedSettings(&c)
 	if hk.notifier.send != nil {
-		var messages []Notification
+		var messages []notice.Message
 		next.Notices, messages = announce.Cluster(next.Notices, announce.Observation{Status: &c, State: state, Current: hk.reports.hasObserved(), Now: now})
 		hk.notifier.notify(messages)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/operation"
+	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -161,7 +162,7 @@ func TestOneClustersTroubleDelaysNoOther(t *testing.T) {
 	b := newBench(t, "prod", "staging")
 	b.run(func(config *Config) {
 		config.Timing.Observe = time.Hour // it hangs for as long as the test lasts
-		config.OpenNodes = func(bundle *talos.Bundle) Nodes {
+		config.OpenNodes = func(bundle *talos.Bundle) gate.Nodes {
 			delay := time.Duration(0)
 			if schema.ClusterID(bundle.ClusterID()) == idIn(b.files["clusters/staging/cluster.yaml"].Data) {
 				delay = time.Hour
@@ -216,7 +217,7 @@ func TestAPanicInOnePassIsAFailedPassOfThatClusterAlone(t *testing.T) {
 	b := newBench(t, "prod", "staging")
 	b.run(func(config *Config) {
 		inner := config.OpenState
-		config.OpenState = func(cluster string, bundle *talos.Bundle) (StateStore, error) {
+		config.OpenState = func(cluster string, bundle *talos.Bundle) (gate.StateStore, error) {
 			if cluster == "staging" {
 				panic("a fault of this program")
 			}

@@ -20,7 +20,7 @@ type kubeClient struct {
 	*scope
 	secrets *secretsBundle
 
-	connect func(bundle *talos.Bundle, servers []string) (Kubernetes, error)
+	connect func(bundle *talos.Bundle, servers []string) (gate.Kubernetes, error)
 
 	// api was opened for servers, with bundle.
 	api     gate.KubernetesAPI
@@ -48,8 +48,8 @@ const certificateLife = 10 * time.Minute
 // OpenKubernetes returns a function that creates Kubernetes clients with certificates issued from a
 // cluster's bundle. They use system:masters, so that Ichor can evict pods and manage Nodes without
 // first installing RBAC roles.
-func OpenKubernetes(now func() time.Time) func(*talos.Bundle, []string) (Kubernetes, error) {
-	return func(bundle *talos.Bundle, servers []string) (Kubernetes, error) {
+func OpenKubernetes(now func() time.Time) func(*talos.Bundle, []string) (gate.Kubernetes, error) {
+	return func(bundle *talos.Bundle, servers []string) (gate.Kubernetes, error) {
 		client, err := kube.New(kube.Options{Servers: servers, CA: bundle.KubernetesCA(), CertificateFor: func(root *x509.Certificate) (tls.Certificate, error) {
 			return bundle.For(root).MintKubernetes("ichor", []string{talos.GroupMasters}, certificateLife, now())
 		}})
@@ -74,7 +74,7 @@ func (kc *kubeClient) open(ctx context.Context, servers []string) (gate.Kubernet
 }
 
 // client returns a client for the cluster's current API servers, or nil and the reason why there is none.
-func (kc *kubeClient) client(ctx context.Context, desired Cluster) (gate.KubernetesAPI, string) {
+func (kc *kubeClient) client(ctx context.Context, desired core.Cluster) (gate.KubernetesAPI, string) {
 	if !kc.available() {
 		return nil, gate.ErrNoKubernetes.Error()
 	}
@@ -90,9 +90,9 @@ func (kc *kubeClient) client(ctx context.Context, desired Cluster) (gate.Kuberne
 }
 
 // look asks the Kubernetes API what it says of the cluster's machines.
-func (kc *kubeClient) look(ctx context.Context, desired Cluster, in *core.Input) *KubernetesView {
+func (kc *kubeClient) look(ctx context.Context, desired core.Cluster, in *core.Input) *core.KubernetesView {
 	api, problem := kc.client(ctx, desired)
-	view := &KubernetesView{Nodes: map[string]kube.Node{}, Problem: problem}
+	view := &core.KubernetesView{Nodes: map[string]kube.Node{}, Problem: problem}
 	if problem == "" {
 		view = kc.readNodes(ctx, api, in)
 	}
@@ -104,8 +104,8 @@ func (kc *kubeClient) look(ctx context.Context, desired Cluster, in *core.Input)
 }
 
 // readNodes reads the Nodes and matches them to the machines.
-func (kc *kubeClient) readNodes(ctx context.Context, api gate.KubernetesAPI, in *core.Input) *KubernetesView {
-	view := &KubernetesView{Nodes: map[string]kube.Node{}}
+func (kc *kubeClient) readNodes(ctx context.Context, api gate.KubernetesAPI, in *core.Input) *core.KubernetesView {
+	view := &core.KubernetesView{Nodes: map[string]kube.Node{}}
 	ctx, cancel := context.WithTimeout(ctx, kubernetesLook)
 	defer cancel()
 	nodes, err := api.Nodes(ctx)
@@ -123,7 +123,7 @@ func (kc *kubeClient) readNodes(ctx context.Context, api gate.KubernetesAPI, in 
 	return view
 }
 
-func (kc *kubeClient) readWorkloads(ctx context.Context, desired Cluster, into *core.Workloads) {
+func (kc *kubeClient) readWorkloads(ctx context.Context, desired core.Cluster, into *core.Workloads) {
 	api, problem := kc.client(ctx, desired)
 	if into.Problem = problem; problem != "" {
 		return

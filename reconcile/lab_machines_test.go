@@ -14,6 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/test/model"
@@ -108,14 +109,14 @@ func (l *lab) modelClient() model.Client {
 	}}
 }
 
-func (l *lab) openNodes(bundle *talos.Bundle) Nodes {
+func (l *lab) openNodes(bundle *talos.Bundle) gate.Nodes {
 	if l.model != nil {
 		return nodesOn(l.modelClient())
 	}
 	return TalosNodes(talos.NewClient(bundle, talos.ClientOptions{Scrubber: l.scrubber}))
 }
 
-func (l *lab) openKubernetes(bundle *talos.Bundle, servers []string) (Kubernetes, error) {
+func (l *lab) openKubernetes(bundle *talos.Bundle, servers []string) (gate.Kubernetes, error) {
 	if l.model != nil {
 		return model.Kubernetes{Client: l.modelClient()}, nil
 	}
@@ -149,13 +150,13 @@ func (l *lab) runs(name string) (o talos.Observation) {
 }
 
 // call makes a call as an administrator would, retrying until it succeeds.
-func (l *lab) call(name string, do func(context.Context, Session) error) {
+func (l *lab) call(name string, do func(context.Context, gate.Session) error) {
 	nodes := l.openNodes(l.fleet.bundle)
 	defer nodes.Close()
 	l.await(func() bool {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 		defer cancel()
-		var s Session
+		var s gate.Session
 		var err error
 		if o := l.observe(name); o.Mode == talos.ModeMaintenance {
 			s, err = nodes.DialMaintenance(ctx, l.targetOf(name), o.Fingerprint)
@@ -171,7 +172,7 @@ func (l *lab) call(name string, do func(context.Context, Session) error) {
 }
 
 func (l *lab) applyByHand(name string, config []byte) {
-	l.call(name, func(ctx context.Context, s Session) error {
+	l.call(name, func(ctx context.Context, s gate.Session) error {
 		return s.ApplyConfig(ctx, talos.ApplyRequest{Config: config, Mode: talos.ApplyNoReboot})
 	})
 }

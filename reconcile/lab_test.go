@@ -24,6 +24,7 @@ import (
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -147,7 +148,7 @@ func (l *lab) config(writer string) Config {
 		Log: slog.New(l.scrubber.Handler(slog.NewTextHandler(l.log, nil))), Scrubber: l.scrubber,
 		Identities: func() (*sealed.Identities, error) { return l.fleet.key.Identities, nil },
 		Signers:    func() (*operation.AllowedSigners, error) { return signers, nil },
-		OpenState: func(cluster string, bundle *talos.Bundle) (StateStore, error) {
+		OpenState: func(cluster string, bundle *talos.Bundle) (gate.StateStore, error) {
 			return statefile.OpenCluster(l.store, statefile.Options{Name: cluster, Sealer: fleettest.Sealer(bundle), WriterID: writer})
 		},
 		OpenKubernetes: l.openKubernetes,

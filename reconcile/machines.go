@@ -46,7 +46,7 @@ func (mo *machineObserver) forgetComparer() { mo.compare = nil }
 func (mo *machineObserver) noteStored() { mo.stored = mo.compared }
 
 // look observes the machines, and compares each with what it should run.
-func (mo *machineObserver) look(ctx context.Context, desired Cluster, targets []talos.Target, in *core.Input) error {
+func (mo *machineObserver) look(ctx context.Context, desired core.Cluster, targets []talos.Target, in *core.Input) error {
 	seen := Observe(ctx, mo.secrets.nodes(), targets, mo.timing)
 	successful, err := mo.fleetForLostConfigs(ctx, in.State, seen)
 	if err != nil {
@@ -80,7 +80,7 @@ func (mo *machineObserver) look(ctx context.Context, desired Cluster, targets []
 }
 
 // noteCompared keeps when each machine was last compared with what it should run.
-func (mo *machineObserver) noteCompared(desired Cluster, in *core.Input) {
+func (mo *machineObserver) noteCompared(desired core.Cluster, in *core.Input) {
 	compared := make(map[string]time.Time, len(desired.Machines))
 	for _, m := range desired.Machines {
 		name := m.Metadata.Name
@@ -94,7 +94,7 @@ func (mo *machineObserver) noteCompared(desired Cluster, in *core.Input) {
 }
 
 // renewComparer replaces the comparer when the cluster's files or the identities have changed.
-func (mo *machineObserver) renewComparer(desired Cluster, identities *sealed.Identities) {
+func (mo *machineObserver) renewComparer(desired core.Cluster, identities *sealed.Identities) {
 	files := mo.revision.contents().Digest(mo.name)
 	if mo.compare != nil && mo.files == files && mo.compare.Identities() == identities {
 		mo.compare.UseFleet(mo.revision.contents().Fleet)
@@ -126,7 +126,7 @@ func (mo *machineObserver) previous(state *statefile.State) *core.Previous {
 }
 
 // configFor renders the config that an action sends.
-func (mo *machineObserver) configFor(m *schema.TalosMachine, action Action, seen Seen) (*talos.Rendered, error) {
+func (mo *machineObserver) configFor(m *schema.TalosMachine, action core.Action, seen core.Seen) (*talos.Rendered, error) {
 	return mo.compare.ConfigFor(m, action, seen)
 }
 

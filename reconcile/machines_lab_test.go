@@ -20,6 +20,7 @@ import (
 
 	"ichor.maesh.dev/internal/network/nodeproxy"
 	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -184,7 +185,7 @@ func TestFirstConfig_RenewedFingerprintKeepsApproval(t *testing.T) {
 			defer l.modelled("cp-1", func(m *model.Machine) { m.KeyRenewals = 1 })
 			return send(ctx)
 		}
-		config.OpenNodes = func(*talos.Bundle) Nodes { return nodesOn(client) }
+		config.OpenNodes = func(*talos.Bundle) gate.Nodes { return nodesOn(client) }
 		l.run(config, allReady)
 	})
 }

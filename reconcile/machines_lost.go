@@ -32,7 +32,7 @@ func (mo *machineObserver) fleetForLostConfigs(ctx context.Context, state *state
 
 func anyLostOnlyConfig(state *statefile.State, observed map[string]talos.Observation) bool {
 	for name, o := range observed {
-		if state != nil && core.LostOnlyConfig(state, name, Seen{Observation: o}) {
+		if state != nil && core.LostOnlyConfig(state, name, core.Seen{Observation: o}) {
 			return true
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"ichor.maesh.dev/internal/network/nodeproxy"
+	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/talos"
 )
 
@@ -17,7 +18,7 @@ type Observer interface {
 const lookedAtOnce = 64
 
 // Observe observes machines concurrently, each with its own timeout.
-func Observe(ctx context.Context, nodes Observer, targets []talos.Target, timing Timing) map[string]talos.Observation {
+func Observe(ctx context.Context, nodes Observer, targets []talos.Target, timing core.Timing) map[string]talos.Observation {
 	found := make(map[string]talos.Observation, len(targets))
 	var mu sync.Mutex
 	var group sync.WaitGroup
@@ -63,7 +64,7 @@ func markUnwitnessed(ctx context.Context, found map[string]talos.Observation) {
 }
 
 // needLinks returns the targets that must be observed again with their links, which an ordinary pass does not read.
-func needLinks(targets []talos.Target, seen map[string]Seen) (again []talos.Target) {
+func needLinks(targets []talos.Target, seen map[string]core.Seen) (again []talos.Target) {
 	for _, target := range targets {
 		if target.ControlPlane && seen[target.Name].Config.ChangesAddresses {
 			target.Links = true

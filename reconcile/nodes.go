@@ -13,12 +13,12 @@ import (
 )
 
 // TalosNodes returns [Nodes] backed by the Talos API.
-func TalosNodes(client *talos.Client) Nodes {
-	return talosNodes{talos.MachinesOf(client, func(s *talos.Session) Session { return s }), client}
+func TalosNodes(client *talos.Client) gate.Nodes {
+	return talosNodes{talos.MachinesOf(client, func(s *talos.Session) gate.Session { return s }), client}
 }
 
 type talosNodes struct {
-	talos.Machines[Session]
+	talos.Machines[gate.Session]
 	client *talos.Client
 }
 

@@ -10,6 +10,7 @@ import (
 	"ichor.maesh.dev/backup/revision"
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/operation"
+	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/reconcile/setup"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -85,7 +86,7 @@ func (c *Config) useRepository(source Source, settings setup.Settings) {
 func (c *Config) useState(resources *setup.Resources, settings setup.Settings) {
 	store := resources.Store
 	c.Leases = xslices.Map(resources.Leases, func(lease *statefile.Lease) ShardLease { return lease })
-	c.OpenState = func(cluster string, bundle *talos.Bundle) (StateStore, error) {
+	c.OpenState = func(cluster string, bundle *talos.Bundle) (gate.StateStore, error) {
 		return resources.OpenState(cluster, bundle)
 	}
 	c.Inbox = func(ctx context.Context, cluster string) ([]statefile.InboxFile, bool, error) {
@@ -102,7 +103,7 @@ func (c *Config) useState(resources *setup.Resources, settings setup.Settings) {
 }
 
 func (c *Config) useMachines(resources *setup.Resources) {
-	c.OpenNodes = func(bundle *talos.Bundle) Nodes {
+	c.OpenNodes = func(bundle *talos.Bundle) gate.Nodes {
 		return TalosNodes(talos.NewClient(bundle, talos.ClientOptions{Clock: c.Clock, Scrubber: c.Scrubber}))
 	}
 	c.OpenKubernetes = OpenKubernetes(c.Clock.Now)

@@ -14,6 +14,7 @@ import (
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/ops"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/reconcile/revisions"
 	"ichor.maesh.dev/statefile"
 )
@@ -45,7 +46,7 @@ type operationSource struct {
 }
 
 // noteStored remembers the verdicts of a stored plan.
-func (src *operationSource) noteStored(plan Plan) {
+func (src *operationSource) noteStored(plan core.Plan) {
 	for _, digest := range plan.Judged {
 		src.judged[digest] = true
 	}
@@ -55,7 +56,7 @@ func (src *operationSource) noteStored(plan Plan) {
 // operationFiles are the operation files of one cluster at one commit.
 type operationFiles struct {
 	commit string
-	files  []Submitted
+	files  []core.Submitted
 }
 
 // refusals are verdicts that stay as they are while the revisions and the signers do.
@@ -78,7 +79,7 @@ type inboxFiles struct {
 	at time.Time
 	// rings is what the bell had said by then.
 	rings   uint64
-	files   []Submitted
+	files   []core.Submitted
 	problem string
 	// more: it holds more files than are read.
 	more bool
@@ -87,8 +88,8 @@ type inboxFiles struct {
 }
 
 // gather gathers what this pass knows of operations.
-func (src *operationSource) gather(ctx context.Context, desired Cluster, state *statefile.State, head *gitsource.Revision, gitProblem string) *Operations {
-	known := &Operations{Commit: head.Commit, Stale: gitProblem, Nonce: statefile.NewNonce(), Gone: map[string]bool{}, RunExisting: map[string]bool{},
+func (src *operationSource) gather(ctx context.Context, desired core.Cluster, state *statefile.State, head *gitsource.Revision, gitProblem string) *core.Operations {
+	known := &core.Operations{Commit: head.Commit, Stale: gitProblem, Nonce: statefile.NewNonce(), Gone: map[string]bool{}, RunExisting: map[string]bool{},
 		Begun: src.begun, Taken: src.taken, Judged: src.judged, Unbegun: src.unbegun, WithoutAgent: src.mode.runner == statefile.RunnerApply}
 	for _, name := range src.runExisting {
 		known.RunExisting[name] = true
@@ -119,17 +120,17 @@ func (src *operationSource) gather(ctx context.Context, desired Cluster, state *
 			continue
 		}
 		if op.Source == core.SourceInbox {
-			known.Gone[core.FileLocation(op.Source, op.File)] = src.inbox.problem == "" && !src.inbox.more && !slices.ContainsFunc(src.inbox.files, func(s Submitted) bool { return core.FileName(s) == op.File })
+			known.Gone[core.FileLocation(op.Source, op.File)] = src.inbox.problem == "" && !src.inbox.more && !slices.ContainsFunc(src.inbox.files, func(s core.Submitted) bool { return core.FileName(s) == op.File })
 		} else if _, err := fs.Stat(head.Tree, op.File); errors.Is(err, fs.ErrNotExist) {
 			// A name that acts on terminals stands cleaned in the state.
-			known.Gone[core.FileLocation(op.Source, op.File)] = !slices.ContainsFunc(src.inGit.files, func(s Submitted) bool { return core.FileName(s) == op.File })
+			known.Gone[core.FileLocation(op.Source, op.File)] = !slices.ContainsFunc(src.inGit.files, func(s core.Submitted) bool { return core.FileName(s) == op.File })
 		}
 	}
 	return known
 }
 
 // queued returns the signed files that were read last and that the state lacks, as during a clock skew.
-func (src *operationSource) queued(state *statefile.State) (queued []QueuedOperation) {
+func (src *operationSource) queued(state *statefile.State) (queued []status.QueuedOperation) {
 	// A foreground run reports only the operations of its plan. Unlisted refusals would look as if they waited.
 	if state == nil || src.mode.runner == statefile.RunnerApply || state.RefusedMore > 0 {
 		return nil
@@ -140,14 +141,14 @@ func (src *operationSource) queued(state *statefile.State) (queued []QueuedOpera
 			continue
 		}
 		if op, refusal := operation.Read(f.File, f.Data); refusal == nil {
-			queued = append(queued, QueuedOperation{TalosOperation: op, From: f.Source})
+			queued = append(queued, status.QueuedOperation{TalosOperation: op, From: f.Source})
 		}
 	}
 	return queued
 }
 
 // signers reads who may sign, anew each time, so that a corrected file is used without a restart.
-func (src *operationSource) signers(ops *Operations) {
+func (src *operationSource) signers(ops *core.Operations) {
 	if src.loadSigners == nil {
 		ops.Problem = "this agent runs no operations, because no signers are configured; start it with --allowed-signers FILE"
 		return
@@ -223,7 +224,7 @@ func (src *operationSource) readInbox(ctx context.Context, state *statefile.Stat
 }
 
 // begin makes the audit/once objects of operations that are about to begin. What came of it is decided on in the next pass.
-func (src *operationSource) begin(ctx context.Context, plan Plan) (settled bool, err error) {
+func (src *operationSource) begin(ctx context.Context, plan core.Plan) (settled bool, err error) {
 	for _, b := range plan.Begin {
 		err := src.writer.beginOperation(ctx, b)
 		var before *statefile.AlreadyBegunError

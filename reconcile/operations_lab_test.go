@@ -15,6 +15,7 @@ import (
 	"go.uber.org/zap"
 
 	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -351,7 +352,7 @@ func TestLong_EtcdRepairs_OnRealEtcd(t *testing.T) {
 	}
 
 	removed := l.memberOf("cp-1", "cp-3").ID
-	l.call("cp-1", func(ctx context.Context, s Session) error {
+	l.call("cp-1", func(ctx context.Context, s gate.Session) error {
 		if members, err := s.Members(ctx); err != nil || len(members) == 2 {
 			return err
 		}

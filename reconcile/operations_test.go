@@ -24,7 +24,7 @@ import (
 )
 
 // planOf returns the plan that run-op would show for the file that was signed last.
-func (w *world) planOf() OperationPlan {
+func (w *world) planOf() ops.OperationPlan {
 	file := w.files[len(w.files)-1]
 	op, refusal := operation.Read(file.File, file.Data)
 	require.Nil(w.t, refusal)
@@ -160,7 +160,7 @@ func TestPause_BlocksNothingIfNothingChanged(t *testing.T) {
 }
 
 // plannedCalls reads the calls out of a plan's steps. A step that names no machine is about target.
-func plannedCalls(plan OperationPlan, target string) (calls []string) {
+func plannedCalls(plan ops.OperationPlan, target string) (calls []string) {
 	phrases := map[string]string{
 		`(\S+) is cordoned and drained`:           "evict",
 		`(\S+) is rebooted once`:                  "reboot",

@@ -75,22 +75,22 @@ func (w *worker) passWith(ctx context.Context, cached bool) (time.Duration, erro
 }
 
 // plan validates the commits against the evidence in latest, observes the cluster, and decides.
-func (w *worker) plan(ctx context.Context, from passStart, latest *statefile.State) (Plan, core.Input, error) {
+func (w *worker) plan(ctx context.Context, from passStart, latest *statefile.State) (core.Plan, core.Input, error) {
 	desired, next, err := w.validate(ctx, from, latest)
 	if err != nil {
-		return Plan{}, core.Input{}, err
+		return core.Plan{}, core.Input{}, err
 	}
 	operations := w.operations.gather(ctx, desired, from.state, w.revision.operationsAt(from.head), from.gitProblem)
 	in, err := w.observe(ctx, desired, from.state, next, operations)
 	if err != nil {
-		return Plan{}, core.Input{}, err
+		return core.Plan{}, core.Input{}, err
 	}
 	plan, err := w.decide(ctx, from.state, &in)
 	return plan, in, err
 }
 
 // complete adds to the decided state what no decision knows, and prepares it for storing.
-func (w *worker) complete(state *statefile.State, plan Plan, in core.Input) {
+func (w *worker) complete(state *statefile.State, plan core.Plan, in core.Input) {
 	w.revision.reportForcePush(state, plan.Next)
 	w.markStalls(state, plan, in)
 	redact.Messages(plan.Next, w.scrubber) // The stored messages, with which these are compared, are redacted.
@@ -98,13 +98,13 @@ func (w *worker) complete(state *statefile.State, plan Plan, in core.Input) {
 }
 
 // markStalls records in the plan's next state which waits have outlasted their limit.
-func (w *worker) markStalls(state *statefile.State, plan Plan, in core.Input) {
+func (w *worker) markStalls(state *statefile.State, plan core.Plan, in core.Input) {
 	plan.Waits.Preparing = plan.Waits.Preparing || w.calls.awaitsJobs()
 	w.stalls.Mark(state, plan, status.LimitsOf(w.timing, plan.Waits), in.Now)
 }
 
 // store writes the decided state, and tells the parts that it stands.
-func (w *worker) store(ctx context.Context, state *statefile.State, plan Plan, in *core.Input, idle bool) error {
+func (w *worker) store(ctx context.Context, state *statefile.State, plan core.Plan, in *core.Input, idle bool) error {
 	if err := w.writer.store(ctx, state, plan); err != nil {
 		return err
 	}
@@ -128,7 +128,7 @@ func (w *worker) store(ctx context.Context, state *statefile.State, plan Plan, i
 }
 
 // call starts the work of a stored plan. It reports whether the next pass should follow at once.
-func (w *worker) call(ctx context.Context, plan Plan, in core.Input) (acted bool, err error) {
+func (w *worker) call(ctx context.Context, plan core.Plan, in core.Input) (acted bool, err error) {
 	if err := w.calls.startJobs(ctx, plan, in); err != nil {
 		return false, err
 	}
@@ -145,7 +145,7 @@ func (w *worker) call(ctx context.Context, plan Plan, in core.Input) (acted bool
 }
 
 // waitForEvidence returns the delay before the machines are observed again, after a pass without a call.
-func (w *worker) waitForEvidence(plan Plan) time.Duration {
+func (w *worker) waitForEvidence(plan core.Plan) time.Duration {
 	if plan.Busy {
 		return w.timing.Busy
 	}

@@ -10,7 +10,7 @@ import (
 )
 
 // observe gathers the facts that every decision needs.
-func (w *worker) observe(ctx context.Context, desired Cluster, state, next *statefile.State, operations *Operations) (core.Input, error) {
+func (w *worker) observe(ctx context.Context, desired core.Cluster, state, next *statefile.State, operations *core.Operations) (core.Input, error) {
 	identities, err := w.agent.keys.identities()
 	if err != nil {
 		return core.Input{}, trouble("IdentityUnusable", "cannot use the age identity: %w", err)
@@ -39,7 +39,7 @@ func (w *worker) observe(ctx context.Context, desired Cluster, state, next *stat
 }
 
 // decide makes a decision. One that depends on the storage systems is repeated if those have changed.
-func (w *worker) decide(ctx context.Context, state *statefile.State, in *core.Input) (Plan, error) {
+func (w *worker) decide(ctx context.Context, state *statefile.State, in *core.Input) (core.Plan, error) {
 	plan, err := w.decideWithFacts(ctx, state, in)
 	if err != nil || !plan.NeedStorage || !w.probes.renewStorage(ctx, in) {
 		return plan, err
@@ -49,7 +49,7 @@ func (w *worker) decide(ctx context.Context, state *statefile.State, in *core.In
 }
 
 // decideWithFacts makes a decision. If that asks for more facts, it adds them to the input and decides again.
-func (w *worker) decideWithFacts(ctx context.Context, state *statefile.State, in *core.Input) (Plan, error) {
+func (w *worker) decideWithFacts(ctx context.Context, state *statefile.State, in *core.Input) (core.Plan, error) {
 	desired := in.Cluster
 	plan := decide.Decide(*in)
 	if plan.NeedKubernetes && in.Kubernetes == nil {
@@ -66,7 +66,7 @@ func (w *worker) decideWithFacts(ctx context.Context, state *statefile.State, in
 		in.Backups = &listing
 		// Listing may take long, and what hangs on it must rest on what the machines show now.
 		if err := w.machines.look(ctx, desired, core.Targets(desired, state), in); err != nil {
-			return Plan{}, err
+			return core.Plan{}, err
 		}
 		plan = w.decideWithWorkloads(ctx, desired, in, decide.Decide(*in))
 	}
@@ -90,7 +90,7 @@ func nodeNameIn(name, cluster string) string {
 
 // decideWithWorkloads reads the workloads that a plan asks for, and decides again. A machine whose
 // check passes lets the next one start, which needs another read. Each read covers more, so this ends.
-func (w *worker) decideWithWorkloads(ctx context.Context, desired Cluster, in *core.Input, plan Plan) Plan {
+func (w *worker) decideWithWorkloads(ctx context.Context, desired core.Cluster, in *core.Input, plan core.Plan) core.Plan {
 	for !plan.NeedWorkloads.Empty() {
 		in.Workloads.Query = in.Workloads.Query.Merge(plan.NeedWorkloads)
 		w.kube.readWorkloads(ctx, desired, &in.Workloads)

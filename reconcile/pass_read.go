@@ -6,6 +6,7 @@ import (
 	"errors"
 
 	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -75,20 +76,20 @@ func (w *worker) becomeWriter(ctx context.Context) error {
 }
 
 // readOnly prepares a worker that only observes, at a revision and with the CAs that a state names.
-func (w *worker) readOnly(revision *gitsource.Revision, state *statefile.State) (Cluster, error) {
+func (w *worker) readOnly(revision *gitsource.Revision, state *statefile.State) (core.Cluster, error) {
 	contents := w.agent.history.Load(revision)
 	w.revision.assume(contents)
 	if err := w.secrets.open(contents); err != nil {
-		return Cluster{}, err
+		return core.Cluster{}, err
 	}
 	_, err := w.secrets.use(state)
 	return contents.Cluster(w.name), err
 }
 
 // validate selects the newest valid commit. It returns the cluster there, and the next state with that revision.
-func (w *worker) validate(ctx context.Context, from passStart, latest *statefile.State) (Cluster, *statefile.State, error) {
+func (w *worker) validate(ctx context.Context, from passStart, latest *statefile.State) (core.Cluster, *statefile.State, error) {
 	if err := w.revision.choose(ctx, from.state, latest, from.head, from.gitProblem); err != nil {
-		return Cluster{}, nil, err
+		return core.Cluster{}, nil, err
 	}
 	return w.revision.desired(ctx, from.state, from.head, from.gitProblem)
 }

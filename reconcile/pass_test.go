@@ -235,6 +235,6 @@ func TestPacer_SkipPause(t *testing.T) {
 		{core.ActUncordon, "w-1", drained, false}, // Calls that keep alternating must pause too.
 		{core.ActRestartPods, "w-1", drained, false},
 	} {
-		require.Equal(t, c.skip, p.skipPause(Action{Kind: c.kind, Machine: c.machine}, c.drain), "call %d", n)
+		require.Equal(t, c.skip, p.skipPause(core.Action{Kind: c.kind, Machine: c.machine}, c.drain), "call %d", n)
 	}
 }

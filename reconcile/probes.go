@@ -66,7 +66,7 @@ func (e *endpointProbe) isDown(now statefile.Instant, quiet time.Duration) bool 
 
 // observeOutside reads the Nodes and probes the paths of clients. It returns nil before the bootstrap,
 // and for an agent without a Kubernetes client.
-func (pp *pathProbes) observeOutside(ctx context.Context, desired Cluster, in *core.Input) *core.Outside {
+func (pp *pathProbes) observeOutside(ctx context.Context, desired core.Cluster, in *core.Input) *core.Outside {
 	if !pp.kube.available() || in.State.Bootstrap == nil {
 		return nil
 	}
@@ -77,7 +77,7 @@ func (pp *pathProbes) observeOutside(ctx context.Context, desired Cluster, in *c
 	for _, seen := range in.Seen {
 		direct, blocked = direct || seen.APIServer.Ready == fact.Yes, blocked || seen.APIServer.Blocked
 	}
-	nodes := &KubernetesView{Problem: "no API server is ready"}
+	nodes := &core.KubernetesView{Problem: "no API server is ready"}
 	if !direct && !blocked {
 		return &core.Outside{Nodes: nodes, EndpointProblem: nodes.Problem, EndpointAnswered: e.answered || e.answeredEarlier}
 	}

@@ -80,7 +80,7 @@ func (pp *pathProbes) observeNeeds(ctx context.Context, in *core.Input, outside 
 
 // checkBeforeChange checks the needs of the machines that a plan is about to change, because an older
 // result could blame the change for an earlier fault. It reports whether there were any.
-func (pp *pathProbes) checkBeforeChange(ctx context.Context, in *core.Input, plan Plan) bool {
+func (pp *pathProbes) checkBeforeChange(ctx context.Context, in *core.Input, plan core.Plan) bool {
 	outside := in.Outside()
 	if outside == nil {
 		return false

@@ -1,6 +1,10 @@
 package reconcile
 
-import "time"
+import (
+	"time"
+
+	"ichor.maesh.dev/reconcile/report/status"
+)
 
 // Problems describes each cluster that is not ok, for the messages of tests.
 func (r Report) Problems() (lines []string) {
@@ -9,8 +13,8 @@ func (r Report) Problems() (lines []string) {
 	}
 	for _, c := range r.Clusters {
 		c.Heartbeat = nil // Tests have their own clocks, so nothing expires.
-		if status := c.Status(time.Time{}); status.Verdict.Status != VerdictOK {
-			lines = append(lines, status.Findings()...)
+		if current := c.Status(time.Time{}); current.Verdict.Status != status.VerdictOK {
+			lines = append(lines, current.Findings()...)
 		}
 	}
 	return lines

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/test/model"
@@ -117,10 +118,10 @@ func (l *promotionLab) declare(talosVersion, kubernetesVersion string, files ...
 // waits returns the message of prod's pending commit once it matches the pattern.
 func (l *promotionLab) waits(pattern string) string {
 	l.t.Helper()
-	var sync Sync
+	var sync status.Sync
 	defer func() { l.t.Log(time.Now().UTC().Format("15:04"), sync.WaitingFor, sync.Message) }()
 	l.await(func() bool {
-		sync = StatusOf(l.state("prod"), nil).Sync
+		sync = status.StatusOf(l.state("prod"), nil).Sync
 		return sync.WaitingFor == core.ConditionUpgradePending && regexp.MustCompile(pattern).MatchString(sync.Message)
 	}, pattern)
 	require.Equal(l.t, statefile.ResultPending, sync.Result)
@@ -131,7 +132,7 @@ func (l *promotionLab) waits(pattern string) string {
 func (l *promotionLab) synced(cluster string) {
 	l.t.Helper()
 	l.turn(2 * time.Minute)
-	l.await(func() bool { return StatusOf(l.state(cluster), nil).Sync.Result == statefile.ResultSuccess }, "%s is in sync", cluster)
+	l.await(func() bool { return status.StatusOf(l.state(cluster), nil).Sync.Result == statefile.ResultSuccess }, "%s is in sync", cluster)
 }
 
 func (l *promotionLab) soaked(version string) time.Duration {
@@ -387,12 +388,12 @@ func TestPromotion_DuringTheWait(t *testing.T) {
 }
 
 // apply runs the agent in the foreground, and returns prod's outcome.
-func (l *lab) apply(config Config) Sync {
+func (l *lab) apply(config Config) status.Sync {
 	ctx, cancel := context.WithTimeout(context.Background(), 15*time.Minute)
 	defer cancel()
 	report, err := New(config).ApplyRun(ctx, Run{Commit: l.source.Push(l.fleet.files), Clusters: []string{"prod"}, Progress: func(ClusterReport) {}})
 	require.NoError(l.t, err, "%v", report.Problems())
-	return StatusOf(stateOf(report), nil).Sync
+	return status.StatusOf(stateOf(report), nil).Sync
 }
 
 func TestPromotion_ApplyEndsPending(t *testing.T) {

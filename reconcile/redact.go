@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/internal/secret/scrub"
+	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/reconcile/report/redact"
 	"ichor.maesh.dev/statefile"
 )
@@ -12,7 +13,7 @@ import (
 // redactingStore removes secrets from the messages of every state and audit event that the agent
 // writes. Decisions can therefore quote observed facts, which are not redacted.
 type redactingStore struct {
-	StateStore
+	gate.StateStore
 	scrubber *scrub.Scrubber
 }
 

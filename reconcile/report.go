@@ -51,7 +51,7 @@ type ClusterReport struct {
 	// historyProblem is why the history is not being kept, or "".
 	historyProblem string
 	// queued are the signed operations that this process has read and has not admitted.
-	queued []QueuedOperation
+	queued []status.QueuedOperation
 }
 
 // PassCount counts the reconcile passes of a cluster.
@@ -92,7 +92,7 @@ func (a *Agent) reportOf(w *worker) ClusterReport {
 }
 
 // Status returns the cluster's status, expired if it is too old at now.
-func (c ClusterReport) Status(now time.Time) ClusterStatus {
+func (c ClusterReport) Status(now time.Time) status.ClusterStatus {
 	if c.State == nil {
 		return status.WithoutRecord(c.Name, c.Ready)
 	}

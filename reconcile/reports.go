@@ -142,7 +142,7 @@ func (rb *reportBoard) noteFailure(why statefile.Condition) {
 }
 
 // noteHistory publishes the journal, and what the status derives from it.
-func (rb *reportBoard) noteHistory(c *ClusterStatus, journal statefile.Journal, lastSuccess *statefile.Commit, changed *statefile.ChangedSettings, now time.Time) {
+func (rb *reportBoard) noteHistory(c *status.ClusterStatus, journal statefile.Journal, lastSuccess *statefile.Commit, changed *statefile.ChangedSettings, now time.Time) {
 	rb.mu.Lock()
 	defer rb.mu.Unlock()
 	rb.last.History = journal.Entries
@@ -192,7 +192,7 @@ func (rb *reportBoard) publishRefusals(commit string) {
 
 // logChanges logs how the stored decision differs from the last logged one. It does not compare
 // with the state that was read, which would miss the gate's writes and the status at startup.
-func (rb *reportBoard) logChanges(plan Plan) {
+func (rb *reportBoard) logChanges(plan core.Plan) {
 	events.Log(rb.log, rb.name, events.Between(cmp.Or(rb.logged, &statefile.State{}), plan.Next, append(plan.ResolvedInWave, plan.Resolved)...))
 	rb.logged = plan.Next
 }

@@ -19,6 +19,7 @@ import (
 	"ichor.maesh.dev/reconcile/decide"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/ops"
+	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/recovery/restorecheck"
 	"ichor.maesh.dev/schema"
@@ -36,7 +37,7 @@ type restoreDriver struct {
 	kube     *kubeClient
 
 	places         *Backups
-	lease          Lease
+	lease          gate.Lease
 	recoveryTiming recovery.Timing
 
 	// current is the restore that this process drives, if any.
@@ -45,11 +46,11 @@ type restoreDriver struct {
 
 // restoration is a restore that this process drives.
 type restoration struct {
-	order RestoreOrder
+	order core.RestoreOrder
 	place *keeper.Place
 	ready *revision.Prepared
 	run   *recovery.Run
-	view  *RestoreView
+	view  *core.RestoreView
 	// state is that of the current pass.
 	state *statefile.State
 	// watched is when the marker of a paused restore was last read.
@@ -67,7 +68,7 @@ func (r *restoration) close() {
 }
 
 // view is what the last step of a restore left; nil where this process made none.
-func (rd *restoreDriver) view() *RestoreView {
+func (rd *restoreDriver) view() *core.RestoreView {
 	if rd.current == nil {
 		return nil
 	}
@@ -83,7 +84,7 @@ func (rd *restoreDriver) drop() {
 }
 
 // step makes the next step of a restore. What came of it is decided on in the next pass.
-func (rd *restoreDriver) step(ctx context.Context, desired Cluster, order *RestoreOrder, in core.Input) {
+func (rd *restoreDriver) step(ctx context.Context, desired core.Cluster, order *core.RestoreOrder, in core.Input) {
 	r := rd.current
 	if order == nil || r == nil || r.order.Digest != order.Digest || r.order.Pause != order.Pause || r.order.Watch != order.Watch {
 		rd.drop()
@@ -99,7 +100,7 @@ func (rd *restoreDriver) step(ctx context.Context, desired Cluster, order *Resto
 		return
 	}
 	if r.run == nil {
-		view := RestoreView{Digest: order.Digest, Pause: order.Pause, Marked: order.Marked}
+		view := core.RestoreView{Digest: order.Digest, Pause: order.Pause, Marked: order.Marked}
 		err := rd.begin(ctx, desired, r, &view)
 		var away *awayError
 		var fenced *recovery.FenceError
@@ -120,7 +121,7 @@ func (rd *restoreDriver) step(ctx context.Context, desired Cluster, order *Resto
 
 // advance makes one step of a restore whose marker is written.
 func (rd *restoreDriver) advance(ctx context.Context, r *restoration) {
-	view := RestoreView{Digest: r.order.Digest, Pause: r.order.Pause, Marked: true}
+	view := core.RestoreView{Digest: r.order.Digest, Pause: r.order.Pause, Marked: true}
 	r.run.Cancel = r.order.Cancel
 	marker, said, err := r.run.Advance(ctx)
 	view.Step, view.Say, view.Undo = string(marker.Phase), said, marker.Undo()
@@ -145,7 +146,7 @@ func (rd *restoreDriver) advance(ctx context.Context, r *restoration) {
 }
 
 // keep keeps a view. A restore that cannot continue is closed, because a resume starts from the marker.
-func (rd *restoreDriver) keep(r *restoration, view RestoreView) {
+func (rd *restoreDriver) keep(r *restoration, view core.RestoreView) {
 	view.Say, view.Problem = rd.scrubber.Text(view.Say), rd.scrubber.Text(view.Problem)
 	view.Diagnosis = view.Diagnosis.Redact(rd.scrubber.Text)
 	if view.Problem != "" || view.Done {
@@ -155,7 +156,7 @@ func (rd *restoreDriver) keep(r *restoration, view RestoreView) {
 }
 
 // end says how a restore ended. The copy that it rested on is kept for a day, unless the old etcd lives on.
-func (rd *restoreDriver) end(ctx context.Context, r *restoration, v *RestoreView, m *recovery.Marker) {
+func (rd *restoreDriver) end(ctx context.Context, r *restoration, v *core.RestoreView, m *recovery.Marker) {
 	v.Marked, v.Done, v.Step, v.Say = true, true, string(m.Phase), restored(m)
 	v.Cancelled, v.Cordons = m.Cancelled, m.LeftCordons()
 	r.noteMachines(v, m)
@@ -218,7 +219,7 @@ func (e *awayError) Error() string { return e.err.Error() }
 func (e *awayError) Unwrap() error { return e.err }
 
 // begin reads the marker and makes the snapshot ready; a new restore pins its copy and writes its marker last.
-func (rd *restoreDriver) begin(ctx context.Context, desired Cluster, r *restoration, view *RestoreView) (err error) {
+func (rd *restoreDriver) begin(ctx context.Context, desired core.Cluster, r *restoration, view *core.RestoreView) (err error) {
 	defer func() {
 		if err == nil {
 			return
@@ -269,7 +270,7 @@ func (rd *restoreDriver) begin(ctx context.Context, desired Cluster, r *restorat
 }
 
 // openBackup opens the destination of a TalosEtcdBackup.
-func (rd *restoreDriver) openBackup(ctx context.Context, desired Cluster, name string) (*keeper.Place, error) {
+func (rd *restoreDriver) openBackup(ctx context.Context, desired core.Cluster, name string) (*keeper.Place, error) {
 	at := slices.IndexFunc(desired.Backups, func(b *schema.TalosEtcdBackup) bool { return b.Metadata.Name == name })
 	if at < 0 {
 		return nil, fmt.Errorf("TalosEtcdBackup %s is not in the applied revision (%.12s)", name, desired.Commit)
@@ -282,7 +283,7 @@ func (rd *restoreDriver) openBackup(ctx context.Context, desired Cluster, name s
 }
 
 // watch reads the marker of a paused restore, and leaves a view only if the restore is over.
-func (rd *restoreDriver) watch(ctx context.Context, desired Cluster, r *restoration, in core.Input) {
+func (rd *restoreDriver) watch(ctx context.Context, desired core.Cluster, r *restoration, in core.Input) {
 	now := rd.clocks.Now()
 	if r.watched != nil && now.Since(*r.watched) < rd.timing.Steady {
 		return
@@ -294,7 +295,7 @@ func (rd *restoreDriver) watch(ctx context.Context, desired Cluster, r *restorat
 	if r.place, err = rd.openBackup(ctx, desired, r.order.Spec.BackupRef.Name); err == nil {
 		found, err = readMarker(ctx, r.place.Marker())
 	}
-	view := RestoreView{Digest: r.order.Digest, Pause: r.order.Pause}
+	view := core.RestoreView{Digest: r.order.Digest, Pause: r.order.Pause}
 	switch op := core.AcceptedOperation(in.State, r.order.Digest); {
 	case err != nil:
 		rd.logOnce("marker", decide.Stable(err.Error()), func() {
@@ -329,7 +330,7 @@ func readMarker(ctx context.Context, file *backup.Marker) (*recovery.Marker, err
 }
 
 // resume makes this process the driver of the restore that a marker speaks of.
-func (rd *restoreDriver) resume(ctx context.Context, desired Cluster, r *restoration, file *backup.Marker, found *recovery.Marker, view *RestoreView) (err error) {
+func (rd *restoreDriver) resume(ctx context.Context, desired core.Cluster, r *restoration, file *backup.Marker, found *recovery.Marker, view *core.RestoreView) (err error) {
 	if !r.order.Cancel || found.Undo() != recovery.UndoRejoin { // a cancel must not fail for want of a snapshot
 		if err := found.RaiseAbove(r.state.RaisedRevision); err != nil {
 			return err
@@ -352,7 +353,7 @@ func (rd *restoreDriver) resume(ctx context.Context, desired Cluster, r *restora
 }
 
 // start checks the snapshot, pins it, makes it ready, and writes the marker: from then on the restore is under way.
-func (rd *restoreDriver) start(ctx context.Context, desired Cluster, r *restoration, file *backup.Marker, before *recovery.Marker, view *RestoreView) error {
+func (rd *restoreDriver) start(ctx context.Context, desired core.Cluster, r *restoration, file *backup.Marker, before *recovery.Marker, view *core.RestoreView) error {
 	spec := r.order.Spec
 	contents, err := r.place.Contents(ctx)
 	if err != nil {
@@ -438,7 +439,7 @@ func (rd *restoreDriver) readyFor(ctx context.Context, place *keeper.Place, name
 }
 
 // drive makes this process the driver of a restore.
-func (rd *restoreDriver) drive(ctx context.Context, desired Cluster, r *restoration, file *backup.Marker, m *recovery.Marker) error {
+func (rd *restoreDriver) drive(ctx context.Context, desired core.Cluster, r *restoration, file *backup.Marker, m *recovery.Marker) error {
 	drain := desired.Object.Spec.Rollout.Drain
 	state := rd.secrets.knownState()
 	nodes := talos.WithFallbacks(rd.secrets.nodes().Recovery(), core.Targets(desired, cmp.Or(state, &statefile.State{})))
@@ -454,7 +455,7 @@ func (rd *restoreDriver) drive(ctx context.Context, desired Cluster, r *restorat
 }
 
 // kubernetes gives a restore the way to the Kubernetes API; nil where there is none.
-func (rd *restoreDriver) kubernetes(ctx context.Context, desired Cluster) recovery.Kubernetes {
+func (rd *restoreDriver) kubernetes(ctx context.Context, desired core.Cluster) recovery.Kubernetes {
 	api, problem := rd.kube.client(ctx, desired)
 	if problem != "" {
 		rd.log.Warn("restoring without the Kubernetes API", "problem", problem)
@@ -464,7 +465,7 @@ func (rd *restoreDriver) kubernetes(ctx context.Context, desired Cluster) recove
 }
 
 // revisionsElsewhere collects revisions from the state and from the cluster's other destinations.
-func (rd *restoreDriver) revisionsElsewhere(ctx context.Context, desired Cluster, r *restoration) (known recovery.Revisions) {
+func (rd *restoreDriver) revisionsElsewhere(ctx context.Context, desired core.Cluster, r *restoration) (known recovery.Revisions) {
 	known.AddState(r.state)
 	for _, b := range desired.Backups {
 		name := b.Metadata.Name
@@ -483,7 +484,7 @@ func (rd *restoreDriver) revisionsElsewhere(ctx context.Context, desired Cluster
 }
 
 // revisionOfAPI is the revision that the Kubernetes API has reached; zero where it doesn't answer.
-func (rd *restoreDriver) revisionOfAPI(ctx context.Context, desired Cluster) int64 {
+func (rd *restoreDriver) revisionOfAPI(ctx context.Context, desired core.Cluster) int64 {
 	api := rd.kubernetes(ctx, desired)
 	if api == nil {
 		return 0

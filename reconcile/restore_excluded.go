@@ -8,6 +8,7 @@ import (
 
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/text/plural"
+	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/recovery"
 )
 
@@ -21,7 +22,7 @@ func (r *restoration) excluded() (machines []recovery.Machine) {
 }
 
 // noteMachines tells the decision which machines have the restored etcd, once that runs.
-func (r *restoration) noteMachines(view *RestoreView, m *recovery.Marker) {
+func (r *restoration) noteMachines(view *core.RestoreView, m *recovery.Marker) {
 	if m.Recovered != nil {
 		view.RestoredOn, view.Excluded = m.Machines, r.excluded()
 	}

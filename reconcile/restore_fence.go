@@ -10,7 +10,6 @@ import (
 	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/statefile"
-
 	"ichor.maesh.dev/statefile/contract"
 )
 
@@ -18,7 +17,7 @@ import (
 // a young lease. The state is swapped for each effect, before the marker is.
 type restoreFence struct {
 	writer     *stateWriter
-	shardLease Lease
+	shardLease gate.Lease
 	digest     string
 }
 
@@ -89,7 +88,7 @@ func (f restoreFence) lease() error {
 }
 
 // permit applies the run's contract to a restore, whose calls do not pass the gate.
-func (rd *restoreDriver) permit(order *RestoreOrder) error {
+func (rd *restoreDriver) permit(order *core.RestoreOrder) error {
 	if order == nil || order.Watch || order.Cancel {
 		return nil
 	}

@@ -244,7 +244,7 @@ func (l *restoreLab) requirePlanned(state *statefile.State) func() {
 			observed[name] = o
 		}
 		plan := ops.DescribeRestore(cluster, state, &schema.TalosOperation{Spec: schema.OperationSpec{EtcdRestore: spec}},
-			RestoreKnown{Seen: ops.SeenForRestore(observed), Mark: statefile.LocationHash(l.store)})
+			ops.RestoreKnown{Seen: ops.SeenForRestore(observed), Mark: statefile.LocationHash(l.store)})
 		steps := strings.Join(plan.Steps, "\n")
 		for method, phrase := range map[string]string{"EtcdLeaveCluster": " leave etcd", "Reset": " is reset", "Bootstrap": " recovers etcd from the snapshot", "Reboot": " is rebooted"} {
 			machines := slices.Sorted(maps.Keys(since()[method]))

@@ -5,12 +5,13 @@ import (
 
 	"ichor.maesh.dev/kube/storage"
 	"ichor.maesh.dev/kube/storage/live"
+	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/ops"
 )
 
 // checkLoss repeats the command's check of local data, just before the restore starts. The operation
 // may be handwritten, or volumes may have appeared since it was signed.
-func (rd *restoreDriver) checkLoss(ctx context.Context, desired Cluster, r *restoration, apiResponds bool) error {
+func (rd *restoreDriver) checkLoss(ctx context.Context, desired core.Cluster, r *restoration, apiResponds bool) error {
 	if ops.AcceptsLoss(r.order) {
 		return nil
 	}

@@ -16,7 +16,7 @@ const markerTimeout = 30 * time.Second
 
 // endSuperseded ends the unfinished restores that another state began before a signed
 // bootstrap. Their markers would suspend the new cluster's backups, and could be resumed over its data.
-func (rd *restoreDriver) endSuperseded(ctx context.Context, desired Cluster, state *statefile.State) {
+func (rd *restoreDriver) endSuperseded(ctx context.Context, desired core.Cluster, state *statefile.State) {
 	if state.RebuiltAt().IsZero() || core.Restoring(state) != nil {
 		return
 	}
@@ -34,7 +34,7 @@ func (rd *restoreDriver) endSuperseded(ctx context.Context, desired Cluster, sta
 	}
 }
 
-func (rd *restoreDriver) endMarker(ctx context.Context, desired Cluster, backup string, rebuilt time.Time) error {
+func (rd *restoreDriver) endMarker(ctx context.Context, desired core.Cluster, backup string, rebuilt time.Time) error {
 	ctx, cancel := context.WithTimeout(ctx, markerTimeout)
 	defer cancel()
 	place, err := rd.openBackup(ctx, desired, backup)

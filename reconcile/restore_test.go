@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/internal/secret/scrub"
+	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/ops"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/schema"
@@ -22,13 +23,13 @@ func TestEveryFailurePastTheMarkerEndsWithTheCommandThatEndsItByHand(t *testing.
 		"the recovery on cp-1 came to nothing 3 times", "it can't be cancelled any more", errRestoreLost.Error(), errRestoreOld.Error(),
 		"another process drives this restore, and this one has stopped",
 	} {
-		w, r := &restoreDriver{scope: &scope{scrubber: scrub.New()}}, &restoration{order: RestoreOrder{Spec: *s.Spec.EtcdRestore}}
-		w.keep(r, RestoreView{Problem: why, Marked: true})
+		w, r := &restoreDriver{scope: &scope{scrubber: scrub.New()}}, &restoration{order: core.RestoreOrder{Spec: *s.Spec.EtcdRestore}}
+		w.keep(r, core.RestoreView{Problem: why, Marked: true})
 		r.view.Digest = s.Op.Digest
 		s.In.Restore = r.view
 		require.Equal(t, why+"; fix the cause, then resume this operation; or stop this agent, then finish it with '"+command+"'", ops.NextRestore(s).Pause.String())
 
-		w.keep(r, RestoreView{Problem: why})
+		w.keep(r, core.RestoreView{Problem: why})
 		s.Op.Marked, r.view.Digest = false, s.Op.Digest
 		s.In.Restore = r.view
 		require.Equal(t, ops.NothingChanged+why, ops.NextRestore(s).Pause.String(), "before the marker")

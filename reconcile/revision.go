@@ -136,7 +136,7 @@ func (sr *selectedRevision) refuse(ctx context.Context, state *statefile.State, 
 	if !core.WasSplit(next) { // which suspends backups
 		next.Ready = sr.notReady(state, why.Reason, why.Error())
 	}
-	if err := sr.writer.store(ctx, state, Plan{Next: next}); err != nil {
+	if err := sr.writer.store(ctx, state, core.Plan{Next: next}); err != nil {
 		return err
 	}
 	return why
@@ -167,11 +167,11 @@ func (sr *selectedRevision) notReady(state *statefile.State, reason, message str
 
 // desired returns the cluster at the selected revision, and the next state with its revision and
 // approval times.
-func (sr *selectedRevision) desired(ctx context.Context, state *statefile.State, head *gitsource.Revision, gitProblem string) (Cluster, *statefile.State, error) {
+func (sr *selectedRevision) desired(ctx context.Context, state *statefile.State, head *gitsource.Revision, gitProblem string) (core.Cluster, *statefile.State, error) {
 	result := sr.selection
 	desired := sr.good.Cluster(sr.name)
 	if desired.Object == nil {
-		return Cluster{}, nil, sr.gone(ctx, state, head)
+		return core.Cluster{}, nil, sr.gone(ctx, state, head)
 	}
 	next := core.CloneState(state)
 	steps.SetAside(next, desired) // before the approval times are read
@@ -188,7 +188,7 @@ func (sr *selectedRevision) desired(ctx context.Context, state *statefile.State,
 		desired.Backups = xslices.Filter(desired.Backups, func(b *schema.TalosEtcdBackup) bool { return b.Spec.Suspend })
 	}
 	if err := sr.approvals(ctx, desired, next); err != nil {
-		return Cluster{}, nil, trouble("GitUnavailable", "cannot read the machines' approval times from Git history: %w", err)
+		return core.Cluster{}, nil, trouble("GitUnavailable", "cannot read the machines' approval times from Git history: %w", err)
 	}
 	return desired, next, nil
 }
@@ -214,14 +214,14 @@ func (sr *selectedRevision) gone(ctx context.Context, state *statefile.State, he
 	if next.Ready.Reason != "NoCluster" {
 		next.Ready = statefile.Condition{Type: "Ready", Reason: "NoCluster", Message: why.Error(), Since: core.Stamp(sr.clock.Now())}
 	}
-	if err := sr.writer.store(ctx, state, Plan{Next: next}); err != nil {
+	if err := sr.writer.store(ctx, state, core.Plan{Next: next}); err != nil {
 		return err
 	}
 	return why
 }
 
 // approvals takes the approval time of machines that declare none from the commit that approved them.
-func (sr *selectedRevision) approvals(ctx context.Context, desired Cluster, next *statefile.State) error {
+func (sr *selectedRevision) approvals(ctx context.Context, desired core.Cluster, next *statefile.State) error {
 	for _, m := range desired.Machines {
 		name := m.Metadata.Name
 		if !m.Spec.Approved || m.Spec.ApprovalDecision != nil && !m.Spec.ApprovalDecision.At.IsZero() {

@@ -58,7 +58,7 @@ func (u *unstoredCommit) details() *statefile.RevisionDetails {
 
 // skipWrite takes the new commit out of a plan that changes nothing else, and remembers it.
 // A verified commit is always stored: after a crash, its key may have expired or been removed.
-func (sr *selectedRevision) skipWrite(state *statefile.State, plan Plan) {
+func (sr *selectedRevision) skipWrite(state *statefile.State, plan core.Plan) {
 	stored, next, now := state.Revision, plan.Next.Revision, sr.clock.Now()
 	if sr.mode.single || sr.verifiesCommits || next.Applied == stored.Applied || next.Refused != nil || !sr.filesUnchanged(state) {
 		return

@@ -421,7 +421,7 @@ func TestLong_Rollout_ReportsUnknownFlagAfterRollback(t *testing.T) {
 
 // nodesWithLog gives every modelled component a log of 30 lines and a last one. Without that, reads fail.
 type nodesWithLog struct {
-	Nodes
+	gate.Nodes
 	last string
 }
 
@@ -437,7 +437,7 @@ func (n nodesWithLog) LastLines(_ context.Context, _ talos.Target, log health.Lo
 
 func configWithLog(t *testing.T, l *lab, last string) Config {
 	config := l.config("agent-1")
-	config.OpenNodes = func(bundle *talos.Bundle) Nodes { return nodesWithLog{l.openNodes(bundle), last} }
+	config.OpenNodes = func(bundle *talos.Bundle) gate.Nodes { return nodesWithLog{l.openNodes(bundle), last} }
 	require.True(t, allReady(l.run(config, allReady)))
 	return config
 }

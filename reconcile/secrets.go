@@ -23,7 +23,7 @@ type secretsBundle struct {
 	commits   *revisions.History
 	keys      *keyring
 	openState stateOpener
-	openNodes func(*talos.Bundle) Nodes
+	openNodes func(*talos.Bundle) gate.Nodes
 
 	// opened is the revision that the bundle was last opened from, and openedWith decrypted it.
 	opened     *revisions.Contents
@@ -38,7 +38,7 @@ type secretsBundle struct {
 	// inUse is the form of declared that the machines use, and authorities describes its CAs.
 	inUse       *talos.Bundle
 	authorities statefile.Authorities
-	store       StateStore
+	store       gate.StateStore
 	client      gate.TalosNodes
 }
 
@@ -50,7 +50,7 @@ func (sb *secretsBundle) describeCAs() statefile.Authorities { return sb.authori
 func (sb *secretsBundle) nodes() gate.TalosNodes { return sb.client }
 
 // writableState is only for stateWriter. It is nil until a bundle has been opened.
-func (sb *secretsBundle) writableState() StateStore { return sb.store }
+func (sb *secretsBundle) writableState() gate.StateStore { return sb.store }
 
 // knownState returns a copy of the state that was last read or written, or nil.
 func (sb *secretsBundle) knownState() *statefile.State {

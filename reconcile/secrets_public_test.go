@@ -12,6 +12,7 @@ import (
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/problem/remedy"
+	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/reconcile/report/redact"
 	"ichor.maesh.dev/reconcile/revisions"
 	"ichor.maesh.dev/schema"
@@ -24,7 +25,7 @@ func TestWorker_HidesByOrigin(t *testing.T) {
 	key, bundle, scrubber := fleettest.NewKey(), fleettest.Bundle(), scrub.New()
 	w := newWorker(New(Config{Log: slog.New(slog.DiscardHandler), Scrubber: scrubber,
 		Identities: func() (*sealed.Identities, error) { return key.Identities, nil },
-		OpenState:  func(string, *talos.Bundle) (StateStore, error) { return nil, nil },
+		OpenState:  func(string, *talos.Bundle) (gate.StateStore, error) { return nil, nil },
 	}), "prod")
 	key.Identities.Remember([]byte("machine: {certSANs: [192.0.2.1, 192.0.2.2, kube-system, vpn.example, private.example]}"))
 	cluster := fleettest.Cluster("prod", fleettest.ID(bundle), "10.0.0.1", 1) + "  patches: {all: [{file: plain.yaml}]}\n"

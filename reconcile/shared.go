@@ -11,6 +11,7 @@ import (
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/problem/notice"
+	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
@@ -78,7 +79,7 @@ func (b *inboxBell) rings(ctx context.Context) (uint64, error) {
 
 // notifier connects the agent to notifications and the forge. Either function may be nil.
 type notifier struct {
-	send     func(Notification)
+	send     func(notice.Message)
 	refusal  func() string
 	scrubber *scrub.Scrubber
 }
@@ -100,11 +101,11 @@ func (n notifier) notify(messages []notice.Message) {
 }
 
 // stateOpener opens a cluster's state.
-type stateOpener func(cluster string, bundle *talos.Bundle) (StateStore, error)
+type stateOpener func(cluster string, bundle *talos.Bundle) (gate.StateStore, error)
 
 // redacting returns an opener whose stores remove secrets from what they write.
 func (open stateOpener) redacting(scrubber *scrub.Scrubber) stateOpener {
-	return func(cluster string, bundle *talos.Bundle) (StateStore, error) {
+	return func(cluster string, bundle *talos.Bundle) (gate.StateStore, error) {
 		store, err := open(cluster, bundle)
 		if err != nil {
 			return nil, err

@@ -6,7 +6,6 @@ import (
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/reconcile/revisions"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/validate"
 )
 
@@ -28,13 +27,6 @@ type Source interface {
 type Validator interface {
 	Check(old, proposed *schema.Fleet, opts ...validate.Option) []validate.Finding
 }
-
-// RunningVersions returns the versions that a cluster's nodes last reported.
-func RunningVersions(s *statefile.State) validate.Running { return revisions.RunningVersions(s) }
-
-// RemovalOutcomes returns, by digest, whether each removal in a state takes its machine out of the
-// cluster. The state may be nil.
-func RemovalOutcomes(s *statefile.State) map[string]bool { return revisions.RemovalOutcomes(s) }
 
 // SameDeclaration reports whether two fleets have the same files for a cluster, apart from its operations.
 func SameDeclaration(a, b *schema.Fleet, cluster string) bool {

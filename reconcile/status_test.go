@@ -12,6 +12,7 @@ import (
 
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -61,10 +62,10 @@ func (b *agingBench) newAgent() Config {
 }
 
 // statusAfter reads the status as `ichor status` does.
-func (b *agingBench) statusAfter(wait, maxAge time.Duration) ClusterStatus {
+func (b *agingBench) statusAfter(wait, maxAge time.Duration) status.ClusterStatus {
 	time.Sleep(wait)
 	synctest.Wait()
-	status, err := StatusReader{Store: b.memory, MaxAge: maxAge,
+	status, err := status.StatusReader{Store: b.memory, MaxAge: maxAge,
 		Sealer: func(string) (*statefile.Sealer, error) { return nil, errors.New("no identity") }}.Read(b.t.Context(), []string{"prod"})
 	require.NoError(b.t, err)
 	return status.Clusters[0]
@@ -101,7 +102,7 @@ func TestStatus_ExpiresAfterLastHeartbeat(t *testing.T) {
 
 // hangingNodes stop answering, regardless of deadlines, while hang is set.
 type hangingNodes struct {
-	Nodes
+	gate.Nodes
 	hang *atomic.Bool
 }
 
@@ -116,7 +117,7 @@ func TestStatus_ExpiresWhileLeaseIsHeld(t *testing.T) {
 	withAgingBench(t, func(t *testing.T, b *agingBench) {
 		var fail, hang atomic.Bool
 		config := b.newAgent()
-		config.OpenNodes = func(*talos.Bundle) Nodes { return hangingNodes{silentNodes{looks: &b.looks}, &hang} }
+		config.OpenNodes = func(*talos.Bundle) gate.Nodes { return hangingNodes{silentNodes{looks: &b.looks}, &hang} }
 		config.Identities = func() (*sealed.Identities, error) {
 			if fail.Load() {
 				return noIdentity()
@@ -128,12 +129,12 @@ func TestStatus_ExpiresWhileLeaseIsHeld(t *testing.T) {
 		for want, fault := range map[string]*atomic.Bool{"IdentityUnusable": &fail, "has not reconciled": &hang} {
 			require.False(t, b.statusAfter(time.Minute, 0).Freshness.Stale)
 			fault.Store(true)
-			status, served := b.statusAfter(time.Minute, 0), agent.Report().Clusters[0].Status(time.Now())
+			current, served := b.statusAfter(time.Minute, 0), agent.Report().Clusters[0].Status(time.Now())
 			fault.Store(false)
-			require.Equal(t, "Unknown", status.Health.Status)
-			require.Equal(t, VerdictFault, status.Verdict.Status)
-			require.Contains(t, status.Freshness.Problem, want)
-			require.Equal(t, status.Freshness, served.Freshness)
+			require.Equal(t, "Unknown", current.Health.Status)
+			require.Equal(t, status.VerdictFault, current.Verdict.Status)
+			require.Contains(t, current.Freshness.Problem, want)
+			require.Equal(t, current.Freshness, served.Freshness)
 		}
 	})
 }
@@ -158,7 +159,7 @@ func TestStatus_AfterAgentOnce(t *testing.T) {
 	withAgingBench(t, func(t *testing.T, b *agingBench) {
 		_, err := New(b.newAgent()).Once(t.Context())
 		require.NoError(t, err)
-		require.Equal(t, &Freshness{ConfirmedAt: status.OptionalTime(b.began), AgeSeconds: 3600, Once: true}, b.statusAfter(time.Hour, 0).Freshness)
+		require.Equal(t, &status.Freshness{ConfirmedAt: status.OptionalTime(b.began), AgeSeconds: 3600, Once: true}, b.statusAfter(time.Hour, 0).Freshness)
 		require.Equal(t, "Unknown", b.statusAfter(0, time.Minute).Reason)
 
 		config := b.newAgent()

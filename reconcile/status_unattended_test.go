@@ -8,13 +8,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
 )
 
 func TestStatus_ObservesOnlyWhileTheAgentIsDown(t *testing.T) {
 	withAgingBench(t, func(t *testing.T, b *agingBench) {
 		var failure error
-		reader := StatusReader{Store: b.memory, Sealer: func(string) (*statefile.Sealer, error) { return nil, nil }}
+		reader := status.StatusReader{Store: b.memory, Sealer: func(string) (*statefile.Sealer, error) { return nil, nil }}
 		reader.Observe = func(_ context.Context, s *statefile.State) (*statefile.State, *statefile.Details, error) {
 			s.Backups = map[string]*statefile.BackupState{}
 			for _, name := range []string{"daily", "hourly", "suspended"} {
@@ -24,7 +25,7 @@ func TestStatus_ObservesOnlyWhileTheAgentIsDown(t *testing.T) {
 				"daily": {Schedule: "0 0 * * *"}, "hourly": {Schedule: "0 * * * *"}, "suspended": {Schedule: "0 * * * *", Suspended: true},
 			}}, failure
 		}
-		readAfter := func(wait time.Duration) (ClusterStatus, map[string]string) {
+		readAfter := func(wait time.Duration) (status.ClusterStatus, map[string]string) {
 			b.statusAfter(wait, 0)
 			status, err := reader.Read(t.Context(), []string{"prod"})
 			require.NoError(t, err)

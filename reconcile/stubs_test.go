@@ -22,6 +22,7 @@ import (
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -99,9 +100,9 @@ func (s *memorySource) revisions() []*gitsource.Revision {
 }
 
 // modelNodes implements Nodes on the model.
-type modelNodes struct{ model.Nodes[Session] }
+type modelNodes struct{ model.Nodes[gate.Session] }
 
-func nodesOn(c model.Client) Nodes { return modelNodes{model.Nodes[Session]{Client: c}} }
+func nodesOn(c model.Client) gate.Nodes { return modelNodes{model.Nodes[gate.Session]{Client: c}} }
 
 func (n modelNodes) Recovery() recovery.Nodes { return model.Nodes[recovery.Session]{Client: n.Client} }
 
@@ -121,11 +122,11 @@ func (n silentNodes) Observe(ctx context.Context, target talos.Target) talos.Obs
 	return talos.Observation{Problem: target.Name + " can't be reached: connection refused"}
 }
 
-func (n silentNodes) Dial(context.Context, talos.Target) (Session, error) {
+func (n silentNodes) Dial(context.Context, talos.Target) (gate.Session, error) {
 	return nil, errors.New("connection refused")
 }
 
-func (n silentNodes) DialMaintenance(context.Context, talos.Target, string) (Session, error) {
+func (n silentNodes) DialMaintenance(context.Context, talos.Target, string) (gate.Session, error) {
 	return nil, errors.New("connection refused")
 }
 
@@ -242,11 +243,11 @@ func (b *bench) config() Config {
 			}
 			return b.key.Identities, nil
 		},
-		OpenState: func(cluster string, bundle *talos.Bundle) (StateStore, error) {
+		OpenState: func(cluster string, bundle *talos.Bundle) (gate.StateStore, error) {
 			sealer := fleettest.Sealer(bundle)
 			return statefile.OpenCluster(b.store, statefile.Options{Name: cluster, Sealer: sealer, WriterID: "agent"})
 		},
-		OpenNodes: func(bundle *talos.Bundle) Nodes { return silentNodes{looks: &b.looks} },
+		OpenNodes: func(bundle *talos.Bundle) gate.Nodes { return silentNodes{looks: &b.looks} },
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/statefile"
 )
@@ -75,8 +76,8 @@ func TestAnAgentThatComesBackToARestoreBeginsWithItsMarker(t *testing.T) {
 	holder, other := w.mortal(nil), w.mortal(nil)
 	_, err := holder.readState(t.Context(), false)
 	require.NoError(t, err)
-	view := &RestoreView{Digest: "d1", Marked: true, Step: "configuring"}
-	holder.restores.current = &restoration{order: RestoreOrder{Digest: "d1", Marked: true}, run: &recovery.Run{}, view: view}
+	view := &core.RestoreView{Digest: "d1", Marked: true, Step: "configuring"}
+	holder.restores.current = &restoration{order: core.RestoreOrder{Digest: "d1", Marked: true}, run: &recovery.Run{}, view: view}
 	_, err = holder.readState(t.Context(), false)
 	require.NoError(t, err)
 	require.Equal(t, view, holder.restores.view(), "as long as nobody else had the cluster it goes on")

@@ -32,7 +32,7 @@ func newTap(dies func(string) bool) *tap { return &tap{Process: crashmatrix.NewP
 // tappedState is a state behind a tap.
 type tappedState struct {
 	tap   *tap
-	inner StateStore
+	inner gate.StateStore
 }
 
 func (s tappedState) Load(ctx context.Context) (*statefile.State, error) {
@@ -86,7 +86,7 @@ func (s tappedState) Begin(ctx context.Context, name, digest, nonce string) erro
 // tappedNodes are machines behind a tap.
 type tappedNodes struct {
 	tap   *tap
-	inner Nodes
+	inner gate.Nodes
 }
 
 func (n tappedNodes) Observe(ctx context.Context, target talos.Target) talos.Observation {
@@ -96,15 +96,15 @@ func (n tappedNodes) Observe(ctx context.Context, target talos.Target) talos.Obs
 	return n.inner.Observe(ctx, target)
 }
 
-func (n tappedNodes) Dial(ctx context.Context, target talos.Target) (Session, error) {
-	return n.session(target, func() (Session, error) { return n.inner.Dial(ctx, target) })
+func (n tappedNodes) Dial(ctx context.Context, target talos.Target) (gate.Session, error) {
+	return n.session(target, func() (gate.Session, error) { return n.inner.Dial(ctx, target) })
 }
 
-func (n tappedNodes) DialMaintenance(ctx context.Context, target talos.Target, fingerprint string) (Session, error) {
-	return n.session(target, func() (Session, error) { return n.inner.DialMaintenance(ctx, target, fingerprint) })
+func (n tappedNodes) DialMaintenance(ctx context.Context, target talos.Target, fingerprint string) (gate.Session, error) {
+	return n.session(target, func() (gate.Session, error) { return n.inner.DialMaintenance(ctx, target, fingerprint) })
 }
 
-func (n tappedNodes) session(target talos.Target, dial func() (Session, error)) (session Session, err error) {
+func (n tappedNodes) session(target talos.Target, dial func() (gate.Session, error)) (session gate.Session, err error) {
 	err = n.tap.Around("dial "+target.Name, func() error {
 		session, err = dial()
 		return err
@@ -128,7 +128,7 @@ func (n tappedNodes) Close() error { return n.inner.Close() }
 type tappedSession struct {
 	tap  *tap
 	name string
-	Session
+	gate.Session
 }
 
 func (s tappedSession) UUID(ctx context.Context) (uuid string, err error) {
@@ -193,7 +193,7 @@ func (s tappedSession) DisarmAlarms(ctx context.Context) error {
 // tappedKubernetes is the Kubernetes API behind a tap.
 type tappedKubernetes struct {
 	tap   *tap
-	inner Kubernetes
+	inner gate.Kubernetes
 }
 
 func (k tappedKubernetes) Nodes(ctx context.Context) ([]kube.Node, error) {
@@ -242,7 +242,7 @@ func (k tappedKubernetes) DeleteNode(ctx context.Context, name, uid string) erro
 // tapped puts a tap between a config's agent and the world.
 func tapped(config Config, p *tap) Config {
 	openState, openNodes := config.OpenState, config.OpenNodes
-	config.OpenState = func(cluster string, bundle *talos.Bundle) (StateStore, error) {
+	config.OpenState = func(cluster string, bundle *talos.Bundle) (gate.StateStore, error) {
 		inner, err := openState(cluster, bundle)
 		if err != nil {
 			return nil, err
@@ -250,14 +250,14 @@ func tapped(config Config, p *tap) Config {
 		return tappedState{tap: p, inner: inner}, nil
 	}
 	openKubernetes := config.OpenKubernetes
-	config.OpenKubernetes = func(bundle *talos.Bundle, servers []string) (Kubernetes, error) {
+	config.OpenKubernetes = func(bundle *talos.Bundle, servers []string) (gate.Kubernetes, error) {
 		inner, err := openKubernetes(bundle, servers)
 		if err != nil {
 			return nil, err
 		}
 		return tappedKubernetes{tap: p, inner: inner}, nil
 	}
-	config.OpenNodes = func(bundle *talos.Bundle) Nodes { return tappedNodes{tap: p, inner: openNodes(bundle)} }
+	config.OpenNodes = func(bundle *talos.Bundle) gate.Nodes { return tappedNodes{tap: p, inner: openNodes(bundle)} }
 	if config.Backups != nil {
 		backups := *config.Backups
 		backups.Opener = tappedPlaces{tap: p, vault: backups.Opener.(*vault)}

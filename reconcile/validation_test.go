@@ -18,6 +18,7 @@ import (
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/reconcile/forecast"
+	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/reconcile/revisions"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
@@ -115,7 +116,7 @@ func TestAgent_ValidatesVersionsAgainstNodes(t *testing.T) {
 	fleet, _ := schema.Load(b.files, []string{"."})
 	nodes := versionedNodes{uuid: fleet.Machines[0].Spec.UUID, version: &atomic.Value{}}
 	nodes.version.Store("v1.13.6")
-	b.run(func(c *Config) { c.OpenNodes = func(*talos.Bundle) Nodes { return nodes } })
+	b.run(func(c *Config) { c.OpenNodes = func(*talos.Bundle) gate.Nodes { return nodes } })
 	require.Empty(t, b.verdictOn())
 	original := b.read(prodFile)
 	set := func(version string) string {
@@ -203,7 +204,7 @@ func TestASecretThatWasRenewedInTheBundleIsUsedWithoutARestart(t *testing.T) {
 	var opened []*talos.Bundle
 	b.run(func(config *Config) {
 		inner := config.OpenNodes
-		config.OpenNodes = func(bundle *talos.Bundle) Nodes {
+		config.OpenNodes = func(bundle *talos.Bundle) gate.Nodes {
 			mu.Lock()
 			defer mu.Unlock()
 			opened = append(opened, bundle)
@@ -255,7 +256,7 @@ func TestOpenBundle_DecryptsAgainWhenAnInputChanges(t *testing.T) {
 	identities := key.Identities
 	w := newWorker(New(Config{Log: slog.New(slog.DiscardHandler), Scrubber: scrub.New(),
 		Identities: func() (*sealed.Identities, error) { return identities, nil },
-		OpenState:  func(string, *talos.Bundle) (StateStore, error) { return nil, nil },
+		OpenState:  func(string, *talos.Bundle) (gate.StateStore, error) { return nil, nil },
 	}), "prod")
 	tree := fstest.MapFS{}
 	// commit writes a file, where "" deletes it, and opens the bundle of the result.

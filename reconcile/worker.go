@@ -42,7 +42,7 @@ type worker struct {
 	// idle means that the last pass found nothing to do.
 	idle bool
 	// decided is the last stored decision, by which a foreground run tells when to end.
-	decided Plan
+	decided core.Plan
 }
 
 // newWorker connects the parts. Each uses only those before it.

@@ -6,6 +6,7 @@ import (
 	"k8s.io/utils/clock"
 
 	"ichor.maesh.dev/internal/secret/scrub"
+	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/contract"
 )
@@ -15,7 +16,7 @@ type scope struct {
 	mode     *runMode
 	clock    clock.WithTickerAndDelayedExecution
 	clocks   statefile.Clocks
-	timing   Timing
+	timing   core.Timing
 	scrubber *scrub.Scrubber
 	// name is that of the cluster.
 	name string

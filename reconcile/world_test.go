@@ -49,7 +49,7 @@ type world struct {
 	story *decidetest.Story
 	model *decidetest.Scripted
 	store *storetest.Memory
-	files []Submitted
+	files []core.Submitted
 	// agents counts those that were started, snapshots what the keeper of the backups stored.
 	agents, snapshots int
 	// configs says that machines take configs.
@@ -104,7 +104,7 @@ func (w *world) sign(name, body string) {
 	if read.Spec.Kind.IsAdoption() {
 		source = core.SourceInbox
 	}
-	w.files = append(w.files, Submitted{Source: source, File: "operations/" + name + ".yaml", Data: []byte(text), Digest: operation.Digest([]byte(text)),
+	w.files = append(w.files, core.Submitted{Source: source, File: "operations/" + name + ".yaml", Data: []byte(text), Digest: operation.Digest([]byte(text)),
 		Kind: read.Spec.Kind, ExpiresAt: read.Spec.ExpiresAt, Signature: w.alice.Sign(text, operation.Namespaces(read.Spec, override)[0])})
 }
 
@@ -122,7 +122,7 @@ func (w *world) mortal(dies func(string) bool) *mortal {
 	p := newTap(dies)
 	agent := New(Config{Leases: []ShardLease{&heldLease{token: uint64(w.agents)}}, Mark: "mark", Timing: core.DefaultTiming(), Clock: modelClock{model: w.model},
 		Clocks: modelClocks{w.model}, Log: slog.New(slog.DiscardHandler), Scrubber: scrub.New(),
-		OpenKubernetes: func(*talos.Bundle, []string) (Kubernetes, error) {
+		OpenKubernetes: func(*talos.Bundle, []string) (gate.Kubernetes, error) {
 			return tappedKubernetes{tap: p, inner: model.Kubernetes{Client: w.model.Client()}}, nil
 		}})
 	m := &mortal{worker: newWorker(agent, "prod"), world: w, tap: p}
@@ -142,7 +142,7 @@ func (m *mortal) once(ctx context.Context) error {
 	in := m.world.story.Drive.Input()
 	in.State, in.WriterAge = core.CloneState(state), &age
 	m.calls.settleUnsent(in.State)
-	in.Operations = &Operations{Commit: "c1", Nonce: statefile.NewNonce(), Gone: map[string]bool{}, RunExisting: map[string]bool{}, Signers: m.world.signers,
+	in.Operations = &core.Operations{Commit: "c1", Nonce: statefile.NewNonce(), Gone: map[string]bool{}, RunExisting: map[string]bool{}, Signers: m.world.signers,
 		Refused: map[string]*operation.Refusal{}, Files: m.world.files, Begun: m.operations.begun, Taken: m.operations.taken, Judged: m.operations.judged}
 	plan := decide.Decide(in)
 	if plan.NeedKubernetes {
@@ -167,7 +167,9 @@ func (m *mortal) once(ctx context.Context) error {
 		return err
 	}
 	if !m.world.configs { // whether one is due is not what is tried there
-		plan.Actions = slices.DeleteFunc(plan.Actions, func(a Action) bool { return a.Kind == ActTry || a.Kind == ActStage || a.Kind == ActFirstConfig })
+		plan.Actions = slices.DeleteFunc(plan.Actions, func(a core.Action) bool {
+			return a.Kind == core.ActTry || a.Kind == core.ActStage || a.Kind == core.ActFirstConfig
+		})
 	}
 	m.calls.configFor = m.world.wantedConfig
 	if _, err := m.calls.act(ctx, in.Cluster, plan, in); err != nil {
@@ -177,7 +179,7 @@ func (m *mortal) once(ctx context.Context) error {
 }
 
 // wantedConfig is the config that each machine should run, which is its own digest.
-func (w *world) wantedConfig(*schema.TalosMachine, Action, Seen) (*talos.Rendered, error) {
+func (w *world) wantedConfig(*schema.TalosMachine, core.Action, core.Seen) (*talos.Rendered, error) {
 	return &talos.Rendered{Bytes: []byte(w.story.Drive.Wanted), Digest: w.story.Drive.Wanted}, nil
 }
 

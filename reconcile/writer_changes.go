@@ -6,13 +6,14 @@ import (
 	"time"
 
 	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/reconcile/report/events"
 	"ichor.maesh.dev/statefile"
 )
 
 // store writes the decided state if it differs from the one that was read. Its audit events are
 // part of the same write, so a crash keeps both or neither.
-func (sw *stateWriter) store(ctx context.Context, state *statefile.State, plan Plan) error {
+func (sw *stateWriter) store(ctx context.Context, state *statefile.State, plan core.Plan) error {
 	if core.SameState(state, plan.Next) {
 		return nil
 	}
@@ -79,7 +80,7 @@ func (sw *stateWriter) storeRestoreStep(ctx context.Context, change func(*statef
 }
 
 // beginOperation records that an operation starts, so that it cannot run twice.
-func (sw *stateWriter) beginOperation(ctx context.Context, b Beginning) error {
+func (sw *stateWriter) beginOperation(ctx context.Context, b core.Beginning) error {
 	return sw.secrets.writableState().Begin(ctx, b.Name, b.Digest, b.Nonce)
 }
 
@@ -93,4 +94,4 @@ func (sw *stateWriter) flushAudit(ctx context.Context) {
 
 // lend returns the handle with which the gate stores intents, and the keeper stores backups. Both
 // write in the background, where they cannot use the writer.
-func (sw *stateWriter) lend() StateStore { return sw.secrets.writableState() }
+func (sw *stateWriter) lend() gate.StateStore { return sw.secrets.writableState() }

@@ -15,6 +15,7 @@ import (
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/connection"
 	"ichor.maesh.dev/talos/intent"
 )
 
@@ -234,7 +235,7 @@ func (r *Run) send(ctx context.Context, s Session, a *action) error {
 	case ActConfig:
 		config, problem := r.config(a.Machine)
 		if problem != "" || config.Digest != a.Facts["config"] {
-			return fmt.Errorf("the config of %s has changed: %w", a.Machine, talos.ErrNotSent)
+			return fmt.Errorf("the config of %s has changed: %w", a.Machine, connection.ErrNotSent)
 		}
 		return s.ApplyConfig(ctx, talos.ApplyRequest{Config: config.Bytes, Mode: talos.ApplyNoReboot})
 	case ActDowngrade:
@@ -254,12 +255,12 @@ func (r *Run) send(ctx context.Context, s Session, a *action) error {
 	case ActUpload:
 		file, err := os.Open(r.Prepared.Path)
 		if err != nil {
-			return fmt.Errorf("%w: %w", err, talos.ErrNotSent)
+			return fmt.Errorf("%w: %w", err, connection.ErrNotSent)
 		}
 		defer func() { _ = file.Close() }()
 		return s.UploadSnapshot(ctx, file)
 	}
-	return fmt.Errorf("unknown action %s: %w", a.Kind, talos.ErrNotSent)
+	return fmt.Errorf("unknown action %s: %w", a.Kind, connection.ErrNotSent)
 }
 
 // settleUnsent says in the marker of calls that this process did not make that they weren't sent. The next write of the marker keeps it.

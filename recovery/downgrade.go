@@ -15,6 +15,7 @@ import (
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/connection"
 )
 
 // A restore with Marker.Downgrade undoes a Kubernetes minor upgrade in two steps. The kubelets go
@@ -136,7 +137,7 @@ func (d *decision) downgrade(name string, components ...talos.Component) nextSte
 func (r *Run) sendDowngrade(ctx context.Context, s Session, a *action) error {
 	edited, err := talos.SetImages(r.seen[a.Machine].Active, a.Images)
 	if err != nil {
-		return fmt.Errorf("%w: %w", err, talos.ErrNotSent)
+		return fmt.Errorf("%w: %w", err, connection.ErrNotSent)
 	}
 	return s.ApplyConfig(ctx, talos.ApplyRequest{Config: edited.Bytes, Mode: talos.ApplyNoReboot})
 }

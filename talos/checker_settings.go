@@ -4,7 +4,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/siderolabs/talos/pkg/machinery/config"
 	"go.yaml.in/yaml/v4"
 
 	"ichor.maesh.dev/schema"
@@ -103,7 +102,7 @@ func (r *renderer) settings(rendered *Rendered) *Settings {
 		s.Endpoint = cluster.ClusterEndpoint().String()
 	}
 	if server := provider.K8sAPIServerConfig(); server != nil && r.machine.Spec.Role == schema.RoleControlPlane {
-		s.APIPort, s.VirtualIPs = server.APIPort(), VirtualIPs(provider)
+		s.APIPort, s.VirtualIPs = server.APIPort(), addressing.VirtualIPs(provider)
 		s.WrongSizes = wrongSizes(provider)
 	}
 	s.SelectsNodeIP = selectsNodeIP(provider)
@@ -151,6 +150,3 @@ func (r *renderer) warningPosition(warning string) schema.Position {
 	}
 	return positionOf(r.cluster.Source, "spec.patches")
 }
-
-// VirtualIPs returns the addresses that a config shares with the other control planes.
-func VirtualIPs(provider config.Provider) []string { return addressing.VirtualIPs(provider) }

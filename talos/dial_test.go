@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc/metadata"
 
+	"ichor.maesh.dev/talos/connection"
 	"ichor.maesh.dev/test/support/keptport"
 )
 
@@ -71,7 +72,7 @@ func TestACallWithoutADeadlineIsNotSent(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			err := call()
-			require.ErrorIs(t, err, ErrNotSent)
+			require.ErrorIs(t, err, connection.ErrNotSent)
 			require.ErrorContains(t, err, "without a deadline")
 			require.Equal(t, OutcomeRefused, Classify(err))
 		})
@@ -84,7 +85,7 @@ func TestACallThroughAnotherNodeIsNotSent(t *testing.T) {
 	session := dialed(t, n, RoleAdmin)
 	for _, key := range []string{"nodes", "node", "proxyfrom"} {
 		err := session.Bootstrap(metadata.AppendToOutgoingContext(soon(t), key, "10.0.0.12"))
-		require.ErrorIs(t, err, ErrNotSent)
+		require.ErrorIs(t, err, connection.ErrNotSent)
 		require.ErrorContains(t, err, key)
 	}
 	require.Empty(t, n.seen())

@@ -15,11 +15,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"ichor.maesh.dev/internal/secret/scrub"
-	"ichor.maesh.dev/talos/internal/connection"
+	"ichor.maesh.dev/talos/connection"
 )
-
-// ErrNotSent matches the error of a call that was rejected locally and never sent.
-var ErrNotSent = connection.ErrNotSent
 
 // ErrNoConnection marks a check that has failed because no new connection to the machine could be opened.
 var ErrNoConnection = errors.New("no new connection")
@@ -50,7 +47,7 @@ func (e *CallError) Is(target error) bool {
 	switch target {
 	case ErrImageNotFound:
 		return e.imageNotFound
-	case ErrNotSent:
+	case connection.ErrNotSent:
 		return e.NotSent
 	case context.DeadlineExceeded:
 		return e.Code == codes.DeadlineExceeded
@@ -66,7 +63,7 @@ func callError(scrubber *scrub.Scrubber, target Target, doing string, err error)
 	}
 	failure := &CallError{Machine: target.Name, Doing: doing, Code: status.Code(err)}
 	switch {
-	case errors.Is(err, ErrNotSent):
+	case errors.Is(err, connection.ErrNotSent):
 		failure.Code, failure.NotSent = codes.Unknown, true
 		failure.Message = sane(scrubber, err.Error())
 	case errors.Is(err, context.DeadlineExceeded), failure.Code == codes.DeadlineExceeded:

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"ichor.maesh.dev/internal/secret/scrub"
-	"ichor.maesh.dev/talos/internal/connection"
+	"ichor.maesh.dev/talos/connection"
 )
 
 func TestAConnectionThatBrokeIsSaidWithoutTheWordsOfItsLibrary(t *testing.T) {

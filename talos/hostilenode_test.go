@@ -19,7 +19,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"ichor.maesh.dev/internal/secret/scrub"
-	"ichor.maesh.dev/talos/internal/connection"
+	"ichor.maesh.dev/talos/connection"
 	"ichor.maesh.dev/test/support/tier"
 )
 

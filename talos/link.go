@@ -14,11 +14,10 @@ import (
 	"time"
 
 	cosiv1alpha1 "github.com/cosi-project/runtime/api/v1alpha1"
-
 	machineapi "github.com/siderolabs/talos/pkg/machinery/api/machine"
 	"google.golang.org/grpc"
 
-	"ichor.maesh.dev/talos/internal/connection"
+	"ichor.maesh.dev/talos/connection"
 )
 
 // certificateLife is how long a minted client certificate serves, and so how long a connection is kept.
@@ -49,10 +48,6 @@ func (c *Client) dialMaintenance(ctx context.Context, target Target, fingerprint
 		},
 	})
 }
-
-// Routed returns the outgoing metadata key in ctx that would make a node proxy the call to another
-// node, or "" if there is none.
-func Routed(ctx context.Context) string { return connection.Routed(ctx) }
 
 func (c *Client) connect(ctx context.Context, target Target, maintenance bool, config *tls.Config) (*Session, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.limits.dial)

@@ -5,6 +5,8 @@ import (
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"ichor.maesh.dev/talos/connection"
 )
 
 // Outcome classifies the response to a mutating call.
@@ -27,7 +29,7 @@ func Classify(err error) Outcome {
 	if err == nil {
 		return OutcomeOK
 	}
-	if errors.Is(err, ErrNotSent) {
+	if errors.Is(err, connection.ErrNotSent) {
 		return OutcomeRefused
 	}
 	switch status.Code(err) {

@@ -7,6 +7,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"ichor.maesh.dev/talos/connection"
 )
 
 func TestReadOnly_SendsOnlyReadsAndTryDryRuns(t *testing.T) {
@@ -33,7 +35,7 @@ func TestReadOnly_SendsOnlyReadsAndTryDryRuns(t *testing.T) {
 		"reboot":         session.Reboot(soon(t), RebootDefault),
 		"stream":         install,
 	} {
-		require.ErrorIs(t, err, ErrNotSent, name)
+		require.ErrorIs(t, err, connection.ErrNotSent, name)
 		require.ErrorContains(t, err, "read-only", name)
 	}
 }

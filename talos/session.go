@@ -7,12 +7,12 @@ import (
 	"sync/atomic"
 
 	cosiv1alpha1 "github.com/cosi-project/runtime/api/v1alpha1"
-	"google.golang.org/grpc"
-
 	machineapi "github.com/siderolabs/talos/pkg/machinery/api/machine"
+	"google.golang.org/grpc"
 
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/internal/text/printable"
+	"ichor.maesh.dev/talos/connection"
 )
 
 // Session is a single connection to one machine. It never reconnects: once the connection breaks,
@@ -89,11 +89,11 @@ type ResetRequest struct {
 
 func (r ResetRequest) check() error {
 	if len(r.Partitions) == 0 && !r.WholeDisk {
-		return fmt.Errorf("a reset without partitions would wipe the whole disk; specify STATE, EPHEMERAL or both: %w", ErrNotSent)
+		return fmt.Errorf("a reset without partitions would wipe the whole disk; specify STATE, EPHEMERAL or both: %w", connection.ErrNotSent)
 	}
 	for _, label := range r.Partitions {
 		if label != "STATE" && label != "EPHEMERAL" {
-			return fmt.Errorf("resetting partition %q is not allowed; specify STATE, EPHEMERAL or both: %w", label, ErrNotSent)
+			return fmt.Errorf("resetting partition %q is not allowed; specify STATE, EPHEMERAL or both: %w", label, connection.ErrNotSent)
 		}
 	}
 	return nil
@@ -110,7 +110,7 @@ const (
 
 func (m RebootMode) check() error {
 	if m != RebootDefault && m != RebootPowercycle {
-		return fmt.Errorf("mode %q is not allowed; use DEFAULT or POWERCYCLE: %w", m, ErrNotSent)
+		return fmt.Errorf("mode %q is not allowed; use DEFAULT or POWERCYCLE: %w", m, connection.ErrNotSent)
 	}
 	return nil
 }

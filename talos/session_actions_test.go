@@ -5,13 +5,14 @@ import (
 	"testing"
 	"time"
 
+	machineapi "github.com/siderolabs/talos/pkg/machinery/api/machine"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/emptypb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	machineapi "github.com/siderolabs/talos/pkg/machinery/api/machine"
+	"ichor.maesh.dev/talos/connection"
 )
 
 // The calls of signed operations, as the fake node takes them.
@@ -69,7 +70,7 @@ func TestAMachineInMaintenanceModeIsAskedForNothingOfASignedOperation(t *testing
 		"no deadline":    func() error { return dialed(t, configuredNode(t), RoleAdmin).Shutdown(context.Background(), false) },
 		"no deadline, 2": func() error { return dialed(t, configuredNode(t), RoleAdmin).Defragment(context.Background()) },
 	} {
-		require.ErrorIs(t, call(), ErrNotSent, name)
+		require.ErrorIs(t, call(), connection.ErrNotSent, name)
 	}
 	require.Nil(t, n.lastShutdown)
 }

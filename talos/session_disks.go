@@ -11,6 +11,8 @@ import (
 	storageapi "github.com/siderolabs/talos/pkg/machinery/api/storage"
 	"github.com/siderolabs/talos/pkg/machinery/resources/block"
 	"google.golang.org/grpc/codes"
+
+	"ichor.maesh.dev/talos/connection"
 )
 
 // BlockDevice is a disk or a partition, and what Talos has found on it.
@@ -135,7 +137,7 @@ func (s *Session) layout(id string, discovered []*block.DiscoveredVolume, users 
 func (s *Session) WipeDevices(ctx context.Context, devices []DeviceWipe) error {
 	const doing = "wiping disks"
 	if len(devices) == 0 {
-		return s.failed(doing, fmt.Errorf("no device is named: %w", ErrNotSent))
+		return s.failed(doing, fmt.Errorf("no device is named: %w", connection.ErrNotSent))
 	}
 	request := &storageapi.BlockDeviceWipeRequest{}
 	for _, device := range devices {

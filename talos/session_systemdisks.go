@@ -10,6 +10,8 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/config"
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 	"github.com/siderolabs/talos/pkg/machinery/resources/block"
+
+	"ichor.maesh.dev/talos/connection"
 )
 
 // erasedDisks returns the disks that Talos erases in a reset without partitions: its own, and each
@@ -41,10 +43,10 @@ func (s *Session) erasedDisks(ctx context.Context) ([]string, error) {
 func (s *Session) requireOneErasedDisk(ctx context.Context) error {
 	paths, err := s.erasedDisks(ctx)
 	if err != nil {
-		return fmt.Errorf("cannot read which disks would be erased: %w: %w", err, ErrNotSent)
+		return fmt.Errorf("cannot read which disks would be erased: %w: %w", err, connection.ErrNotSent)
 	}
 	if len(paths) != 1 {
-		return fmt.Errorf("it would erase %d disks (%s) instead of the system disk alone: %w", len(paths), strings.Join(paths, ", "), ErrNotSent)
+		return fmt.Errorf("it would erase %d disks (%s) instead of the system disk alone: %w", len(paths), strings.Join(paths, ", "), connection.ErrNotSent)
 	}
 	return nil
 }

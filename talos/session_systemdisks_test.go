@@ -5,6 +5,8 @@ import (
 
 	"github.com/siderolabs/talos/pkg/machinery/resources/block"
 	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/talos/connection"
 )
 
 func TestReset_WholeDiskSparesOtherDisks(t *testing.T) {
@@ -19,7 +21,7 @@ func TestReset_WholeDiskSparesOtherDisks(t *testing.T) {
 
 		err := dialed(t, n, RoleAdmin).Reset(soon(t), ResetRequest{Partitions: []string{"STATE"}, WholeDisk: true})
 		if n.lastReset == nil {
-			require.ErrorIs(t, err, ErrNotSent)
+			require.ErrorIs(t, err, connection.ErrNotSent)
 			return false
 		}
 		require.NoError(t, err)

@@ -8,17 +8,17 @@ import (
 	"testing"
 	"time"
 
+	"github.com/siderolabs/talos/pkg/machinery/api/common"
+	machineapi "github.com/siderolabs/talos/pkg/machinery/api/machine"
+	"github.com/siderolabs/talos/pkg/machinery/resources/block"
 	"github.com/stretchr/testify/require"
 	rpcstatus "google.golang.org/genproto/googleapis/rpc/status"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/siderolabs/talos/pkg/machinery/api/common"
-	machineapi "github.com/siderolabs/talos/pkg/machinery/api/machine"
-	"github.com/siderolabs/talos/pkg/machinery/resources/block"
-
 	"ichor.maesh.dev/internal/helper/fact"
+	"ichor.maesh.dev/talos/connection"
 )
 
 func TestASessionReadsTheMachine(t *testing.T) {
@@ -54,9 +54,9 @@ func TestAConfigIsNeverSentInAModeThatReboots(t *testing.T) {
 	session := dialed(t, n, RoleAdmin)
 	for _, mode := range []ApplyMode{"", "AUTO", "REBOOT", "0"} {
 		err := session.ApplyConfig(soon(t), ApplyRequest{Config: []byte("x"), Mode: mode})
-		require.ErrorIs(t, err, ErrNotSent)
+		require.ErrorIs(t, err, connection.ErrNotSent)
 	}
-	require.ErrorIs(t, session.ApplyConfig(soon(t), ApplyRequest{Mode: ApplyTry}), ErrNotSent)
+	require.ErrorIs(t, session.ApplyConfig(soon(t), ApplyRequest{Mode: ApplyTry}), connection.ErrNotSent)
 	require.Empty(t, n.seen())
 
 	var got []*machineapi.ApplyConfigurationRequest
@@ -100,7 +100,7 @@ func TestMaintenanceTakesAFirstConfigAndNothingElse(t *testing.T) {
 			return session.ApplyConfig(soon(t), ApplyRequest{Config: []byte("x"), Mode: ApplyStaged})
 		},
 	} {
-		t.Run(name, func(t *testing.T) { require.ErrorIs(t, call(), ErrNotSent) })
+		t.Run(name, func(t *testing.T) { require.ErrorIs(t, call(), connection.ErrNotSent) })
 	}
 	require.Empty(t, n.seen())
 	data, err := session.EtcdData(soon(t))
@@ -117,7 +117,7 @@ func TestAResetNamesWhatItWipes(t *testing.T) {
 	n := configuredNode(t)
 	session := dialed(t, n, RoleAdmin)
 	for _, partitions := range [][]string{nil, {}, {""}, {"EPHEMERAL", "META"}, {"BOOT"}, {"u-data"}} {
-		require.ErrorIs(t, session.Reset(soon(t), ResetRequest{Partitions: partitions, Reboot: true}), ErrNotSent)
+		require.ErrorIs(t, session.Reset(soon(t), ResetRequest{Partitions: partitions, Reboot: true}), connection.ErrNotSent)
 	}
 	require.Nil(t, n.lastReset)
 	require.NoError(t, session.Reset(soon(t), ResetRequest{Partitions: []string{"STATE", "EPHEMERAL"}, Reboot: true}))
@@ -130,12 +130,12 @@ func TestAResetNamesWhatItWipes(t *testing.T) {
 	}
 	require.Empty(t, n.lastReset.GetUserDisksToWipe())
 
-	require.ErrorIs(t, session.Reboot(soon(t), ""), ErrNotSent)
-	require.ErrorIs(t, session.Reboot(soon(t), "FORCE"), ErrNotSent)
+	require.ErrorIs(t, session.Reboot(soon(t), ""), connection.ErrNotSent)
+	require.ErrorIs(t, session.Reboot(soon(t), "FORCE"), connection.ErrNotSent)
 	require.Nil(t, n.lastReboot)
 	require.NoError(t, session.Reboot(soon(t), RebootDefault))
 	require.Equal(t, machineapi.RebootRequest_DEFAULT, n.lastReboot.GetMode())
-	require.ErrorIs(t, session.RemoveMember(soon(t), 0), ErrNotSent)
+	require.ErrorIs(t, session.RemoveMember(soon(t), 0), connection.ErrNotSent)
 	require.NoError(t, session.RemoveMember(soon(t), 0xabc))
 	require.EqualValues(t, 0xabc, n.removed)
 }

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/emptypb"
 
+	"ichor.maesh.dev/talos/connection"
 	"ichor.maesh.dev/talos/machineconfig/talosrelease"
 )
 
@@ -40,13 +41,13 @@ func (s *Session) ApplyConfig(ctx context.Context, request ApplyRequest) error {
 			message.TryModeTimeout = durationpb.New(request.TryFor)
 		}
 	default:
-		return s.failed(doing, fmt.Errorf("mode %q is not allowed; use NO_REBOOT, STAGED or TRY: %w", request.Mode, ErrNotSent))
+		return s.failed(doing, fmt.Errorf("mode %q is not allowed; use NO_REBOOT, STAGED or TRY: %w", request.Mode, connection.ErrNotSent))
 	}
 	if s.maintenance && request.Mode != ApplyNoReboot {
-		return s.failed(doing, fmt.Errorf("cannot stage or try a config in maintenance mode: %w", ErrNotSent))
+		return s.failed(doing, fmt.Errorf("cannot stage or try a config in maintenance mode: %w", connection.ErrNotSent))
 	}
 	if len(request.Config) == 0 {
-		return s.failed(doing, fmt.Errorf("the config is empty: %w", ErrNotSent))
+		return s.failed(doing, fmt.Errorf("the config is empty: %w", connection.ErrNotSent))
 	}
 	return s.sendConfig(ctx, doing, message)
 }
@@ -57,7 +58,7 @@ func (s *Session) sendConfig(ctx context.Context, doing string, message *machine
 	if s.maintenance {
 		version, err := s.version(ctx)
 		if err != nil {
-			return s.failed(doing, fmt.Errorf("cannot read its version: %w: %w", err, ErrNotSent))
+			return s.failed(doing, fmt.Errorf("cannot read its version: %w: %w", err, connection.ErrNotSent))
 		}
 		if legacy = !talosrelease.AtLeast(version, "v1.13"); legacy {
 			message.Mode = machineapi.ApplyConfigurationRequest_AUTO
@@ -94,7 +95,7 @@ func (s *Session) DryRun(ctx context.Context, request ApplyRequest) error {
 	case ApplyTry:
 		message.Mode = machineapi.ApplyConfigurationRequest_TRY
 	default:
-		return s.failed(doing, fmt.Errorf("mode %q is not allowed for a dry run; use TRY or STAGED: %w", request.Mode, ErrNotSent))
+		return s.failed(doing, fmt.Errorf("mode %q is not allowed for a dry run; use TRY or STAGED: %w", request.Mode, connection.ErrNotSent))
 	}
 	if err := s.configuredOnly(); err != nil {
 		return s.failed(doing, err)
@@ -112,7 +113,7 @@ func (s *Session) Bootstrap(ctx context.Context) error {
 func (s *Session) RemoveMember(ctx context.Context, id uint64) error {
 	doing := fmt.Sprintf("removing etcd member %016x", id)
 	if id == 0 {
-		return s.failed(doing, fmt.Errorf("the member ID is zero: %w", ErrNotSent))
+		return s.failed(doing, fmt.Errorf("the member ID is zero: %w", connection.ErrNotSent))
 	}
 	return command(ctx, s, doing, s.machine.EtcdRemoveMemberByID, &machineapi.EtcdRemoveMemberByIDRequest{MemberId: id})
 }
@@ -138,7 +139,7 @@ func (s *Session) Reset(ctx context.Context, request ResetRequest) error {
 	if slices.Contains(labels, "EPHEMERAL") {
 		dedicated, err := s.dedicatedVolumes(ctx)
 		if err != nil {
-			return s.failed(doing, fmt.Errorf("cannot read which volumes have dedicated partitions: %w: %w", err, ErrNotSent))
+			return s.failed(doing, fmt.Errorf("cannot read which volumes have dedicated partitions: %w: %w", err, connection.ErrNotSent))
 		}
 		labels = append(dedicated, labels...) // ETCD is first, because Talos stops at the first failure.
 		if request.ForEtcd && slices.Contains(dedicated, constants.EtcdDataVolumeID) {
@@ -194,7 +195,7 @@ func (s *Session) ForfeitLeadership(ctx context.Context) error {
 
 func (s *Session) configuredOnly() error {
 	if s.maintenance {
-		return fmt.Errorf("the machine is in maintenance mode: %w", ErrNotSent)
+		return fmt.Errorf("the machine is in maintenance mode: %w", connection.ErrNotSent)
 	}
 	return nil
 }

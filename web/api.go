@@ -6,6 +6,7 @@ import (
 	"net/http"
 
 	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 )
 
 // apiStatus is /api/v1/status: what `ichor status -o json` prints.
@@ -41,7 +42,7 @@ func (s *Server) apiMachine(w http.ResponseWriter, r *http.Request) {
 }
 
 // named is the cluster that a path names; where there is none, that is answered.
-func (s *Server) named(w http.ResponseWriter, r *http.Request) *reconcile.ClusterStatus {
+func (s *Server) named(w http.ResponseWriter, r *http.Request) *status.ClusterStatus {
 	_, _, status := s.read(r.Context())
 	cluster := find(status, r.PathValue("cluster"))
 	if cluster == nil {
@@ -63,7 +64,7 @@ func (s *Server) reported() (*sources, *reconcile.Report) {
 // answer writes JSON, without any secret in its values.
 func (s *Server) answer(w http.ResponseWriter, r *http.Request, part any) {
 	var text bytes.Buffer
-	if err := reconcile.WriteJSON(&text, part); err != nil {
+	if err := status.WriteJSON(&text, part); err != nil {
 		s.config.Log.Error("cannot encode the status", "error", err)
 		refuse(w, r, http.StatusInternalServerError, "internal error; see the agent's log")
 		return

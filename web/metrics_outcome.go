@@ -2,7 +2,7 @@ package web
 
 import (
 	"ichor.maesh.dev/problem/reason"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -17,8 +17,8 @@ var (
 	machineHealthyMetric = desc("machine_healthy", "1 if the components of a managed or observed machine are ready, whether or not it matches Git.", "cluster", "machine")
 )
 
-func collectOutcomes(out output, c reconcile.ClusterStatus) {
-	for _, verdict := range []reconcile.VerdictStatus{reconcile.VerdictOK, reconcile.VerdictPending, reconcile.VerdictFault} {
+func collectOutcomes(out output, c status.ClusterStatus) {
+	for _, verdict := range []status.VerdictStatus{status.VerdictOK, status.VerdictPending, status.VerdictFault} {
 		out.truth(verdictMetric, c.Verdict.Status == verdict, c.Name, string(verdict))
 	}
 	for _, status := range []string{reason.HealthHealthy, reason.HealthDegraded, reason.HealthProgressing, reason.HealthSuspended, reason.HealthUnknown} {

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"strings"
 
+	"ichor.maesh.dev/internal/network/oidcconfig"
 	"ichor.maesh.dev/web/internal/login"
 	"ichor.maesh.dev/web/ui"
 )
@@ -55,7 +56,7 @@ func (s *Server) newLogin() (*login.Login, error) {
 
 // isLoginPath reports whether a path is needed to sign in or out.
 func isLoginPath(path string) bool {
-	return path == login.PathLogin || path == login.PathCallback || path == login.PathLogout || ui.IsAsset(path)
+	return path == login.PathLogin || path == oidcconfig.CallbackPath || path == login.PathLogout || ui.IsAsset(path)
 }
 
 // challenge answers a request without valid credentials. With OIDC, a browser goes to the provider

@@ -17,6 +17,7 @@ import (
 
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/file/boundedfile"
+	"ichor.maesh.dev/internal/network/oidcconfig"
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile"
@@ -264,7 +265,7 @@ func (s *Server) routes() http.Handler {
 		signIn := http.NewServeMux()
 		s.access.login.Register(signIn)
 		limited := inTurns(signIn)
-		for _, path := range []string{login.PathLogin, login.PathCallback, login.PathLogout} {
+		for _, path := range []string{login.PathLogin, oidcconfig.CallbackPath, login.PathLogout} {
 			mux.Handle(path, limited)
 		}
 	}

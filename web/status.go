@@ -9,6 +9,7 @@ import (
 
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 )
 
 // AgentStatus is the response of /api/v1/agent. Its JSON form is stable.
@@ -97,16 +98,16 @@ func (s *Server) agentStatus(from *sources, report *reconcile.Report) AgentStatu
 
 // read gives the report and the status of all clusters: what `ichor status` shows, and beside it why this agent can't work for
 // one. Where the store can't be read, what the agent knows is shown.
-func (s *Server) read(ctx context.Context) (*sources, *reconcile.Report, *reconcile.Status) {
+func (s *Server) read(ctx context.Context) (*sources, *reconcile.Report, *status.Status) {
 	return s.readCluster(ctx, "")
 }
 
 // readCluster is read, but may leave out all clusters except the named one.
-func (s *Server) readCluster(ctx context.Context, name string) (*sources, *reconcile.Report, *reconcile.Status) {
-	status := &reconcile.Status{Clusters: []reconcile.ClusterStatus{}}
+func (s *Server) readCluster(ctx context.Context, name string) (*sources, *reconcile.Report, *status.Status) {
+	current := &status.Status{Clusters: []status.ClusterStatus{}}
 	from := s.sources.Load()
 	if from == nil {
-		return nil, nil, status
+		return nil, nil, current
 	}
 	report := from.agent.Report()
 	working := map[string]bool{}
@@ -121,19 +122,19 @@ func (s *Server) readCluster(ctx context.Context, name string) (*sources, *recon
 	others := from.stored.get(ctx, standing, working)
 	for _, c := range report.Clusters {
 		if name == "" || name == c.Name {
-			status.Clusters = append(status.Clusters, clusterStatus(c, others[c.Name], s.config.Clock.Now()))
+			current.Clusters = append(current.Clusters, clusterStatus(c, others[c.Name], s.config.Clock.Now()))
 		}
 		delete(others, c.Name)
 	}
 	for _, other := range others {
-		status.Clusters = append(status.Clusters, *other)
+		current.Clusters = append(current.Clusters, *other)
 	}
-	slices.SortFunc(status.Clusters, func(a, b reconcile.ClusterStatus) int { return strings.Compare(a.Name, b.Name) })
-	return from, &report, status
+	slices.SortFunc(current.Clusters, func(a, b status.ClusterStatus) int { return strings.Compare(a.Name, b.Name) })
+	return from, &report, current
 }
 
 // clusterStatus is a cluster's status from what the agent says of it and, where it doesn't work for it, what the store holds.
-func clusterStatus(c reconcile.ClusterReport, stored *reconcile.ClusterStatus, now time.Time) reconcile.ClusterStatus {
+func clusterStatus(c reconcile.ClusterReport, stored *status.ClusterStatus, now time.Time) status.ClusterStatus {
 	one := c.Status(now)
 	switch {
 	case !c.Blocked && c.State != nil:
@@ -148,11 +149,11 @@ func clusterStatus(c reconcile.ClusterReport, stored *reconcile.ClusterStatus, n
 	case c.State != nil:
 		one.Seal = "checked at the last read"
 	}
-	one.Lease = reconcile.LeaseStatus{Holder: c.Lease.Holder, Token: c.Lease.Token}
+	one.Lease = status.LeaseStatus{Holder: c.Lease.Holder, Token: c.Lease.Token}
 	return one
 }
 
 // find gives the cluster of a name, or nil.
-func find(status *reconcile.Status, name string) *reconcile.ClusterStatus {
-	return xslices.Find(status.Clusters, func(c reconcile.ClusterStatus) bool { return c.Name == name })
+func find(current *status.Status, name string) *status.ClusterStatus {
+	return xslices.Find(current.Clusters, func(c status.ClusterStatus) bool { return c.Name == name })
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/test/support/storetest"
 )
@@ -38,11 +39,11 @@ func (b *bench) put(r reconcile.ClusterReport) *statefile.State {
 // command is what `ichor status -o json` prints.
 func (b *bench) command(clusters ...string) string {
 	b.t.Helper()
-	status, err := reconcile.StatusReader{Store: b.store, Now: b.clock.Now,
+	current, err := status.StatusReader{Store: b.store, Now: b.clock.Now,
 		Sealer: func(string) (*statefile.Sealer, error) { return sealer(b.t), nil }}.Read(b.t.Context(), clusters)
 	require.NoError(b.t, err)
 	var text bytes.Buffer
-	require.NoError(b.t, reconcile.WriteJSON(&text, status))
+	require.NoError(b.t, status.WriteJSON(&text, current))
 	return text.String()
 }
 
@@ -77,12 +78,12 @@ func TestTheAPIIsWhatTheCommandPrints(t *testing.T) {
 	require.Equal(t, "application/json", answer.Header().Get("Content-Type"))
 	require.Equal(t, b.command("prod"), answer.Body.String())
 
-	var whole reconcile.Status
+	var whole status.Status
 	require.NoError(t, json.Unmarshal(answer.Body.Bytes(), &whole))
-	var one reconcile.ClusterStatus
+	var one status.ClusterStatus
 	require.NoError(t, json.Unmarshal(b.get("/api/v1/clusters/prod").Body.Bytes(), &one))
 	require.Equal(t, whole.Clusters[0], one)
-	var machine reconcile.MachineStatus
+	var machine status.MachineStatus
 	require.NoError(t, json.Unmarshal(b.get("/api/v1/clusters/prod/machines/w-1").Body.Bytes(), &machine))
 	require.Equal(t, "Unreachable", machine.Reason)
 }
@@ -108,7 +109,7 @@ func TestWhyAnAgentCanNotWorkForAClusterStandsInTheStatus(t *testing.T) {
 	blocked := reconcile.ClusterReport{Name: "prod", Blocked: true,
 		Ready: statefile.Condition{Reason: "WrongIdentity", Message: "the secrets bundle of prod can't be opened"}}
 	b.agent.report = working(blocked)
-	var one reconcile.ClusterStatus
+	var one status.ClusterStatus
 	require.NoError(t, json.Unmarshal(b.get("/api/v1/clusters/prod").Body.Bytes(), &one))
 	require.False(t, one.Ready)
 	require.Equal(t, "WrongIdentity", one.Reason)
@@ -122,7 +123,7 @@ func TestAClusterThatOnlyTheStateKnowsIsShown(t *testing.T) {
 	b.put(old)
 	require.Equal(t, http.StatusOK, b.get("/api/v1/clusters/old").Code)
 	require.Equal(t, http.StatusOK, b.get("/clusters/old").Code)
-	var status reconcile.Status
+	var status status.Status
 	require.NoError(t, json.Unmarshal(b.get("/api/v1/status").Body.Bytes(), &status))
 	require.Equal(t, "old", status.Clusters[0].Name)
 	require.Equal(t, "prod", status.Clusters[1].Name)
@@ -139,7 +140,7 @@ func TestAStateThatNoAgentWroteTakesTheAgentNotDown(t *testing.T) {
 			require.NoError(t, err)
 			_, err = b.store.Put(t.Context(), "mallory/state.json", data, statefile.IfAbsent())
 			require.NoError(t, err)
-			var status reconcile.Status
+			var status status.Status
 			require.NoError(t, json.Unmarshal(b.get("/api/v1/status").Body.Bytes(), &status))
 			require.Len(t, status.Clusters, 2)
 			require.Equal(t, "StateUnavailable", status.Clusters[0].Verdict.Reason)

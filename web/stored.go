@@ -12,7 +12,7 @@ import (
 	"k8s.io/utils/clock"
 
 	"ichor.maesh.dev/internal/helper/xslices"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -52,12 +52,12 @@ type stored struct {
 
 type storedStatus struct {
 	read   time.Time
-	status *reconcile.ClusterStatus // nil: it could not be read
+	status *status.ClusterStatus // nil: it could not be read
 	err    error
 }
 
 // at returns the status with the time in the cache added to its age.
-func (s storedStatus) at(now time.Time) *reconcile.ClusterStatus {
+func (s storedStatus) at(now time.Time) *status.ClusterStatus {
 	status, freshness := *s.status, *s.status.Freshness
 	if freshness.ConfirmedAt != "" {
 		freshness.AgeSeconds += int64(now.Sub(s.read) / time.Second)
@@ -75,7 +75,7 @@ var errNoSealer = errors.New("this agent does not manage the cluster")
 
 // get gives the status of each cluster of others and of every one that the store holds beside those that the agent works for, as far as they
 // can be read.
-func (s *stored) get(ctx context.Context, others []string, working map[string]bool) map[string]*reconcile.ClusterStatus {
+func (s *stored) get(ctx context.Context, others []string, working map[string]bool) map[string]*status.ClusterStatus {
 	if reading, began := s.begin(others, working); reading != nil {
 		// Pages take turns, so their waits for one reading must not add up.
 		timer := time.NewTimer(s.limit - time.Since(began))
@@ -88,14 +88,14 @@ func (s *stored) get(ctx context.Context, others []string, working map[string]bo
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	found := map[string]*reconcile.ClusterStatus{}
+	found := map[string]*status.ClusterStatus{}
 	for name, one := range s.known {
 		switch {
 		case working[name]:
 		case one.status != nil:
 			found[name] = one.at(s.clock.Now())
 		case one.err != nil && !slices.Contains(others, name): // The agent has its own status of those.
-			found[name] = new(reconcile.Unreadable(name, one.err))
+			found[name] = new(status.Unreadable(name, one.err))
 		}
 	}
 	return found
@@ -130,7 +130,7 @@ func (s *stored) read(others []string, working map[string]bool, list bool) {
 	defer cancel()
 	s.readAll(ctx, others)
 	if list {
-		names, err := reconcile.StatusReader{Store: s.store, Now: s.clock.Now}.Clusters(ctx)
+		names, err := status.StatusReader{Store: s.store, Now: s.clock.Now}.Clusters(ctx)
 		s.mu.Lock()
 		if err == nil {
 			s.names = names
@@ -152,7 +152,7 @@ func (s *stored) readAll(ctx context.Context, names []string) {
 	s.mu.Lock()
 	old := s.old(names)
 	s.mu.Unlock()
-	reader := reconcile.StatusReader{Store: s.store, Now: s.clock.Now, Shards: &reconcile.ShardCache{},
+	reader := status.StatusReader{Store: s.store, Now: s.clock.Now, Shards: &status.ShardCache{},
 		Sealer: func(string) (*statefile.Sealer, error) { return nil, errNoSealer }}
 	var group errgroup.Group
 	group.SetLimit(readAtOnce)
@@ -172,7 +172,7 @@ func (s *stored) readAll(ctx context.Context, names []string) {
 }
 
 // readOne reads one cluster. It returns nil and no error if the cluster has no state.
-func (s *stored) readOne(ctx context.Context, reader reconcile.StatusReader, name string) (one *reconcile.ClusterStatus, err error) {
+func (s *stored) readOne(ctx context.Context, reader status.StatusReader, name string) (one *status.ClusterStatus, err error) {
 	defer func() {
 		if value := recover(); value != nil {
 			s.failed(value)

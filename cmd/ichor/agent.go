@@ -17,8 +17,11 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/setting"
 	"ichor.maesh.dev/cmd/ichor/internal/screen"
 	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/secret/scrub"
+	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -168,21 +171,21 @@ func (f *agentFlags) check() ([]netip.Prefix, error) {
 		return nil, err
 	}
 	if f.git.URL == "" {
-		return nil, cannot(errors.New("no repository specified"), "set --repo URL")
+		return nil, failure.New(errors.New("no repository specified"), "set --repo URL")
 	}
 	if f.shards < 1 || f.shards > statefile.MaxShards {
-		return nil, cannot(fmt.Errorf("--shards %d is out of range", f.shards), fmt.Sprintf("use a number from 1 to %d", statefile.MaxShards))
+		return nil, failure.New(fmt.Errorf("--shards %d is out of range", f.shards), fmt.Sprintf("use a number from 1 to %d", statefile.MaxShards))
 	}
 	return networks, f.checkServedShards()
 }
 
 func (f *agentFlags) checkServedShards() error {
 	if f.once && len(f.served) > 0 {
-		return usageError(errors.New("--shard cannot be used with --once"), "omit --shard; --once reconciles every cluster")
+		return failure.New(errors.New("--shard cannot be used with --once"), "omit --shard; --once reconciles every cluster")
 	}
 	for _, shard := range f.served {
 		if shard < 0 || shard >= f.shards {
-			return usageError(fmt.Errorf("--shard %d is out of range", shard), fmt.Sprintf("use 0 to %d, or correct --shards", f.shards-1))
+			return failure.New(fmt.Errorf("--shard %d is out of range", shard), fmt.Sprintf("use 0 to %d, or correct --shards", f.shards-1))
 		}
 	}
 	return nil
@@ -192,7 +195,7 @@ func (f *agentFlags) checkServedShards() error {
 func (f *agentFlags) recoverFlags() string {
 	checkout := "CHECKOUT"
 	if f.checkout != nil {
-		checkout = quoted(f.checkout.Dir)
+		checkout = remedy.Quote(f.checkout.Dir)
 	}
 	text := "--fleet " + checkout + f.state.typed() + typedBackupRoot(f.backupRoot)
 	if f.timeScale != 1 {
@@ -204,27 +207,27 @@ func (f *agentFlags) recoverFlags() string {
 func (a *app) agentOnce(ctx context.Context, agent *reconcile.Agent) error {
 	report, err := agent.Once(ctx)
 	if err != nil {
-		return cannot(err, "")
+		return failure.New(err, "")
 	}
 	if len(report.Clusters) == 0 && report.Git != "" {
-		return answerNo(errors.New(report.Git), "see docs/security.md#signed-commits for how to sign commits")
+		return failure.Refuse(errors.New(report.Git), "see docs/security.md#signed-commits for how to sign commits")
 	}
 	if len(report.Clusters) == 0 {
-		return answerNo(errors.New("the repository contains no TalosCluster"), "create one with 'ichor init'")
+		return failure.Refuse(errors.New("the repository contains no TalosCluster"), "create one with 'ichor init'")
 	}
-	status := reconcile.Status{}
+	current := status.Status{}
 	for _, c := range report.Clusters {
 		fmt.Fprintln(a.out, a.clean(fmt.Sprintf("%s: %s: %s", c.Name, c.Ready.Reason, c.Ready.Message)))
 		one := c.Status(a.clock.Now())
-		status.Clusters = append(status.Clusters, one)
+		current.Clusters = append(current.Clusters, one)
 		for _, line := range one.Findings() {
 			fmt.Fprintln(a.err, a.clean(line))
 		}
 	}
-	if status.Verdict() == reconcile.VerdictOK {
+	if current.Verdict() == status.VerdictOK {
 		return nil
 	}
-	return answerNo(errors.New("the fleet does not match the repository"), "see the messages above, or run 'ichor status'")
+	return failure.Refuse(errors.New("the fleet does not match the repository"), "see the messages above, or run 'ichor status'")
 }
 
 // logger writes the agent's log to standard error, scrubbed.

@@ -19,6 +19,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/userconfig"
 	"ichor.maesh.dev/internal/file/fileloader"
 	"ichor.maesh.dev/internal/file/userfile"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/reconcile"
 )
@@ -76,11 +77,11 @@ func (f *reportFlags) add(flags *pflag.FlagSet) {
 func (f *reportFlags) readHeartbeatURL(scrubber *scrub.Scrubber) (string, error) {
 	const hint = "write the monitor's URL to a file, because it is a secret"
 	if userconfig.HasURL(f.heartbeatFile) {
-		return "", usageError(errors.New("--heartbeat-url-file takes a file, not a URL"), hint)
+		return "", failure.New(errors.New("--heartbeat-url-file takes a file, not a URL"), hint)
 	}
 	text, err := readAtMost(f.heartbeatFile, maxTokenFile)
 	if err != nil {
-		return "", cannot(fmt.Errorf("--heartbeat-url-file: %w", err), hint)
+		return "", failure.New(fmt.Errorf("--heartbeat-url-file: %w", err), hint)
 	}
 	lines, err := userfile.Tokens(text)
 	if words := strings.Fields(strings.Join(lines, " ")); err == nil && len(words) == 1 {
@@ -89,7 +90,7 @@ func (f *reportFlags) readHeartbeatURL(scrubber *scrub.Scrubber) (string, error)
 			return words[0], nil
 		}
 	}
-	return "", cannot(fmt.Errorf("--heartbeat-url-file: %s must contain one HTTP or HTTPS URL and nothing else", f.heartbeatFile), hint)
+	return "", failure.New(fmt.Errorf("--heartbeat-url-file: %s must contain one HTTP or HTTPS URL and nothing else", f.heartbeatFile), hint)
 }
 
 // maxExternalURL keeps a message with a link within the limits of chat services.
@@ -106,7 +107,7 @@ func (f *agentFlags) externalURL() (string, error) {
 	case f.report.externalURL == "":
 		return "", nil
 	}
-	return "", usageError(fmt.Errorf("--external-url must be an HTTP or HTTPS URL of at most %d characters, without credentials or a query", maxExternalURL),
+	return "", failure.New(fmt.Errorf("--external-url must be an HTTP or HTTPS URL of at most %d characters, without credentials or a query", maxExternalURL),
 		"use a URL such as https://ichor.example.com")
 }
 
@@ -124,32 +125,32 @@ func (f *agentFlags) openForge(scrubber *scrub.Scrubber) (*forge.Client, error) 
 		return nil, nil
 	}
 	if flags.config.Kind == "" || flags.tokenFile == "" {
-		return nil, usageError(errors.New("commit statuses need --forge and --forge-token-file"), "set both, or no --forge flag")
+		return nil, failure.New(errors.New("commit statuses need --forge and --forge-token-file"), "set both, or no --forge flag")
 	}
 	token := func() (string, error) { return flags.readToken(scrubber) }
 	if _, err := token(); err != nil {
-		return nil, cannot(err, "")
+		return nil, failure.New(err, "")
 	}
 	config := flags.config
 	config.Remote, config.Branch, config.CAFile = f.git.URL, f.git.Branch, f.git.CAFile
 	client, err := forge.New(config, token, scrubber)
 	if err != nil {
-		return nil, cannot(err, "")
+		return nil, failure.New(err, "")
 	}
 	return client, nil
 }
 
 func (f *reportFlags) readReceivers(scrubber *scrub.Scrubber) ([]*notify.Receiver, error) {
 	if userconfig.HasURL(f.urlFile) {
-		return nil, usageError(errors.New("--notify-url-file takes a file, not a URL"), "write the URL to a file, because it is a secret")
+		return nil, failure.New(errors.New("--notify-url-file takes a file, not a URL"), "write the URL to a file, because it is a secret")
 	}
 	text, err := readAtMost(f.urlFile, maxTokenFile)
 	if err != nil {
-		return nil, cannot(fmt.Errorf("--notify-url-file: %w", err), notifyHint)
+		return nil, failure.New(fmt.Errorf("--notify-url-file: %w", err), notifyHint)
 	}
 	receivers, err := notify.Parse(string(text), scrubber)
 	if err != nil {
-		return nil, cannot(fmt.Errorf("--notify-url-file %s: %w", f.urlFile, err), notifyHint)
+		return nil, failure.New(fmt.Errorf("--notify-url-file %s: %w", f.urlFile, err), notifyHint)
 	}
 	return receivers, nil
 }

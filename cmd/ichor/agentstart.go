@@ -12,6 +12,7 @@ import (
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/setup"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/statefile"
@@ -41,7 +42,7 @@ func (s *agentStart) options(trusted []netip.Prefix) (reconcile.Options, error) 
 	}
 	config := reconcile.Config{
 		Validator: engine, PollInterval: f.interval, TrustedNetworks: trusted, RunExisting: f.existing, NodeName: f.node,
-		Timing: reconcile.DefaultTiming().Scaled(f.timeScale), RecoveryTiming: recovery.DefaultTiming().Scaled(f.timeScale), RecoverFlags: f.recoverFlags(),
+		Timing: core.DefaultTiming().Scaled(f.timeScale), RecoveryTiming: recovery.DefaultTiming().Scaled(f.timeScale), RecoverFlags: f.recoverFlags(),
 		Clock: s.app.clock, Scrubber: s.scrubber, WatchesCheckout: watched.Checkout(f.git.URL) != nil,
 	}
 	if f.signers.allowed != "" {

@@ -13,6 +13,7 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/setting"
 	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile"
@@ -67,7 +68,7 @@ func (f *webFlags) serve(ctx context.Context, clock clock.WithTicker, log *slog.
 		return p, nil
 	}
 	if err != nil {
-		return nil, cannot(scrubber.Error(err), "")
+		return nil, failure.New(scrubber.Error(err), "")
 	}
 	log.Info("serving the status page", "url", server.URL())
 	f.warn(server, log)

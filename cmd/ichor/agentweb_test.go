@@ -19,7 +19,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"k8s.io/utils/clock"
 
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/test/support/tier"
 )
 
@@ -143,7 +143,7 @@ func (b *webBench) get(path string) string {
 
 func (b *webBench) observed() string {
 	b.Helper()
-	var status reconcile.Status
+	var status status.Status
 	require.NoError(b, json.Unmarshal([]byte(b.get("api/v1/status")), &status))
 	if len(status.Clusters) == 0 {
 		return ""

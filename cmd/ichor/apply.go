@@ -9,6 +9,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/userconfig"
+	"ichor.maesh.dev/internal/helper/failure"
+	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -67,13 +69,13 @@ run refuses is a fault too.`,
 // prepareState selects the default state if none is set, and creates its directory.
 func (a *app) prepareState(state *stateFlags) error {
 	if state.url == "" && a.stateIsShared {
-		return cannot(errNotJoined, "save its settings, or pass --state")
+		return failure.New(errNotJoined, "save its settings, or pass --state")
 	}
 	if state.url == "" {
 		if state.url = userconfig.DefaultState(a.getenv); state.url == "" {
-			return cannot(errors.New("cannot find your home directory"), "set --state file:///PATH")
+			return failure.New(errors.New("cannot find your home directory"), "set --state file:///PATH")
 		}
-		printCommand(a.err, "Using the state %s. For other commands, run: ichor config set state %s", a.clean(state.url), a.clean(quoted(state.url)))
+		printCommand(a.err, "Using the state %s. For other commands, run: ichor config set state %s", a.clean(state.url), a.clean(remedy.Quote(state.url)))
 		if a.typed != nil {
 			a.typed["state"] = []string{state.url}
 		}

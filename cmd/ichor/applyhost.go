@@ -16,7 +16,9 @@ import (
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/plan"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -29,7 +31,7 @@ func (a *app) runner(f *applyFlags) *foreground.Runner {
 	return &foreground.Runner{
 		Console: a.console(), Host: applyHost{a, f}, Dir: f.fleet, Paths: f.agent.git.Paths,
 		Yes: f.yes, DryRun: f.dryRun, AllowRewind: f.agent.allowRewind, Existing: f.agent.existing,
-		Timeout: f.timeout, Timing: reconcile.DefaultTiming().Scaled(f.agent.timeScale),
+		Timeout: f.timeout, Timing: core.DefaultTiming().Scaled(f.agent.timeScale),
 		LogDir: userconfig.LogDir(a.getenv),
 	}
 }
@@ -46,7 +48,7 @@ func (h applyHost) WritePlan(report *plan.Report, out io.Writer) error {
 	return h.app.writePlan(report, out)
 }
 
-func (h applyHost) PrintStatus(c reconcile.ClusterStatus) { h.app.printOutcome(c) }
+func (h applyHost) PrintStatus(c status.ClusterStatus) { h.app.printOutcome(c) }
 
 func (h applyHost) NextCommand(line string) string { return h.app.nextCommand(line) }
 
@@ -54,12 +56,12 @@ func (h applyHost) OpenState(ctx context.Context, scrubber *scrub.Scrubber) (sta
 	return h.flags.agent.state.open(ctx, scrubber)
 }
 
-func (h applyHost) Status(ctx context.Context, cluster string) (reconcile.ClusterStatus, error) {
-	status, err := (&statusFlags{state: h.flags.agent.state, fleet: h.flags.fleet, paths: h.app.paths}).read(ctx, []string{cluster}, h.app.clock.Now)
+func (h applyHost) Status(ctx context.Context, cluster string) (status.ClusterStatus, error) {
+	current, err := (&statusFlags{state: h.flags.agent.state, fleet: h.flags.fleet, paths: h.app.paths}).read(ctx, []string{cluster}, h.app.clock.Now)
 	if err != nil {
-		return reconcile.ClusterStatus{}, err
+		return status.ClusterStatus{}, err
 	}
-	return status.Clusters[0], nil
+	return current.Clusters[0], nil
 }
 
 func (h applyHost) AwaitCommit(ctx context.Context, commit string, clusters []string) error {

@@ -22,6 +22,7 @@ import (
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/file/boundedfile"
 	"ichor.maesh.dev/internal/file/wholefile"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/network/nodeproxy"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/internal/text/plural"
@@ -64,7 +65,7 @@ config, or rebooted before it was installed. --all lists such machines, but you 
 
 func (a *app) runApprove(ctx context.Context, f *approveFlags, names []string) error {
 	if f.all == (len(names) > 0) {
-		return usageError(errors.New("specify either machine names or --all"), "see 'ichor approve --help'")
+		return failure.New(errors.New("specify either machine names or --all"), "see 'ichor approve --help'")
 	}
 	tree := worktree.Tree{Dir: f.fleet, Prompts: a.interactive}
 	if f.push {
@@ -80,10 +81,10 @@ func (a *app) runApprove(ctx context.Context, f *approveFlags, names []string) e
 	tree.Dir = repo.Dir
 	fleet, problems := repo.Load()
 	if len(problems) > 0 {
-		return cannot(fmt.Errorf("%s:%d: %s", problems[0].File, problems[0].Line, problems[0].Message), "run 'ichor validate' and correct the errors")
+		return failure.New(fmt.Errorf("%s:%d: %s", problems[0].File, problems[0].Line, problems[0].Message), "run 'ichor validate' and correct the errors")
 	}
 	if len(fleet.Clusters) == 0 {
-		return cannot(fmt.Errorf("no cluster found in %q", f.fleet), "run this in a checkout of the fleet repository, or set --fleet")
+		return failure.New(fmt.Errorf("no cluster found in %q", f.fleet), "run this in a checkout of the fleet repository, or set --fleet")
 	}
 	candidates, err := a.inspectMachines(ctx, fleet, f.cluster, names)
 	if err != nil {
@@ -91,7 +92,7 @@ func (a *app) runApprove(ctx context.Context, f *approveFlags, names []string) e
 	}
 	wiped := f.all && a.nameWipedMachines(ctx, fleet, f)
 	if len(candidates) == 0 && wiped {
-		return answerNo(errors.New("nothing was approved, because --all does not renew an approval"), "approve the machines by name")
+		return failure.Refuse(errors.New("nothing was approved, because --all does not renew an approval"), "approve the machines by name")
 	}
 	if len(candidates) == 0 {
 		fmt.Fprintln(a.out, "No unapproved machines; nothing was changed or pushed.")
@@ -129,7 +130,7 @@ func (a *app) runApprove(ctx context.Context, f *approveFlags, names []string) e
 		return nil
 	}
 	if err := tree.Commit(ctx, "Approve "+list, files); err != nil {
-		return cannot(err, "the files are edited; commit and push them")
+		return failure.New(err, "the files are edited; commit and push them")
 	}
 	if tree.IsLocal(ctx) {
 		fmt.Fprintln(a.out, committedLocally)
@@ -137,7 +138,7 @@ func (a *app) runApprove(ctx context.Context, f *approveFlags, names []string) e
 	}
 	branch, err := tree.Push(ctx)
 	if err != nil {
-		return cannot(err, "the approval is committed; resolve the error and run 'git push', or if the branch is protected, "+
+		return failure.New(err, "the approval is committed; resolve the error and run 'git push', or if the branch is protected, "+
 			"run 'git push origin HEAD:refs/heads/approve-"+approved[0]+"' and merge that branch")
 	}
 	fmt.Fprintf(a.out, "Pushed branch %s.\n", a.clean(branch))
@@ -152,11 +153,11 @@ func checkApprovalCommit(repo *change.Repository, rules *validate.Engine, edits 
 		files[edit.File] = edit.After
 	}
 	if err := repo.CheckCommit(rules, files); err != nil {
-		return answerNo(fmt.Errorf("nothing was approved, because --push commits only the machines' files, and %w", err),
+		return failure.Refuse(fmt.Errorf("nothing was approved, because --push commits only the machines' files, and %w", err),
 			"commit your other changes and run this command again, or omit --push")
 	}
 	if err := repo.CheckPush(rules, unpushed, files); err != nil {
-		return answerNo(fmt.Errorf("nothing was approved, because %w", err), "correct or revert that commit, and run this command again")
+		return failure.Refuse(fmt.Errorf("nothing was approved, because %w", err), "correct or revert that commit, and run this command again")
 	}
 	return nil
 }
@@ -207,10 +208,10 @@ func (a *app) confirmApproval(ctx context.Context, f *approveFlags, candidates [
 		name, want, _ := strings.Cut(given, "=")
 		n := slices.IndexFunc(candidates, func(c approval.Candidate) bool { return c.Machine.Metadata.Name == name })
 		if n < 0 {
-			return usageError(fmt.Errorf("--fingerprint %s names no selected machine", given), "use MACHINE=FINGERPRINT")
+			return failure.New(fmt.Errorf("--fingerprint %s names no selected machine", given), "use MACHINE=FINGERPRINT")
 		}
 		if got := candidates[n].Fingerprint; got != want {
-			return answerNo(fmt.Errorf("%s has fingerprint %s, not %s; nothing was approved", name, got, want), "check the machine's console and address")
+			return failure.Refuse(fmt.Errorf("%s has fingerprint %s, not %s; nothing was approved", name, got, want), "check the machine's console and address")
 		}
 		verified[n] = true
 	}
@@ -218,11 +219,11 @@ func (a *app) confirmApproval(ctx context.Context, f *approveFlags, candidates [
 		return nil
 	}
 	if !a.interactive {
-		return cannot(errors.New("cannot confirm without a terminal; nothing was approved"), "pass --fingerprint for each machine, or --yes")
+		return failure.New(errors.New("cannot confirm without a terminal; nothing was approved"), "pass --fingerprint for each machine, or --yes")
 	}
 	fmt.Fprintf(a.err, "Compare each fingerprint with the machine's console. Approve %s? [y/N] ", plural.Of(len(candidates), "machine", "machines"))
 	if !a.answeredYes(ctx) {
-		return answerNo(errors.New("nothing was approved"), "")
+		return failure.Refuse(errors.New("nothing was approved"), "")
 	}
 	return nil
 }
@@ -231,7 +232,7 @@ func (a *app) confirmApproval(ctx context.Context, f *approveFlags, candidates [
 func applyEdits(dir string, edits []approval.Edit) (files []string, err error) {
 	for _, edit := range edits {
 		if data, err := boundedfile.Read(filepath.Join(dir, edit.File)); err != nil || !bytes.Equal(data, edit.Before) {
-			return nil, cannot(fmt.Errorf("%s has changed; nothing was approved", edit.File), "run the command again")
+			return nil, failure.New(fmt.Errorf("%s has changed; nothing was approved", edit.File), "run the command again")
 		}
 	}
 	for _, edit := range edits {
@@ -241,7 +242,7 @@ func applyEdits(dir string, edits []approval.Edit) (files []string, err error) {
 			err = wholefile.Save(name, edit.After, info.Mode().Perm(), true)
 		}
 		if err != nil {
-			return nil, cannot(err, "'git diff' shows which machines were approved")
+			return nil, failure.New(err, "'git diff' shows which machines were approved")
 		}
 		files = append(files, edit.File)
 	}

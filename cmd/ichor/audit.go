@@ -10,9 +10,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/internal/text/plural"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -83,11 +84,11 @@ func (a *app) verifyAudits(ctx context.Context, f *auditFlags, clusters []string
 	defer store.Close()
 	if len(clusters) == 0 {
 		if clusters, err = statefile.Clusters(ctx, store); err != nil {
-			return cannot(scrubber.Error(err), "")
+			return failure.New(scrubber.Error(err), "")
 		}
 	}
 	if len(clusters) == 0 {
-		return answerNo(errors.New("the state contains no cluster"), "specify a cluster name to verify its remaining audit log")
+		return failure.Refuse(errors.New("the state contains no cluster"), "specify a cluster name to verify its remaining audit log")
 	}
 	answer := auditAnswer{Clusters: []clusterAudit{}}
 	problems := 0
@@ -95,7 +96,7 @@ func (a *app) verifyAudits(ctx context.Context, f *auditFlags, clusters []string
 	for _, name := range clusters {
 		one, err := f.verify(ctx, store, name, sealers, a.auditReader(f))
 		if err != nil {
-			return cannot(scrubber.Error(fmt.Errorf("%s: %w", name, err)), "")
+			return failure.New(scrubber.Error(fmt.Errorf("%s: %w", name, err)), "")
 		}
 		problems += len(one.Problems)
 		answer.Clusters = append(answer.Clusters, *one)
@@ -104,7 +105,7 @@ func (a *app) verifyAudits(ctx context.Context, f *auditFlags, clusters []string
 		}
 	}
 	if f.output == "json" {
-		if err := reconcile.WriteJSON(a.out, answer); err != nil {
+		if err := status.WriteJSON(a.out, answer); err != nil {
 			return err
 		}
 	}

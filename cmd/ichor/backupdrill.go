@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/internal/helper/failure"
 )
 
 // backupDrillFlags are the command line of backup drill.
@@ -59,7 +60,7 @@ func (a *app) drillBackup(cmd *cobra.Command, f *backupDrillFlags, args []string
 	}
 	spool, err := backup.OpenSpool(dir)
 	if err != nil {
-		return cannot(err, "set --spool to another directory")
+		return failure.New(err, "set --spool to another directory")
 	}
 	snapshot, err := f.open(a, cmd, args)
 	if err != nil {
@@ -77,17 +78,17 @@ func (a *app) drillBackup(cmd *cobra.Command, f *backupDrillFlags, args []string
 		answer.Recorded = unrecorded == nil
 	}
 	if err := a.printDrill(f.output, answer); err != nil {
-		return cannot(err, "")
+		return failure.New(err, "")
 	}
 	switch {
 	case !result.Passed:
-		err = answerNo(fmt.Errorf("restore test of %s failed: %s", snapshot.Name, result.Problem), "try another snapshot from 'ichor backup list'")
+		err = failure.Refuse(fmt.Errorf("restore test of %s failed: %s", snapshot.Name, result.Problem), "try another snapshot from 'ichor backup list'")
 		if unrecorded != nil {
-			err = answerNo(fmt.Errorf("restore test of %s failed: %s; cannot record the result in the index: %w", snapshot.Name, result.Problem, unrecorded), "")
+			err = failure.Refuse(fmt.Errorf("restore test of %s failed: %s; cannot record the result in the index: %w", snapshot.Name, result.Problem, unrecorded), "")
 		}
 		return f.source.Fail(err)
 	case unrecorded != nil:
-		return f.source.Fail(cannot(fmt.Errorf("restore test of %s passed, but cannot record the result in the index: %w", snapshot.Name, unrecorded),
+		return f.source.Fail(failure.New(fmt.Errorf("restore test of %s passed, but cannot record the result in the index: %w", snapshot.Name, unrecorded),
 			"use --no-record with read-only credentials"))
 	}
 	files, err := f.source.CheckFiles(cmd.Context(), snapshot.Destination)

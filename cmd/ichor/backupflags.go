@@ -13,6 +13,8 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/localpath"
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/snapshots"
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/userconfig"
+	"ichor.maesh.dev/internal/helper/failure"
+	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/setup"
 )
 
@@ -43,7 +45,7 @@ func typedBackupRoot(root string) string {
 	if root == "" {
 		return ""
 	}
-	return " --backup-root " + quoted(root)
+	return " --backup-root " + remedy.Quote(root)
 }
 
 func (f *backupFlags) add(cmd *cobra.Command) {
@@ -95,18 +97,18 @@ func (f *backupFlags) check(cmd *cobra.Command) error {
 	changed := cmd.Flags().Changed
 	for _, name := range []string{"s3-endpoint", "s3-region", "s3-ca", "s3-addressing"} {
 		if changed(name) && f.From == "" {
-			return usageError(fmt.Errorf("--%s requires --from; otherwise the TalosEtcdBackup sets it", name), "add --from s3://bucket/prefix")
+			return failure.New(fmt.Errorf("--%s requires --from; otherwise the TalosEtcdBackup sets it", name), "add --from s3://bucket/prefix")
 		}
 	}
 	switch {
 	case f.From != "" && f.BundleFile == "" && f.Cluster == "" && !changed("fleet"):
-		return usageError(errors.New("--from requires the cluster's secrets bundle to decrypt snapshots"), "set --bundle FILE, or set --fleet to a "+
+		return failure.New(errors.New("--from requires the cluster's secrets bundle to decrypt snapshots"), "set --bundle FILE, or set --fleet to a "+
 			"checkout that contains it")
 	case f.File != "" && f.From != "":
-		return usageError(errors.New("--file and --from are mutually exclusive"), "use --file for a local snapshot or "+
+		return failure.New(errors.New("--file and --from are mutually exclusive"), "use --file for a local snapshot or "+
 			"--from for a bucket or directory")
 	case f.Backup != "" && (f.From != "" || f.File != ""):
-		return usageError(errors.New("--backup cannot be used with --from or --file"), "use only one of them")
+		return failure.New(errors.New("--backup cannot be used with --from or --file"), "use only one of them")
 	}
 	return nil
 }
@@ -118,7 +120,7 @@ func spoolDir(given string) (string, error) {
 	}
 	cache, err := setup.CacheDir("")
 	if err != nil {
-		return "", cannot(errors.New("cannot find a cache directory"), "set --spool DIR")
+		return "", failure.New(errors.New("cannot find a cache directory"), "set --spool DIR")
 	}
 	return filepath.Join(cache, "spool"), nil
 }

@@ -13,6 +13,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/localpath"
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/secretfile"
 	"ichor.maesh.dev/internal/file/diskspace"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/text/bytesize"
 )
 
@@ -49,7 +50,7 @@ restore'. It contains the cluster's Secrets.`,
 
 func (a *app) getBackup(cmd *cobra.Command, f *backupGetFlags, args []string) error {
 	if f.File != "" && !f.decrypt {
-		return usageError(errors.New("--file requires --decrypt"), "add --decrypt")
+		return failure.New(errors.New("--file requires --decrypt"), "add --decrypt")
 	}
 	if err := refuseExisting(f.out); err != nil {
 		return err
@@ -103,7 +104,7 @@ func (a *app) getBackup(cmd *cobra.Command, f *backupGetFlags, args []string) er
 
 func refuseExisting(file string) error {
 	if localpath.Exists(file) {
-		return answerNo(fmt.Errorf("%s already exists", file), "move it away, or use --out to write another file")
+		return failure.Refuse(fmt.Errorf("%s already exists", file), "move it away, or use --out to write another file")
 	}
 	return nil
 }
@@ -112,10 +113,10 @@ func refuseExisting(file string) error {
 func needRoom(folder string, size int64) error {
 	free, err := diskspace.Free(folder)
 	if err != nil {
-		return cannot(err, "set --out to a file in an existing directory")
+		return failure.New(err, "set --out to a file in an existing directory")
 	}
 	if free < size {
-		return cannot(fmt.Errorf("the snapshot needs %s, but %s has only %s free", bytesize.Text(size), folder, bytesize.Text(free)), "free some space, or set --out to "+
+		return failure.New(fmt.Errorf("the snapshot needs %s, but %s has only %s free", bytesize.Text(size), folder, bytesize.Text(free)), "free some space, or set --out to "+
 			"another location")
 	}
 	return nil

@@ -11,10 +11,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/text/bytesize"
 	"ichor.maesh.dev/internal/text/duration"
 	"ichor.maesh.dev/internal/text/plural"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 )
 
 func (a *app) backupListCommand() *cobra.Command {
@@ -94,12 +95,12 @@ func (a *app) listBackups(cmd *cobra.Command, f *backupFlags, output string) err
 		answer.Index = "missing"
 	}
 	if output == "json" {
-		err = reconcile.WriteJSON(a.out, answer)
+		err = status.WriteJSON(a.out, answer)
 	} else if len(answer.Snapshots) > 0 {
 		err = a.printBackups(answer)
 	}
 	if err != nil {
-		return cannot(err, "")
+		return failure.New(err, "")
 	}
 	return f.source.Fail(problemOf(answer, contents))
 }
@@ -124,9 +125,9 @@ func problemOf(answer backupList, contents backup.Contents) error {
 	}
 	switch {
 	case len(problems) > 0:
-		return answerNo(errors.New(strings.Join(problems, "; ")), "see docs/backups.md")
+		return failure.Refuse(errors.New(strings.Join(problems, "; ")), "see docs/backups.md")
 	case len(answer.Snapshots) == 0:
-		return answerNo(fmt.Errorf("%s contains no snapshots", backup.DisplayLocation(answer.Location)), "check the bucket and prefix, or the "+
+		return failure.Refuse(fmt.Errorf("%s contains no snapshots", backup.DisplayLocation(answer.Location)), "check the bucket and prefix, or the "+
 			"directory; it usually ends in the cluster's name")
 	}
 	return nil

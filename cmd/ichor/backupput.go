@@ -12,6 +12,7 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/snapshots"
+	"ichor.maesh.dev/internal/helper/failure"
 )
 
 const customEncryptionHelp = "accept a file whose Secrets the bundle cannot decrypt, if a patch sets other encryption keys"
@@ -34,13 +35,13 @@ func (a *app) snapshotFile(f snapshotFileFlags, spool string) (*snapshots.File, 
 	if f.takenAt != "" {
 		var err error
 		if at, err = time.Parse(time.RFC3339, f.takenAt); err != nil {
-			return nil, usageError(fmt.Errorf("invalid --taken-at %q", f.takenAt), hint)
+			return nil, failure.New(fmt.Errorf("invalid --taken-at %q", f.takenAt), hint)
 		}
 	} else if !named {
-		return nil, usageError(fmt.Errorf("cannot tell when %s was taken", f.path), hint)
+		return nil, failure.New(fmt.Errorf("cannot tell when %s was taken", f.path), hint)
 	}
 	if now := a.clock.Now(); at.After(now) {
-		return nil, usageError(fmt.Errorf("%s is in the future; it is now %s", at.UTC().Format(time.RFC3339), now.UTC().Format(time.RFC3339)),
+		return nil, failure.New(fmt.Errorf("%s is in the future; it is now %s", at.UTC().Format(time.RFC3339), now.UTC().Format(time.RFC3339)),
 			"correct --taken-at, including its time zone")
 	}
 	spool, err := spoolDir(spool)

@@ -22,6 +22,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/operate/preflight"
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/file/fileurl"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/operation"
@@ -76,7 +77,7 @@ It writes a probe object to each bucket and does not change any machine. Exits 1
 
 func (a *app) runCheck(ctx context.Context, f *checkFlags) error {
 	if f.timeout <= 0 {
-		return usageError(errors.New("--timeout must be positive"), "use a duration such as 30s")
+		return failure.New(errors.New("--timeout must be positive"), "use a duration such as 30s")
 	}
 	env, err := a.checkEnvironment(f)
 	if err != nil {
@@ -186,7 +187,7 @@ func refuseInFleet(repo string, files ...string) error {
 			continue
 		}
 		if remote, _ := checkout.RemoteURL(""); remote == repo || filepath.Clean(checkout.Dir) == cmp.Or(fileurl.Native.Parse(repo), repo) {
-			return cannot(fmt.Errorf("%s is inside the fleet repository", file), "move it out of the checkout")
+			return failure.New(fmt.Errorf("%s is inside the fleet repository", file), "move it out of the checkout")
 		}
 	}
 	return nil

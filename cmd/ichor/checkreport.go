@@ -6,6 +6,7 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/agent/notify"
 	"ichor.maesh.dev/cmd/ichor/internal/operate/preflight"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/problem/notice"
 )
@@ -35,7 +36,7 @@ func (f *checkFlags) checkReporting(ctx context.Context, scrubber *scrub.Scrubbe
 	}
 	if f.agent.report.urlFile == "" {
 		if f.notifyTest {
-			report("notify", "", cannot(errors.New("no receiver is configured"), "set --notify-url-file"))
+			report("notify", "", failure.New(errors.New("no receiver is configured"), "set --notify-url-file"))
 		}
 		return
 	}
@@ -51,7 +52,7 @@ func (f *checkFlags) checkReporting(ctx context.Context, scrubber *scrub.Scrubbe
 		}
 		err := limited(func(ctx context.Context) error { return r.Send(ctx, test) })
 		if err != nil {
-			err = cannot(errors.New(r.Name+": "+err.Error()), "check the receiver and its URL")
+			err = failure.New(errors.New(r.Name+": "+err.Error()), "check the receiver and its URL")
 		}
 		report("notify", r.Name+": sent a test message", err)
 	}

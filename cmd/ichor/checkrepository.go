@@ -15,6 +15,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/userconfig"
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/watched"
 	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/internal/helper/failure"
 )
 
 // forgetOtherAgent resets the saved agent settings if their repository is not that of this checkout.
@@ -57,7 +58,7 @@ type ownRepository struct {
 func (r *ownRepository) revision(ctx context.Context) (*gitsource.Revision, error) {
 	checkout, err := gitsource.OpenCheckout(r.dir)
 	if err != nil || r.dir == "" {
-		return nil, cannot(errors.New("this directory is no checkout of a fleet, and no repository is set"),
+		return nil, failure.New(errors.New("this directory is no checkout of a fleet, and no repository is set"),
 			"run this in the fleet's checkout, or pass the agent's --repo")
 	}
 	if _, err := checkout.RemoteURL(""); err != nil {
@@ -69,14 +70,14 @@ func (r *ownRepository) revision(ctx context.Context) (*gitsource.Revision, erro
 		r.branch, err = r.remote.DefaultBranch(ctx)
 	}
 	if err != nil {
-		return nil, cannot(err, fix)
+		return nil, failure.New(err, fix)
 	}
 	tip, err := r.remote.Tip(ctx, r.branch)
 	if err != nil {
-		return nil, cannot(err, fix)
+		return nil, failure.New(err, fix)
 	}
 	if tip == nil {
-		return nil, cannot(fmt.Errorf("%s has no branch %s", r.remote.Shown(), r.branch), "push the branch, or pass --branch")
+		return nil, failure.New(fmt.Errorf("%s has no branch %s", r.remote.Shown(), r.branch), "push the branch, or pass --branch")
 	}
 	return tip, nil
 }

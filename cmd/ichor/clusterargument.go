@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/change"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/schema"
 )
 
@@ -125,5 +126,5 @@ func requireCluster(c *change.Change, name string) error {
 	if name == "" || slices.ContainsFunc(c.Proposal.Problems, hidesIt) || slices.ContainsFunc(fleets, func(f *schema.Fleet) bool { return f.Cluster(name) != nil }) {
 		return nil
 	}
-	return cannot(fmt.Errorf("there is no directory or TalosCluster %s", name), "check the name, and run the command in the fleet's repository")
+	return failure.New(fmt.Errorf("there is no directory or TalosCluster %s", name), "check the name, and run the command in the fleet's repository")
 }

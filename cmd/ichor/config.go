@@ -11,6 +11,7 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/userconfig"
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/watched"
+	"ichor.maesh.dev/internal/helper/failure"
 )
 
 func (a *app) configCommand() *cobra.Command {
@@ -58,7 +59,7 @@ func parseSettings(args []string) (map[string][]string, error) {
 	for n, arg := range args {
 		key, value, found := strings.Cut(arg, "=")
 		if !found {
-			return nil, usageError(fmt.Errorf("argument %d is not of the form KEY=VALUE", n+1), "see 'ichor config set --help'")
+			return nil, failure.New(fmt.Errorf("argument %d is not of the form KEY=VALUE", n+1), "see 'ichor config set --help'")
 		}
 		settings[key] = append(settings[key], value)
 	}

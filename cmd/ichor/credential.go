@@ -14,9 +14,11 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/secretfile"
 	"ichor.maesh.dev/cmd/ichor/internal/screen"
 	"ichor.maesh.dev/internal/file/wholefile"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/network/nodeproxy"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/bundles"
@@ -26,12 +28,12 @@ import (
 func (a *app) openCluster(cmd *cobra.Command, folder, name string, files []string, nextCA bool, authority talos.Authority) (*schema.Fleet, *schema.TalosCluster, *talos.Bundle, error) {
 	identities, err := sealed.LoadIdentities(files...)
 	if err != nil {
-		return nil, nil, nil, cannot(err, "")
+		return nil, nil, nil, failure.New(err, "")
 	}
 	fleet, _ := loadTree(folder, a.paths...)
 	cluster := fleet.Cluster(name)
 	if cluster == nil {
-		return nil, nil, nil, cannot(fmt.Errorf("%s contains no valid TalosCluster %s", folder, a.clean(name)), "set --fleet to a checkout, or run "+
+		return nil, nil, nil, failure.New(fmt.Errorf("%s contains no valid TalosCluster %s", folder, a.clean(name)), "set --fleet to a checkout, or run "+
 			"'ichor validate' to find errors")
 	}
 	if err := access.CheckProxy(cmd.Context(), fleet); err != nil {
@@ -39,16 +41,16 @@ func (a *app) openCluster(cmd *cobra.Command, folder, name string, files []strin
 	}
 	bundle, err := decryptBundle(fleet, cluster, identities)
 	if err != nil {
-		return nil, nil, nil, cannot(err, "")
+		return nil, nil, nil, failure.New(err, "")
 	}
 	if id := schema.ClusterID(bundle.ClusterID()); id != cluster.Spec.ID {
-		return nil, nil, nil, answerNo(fmt.Errorf("the secrets bundle belongs to cluster %s, but %s has spec.id: %s", id, cluster.Source.File, a.clean(cluster.Spec.ID)),
+		return nil, nil, nil, failure.Refuse(fmt.Errorf("the secrets bundle belongs to cluster %s, but %s has spec.id: %s", id, cluster.Source.File, a.clean(cluster.Spec.ID)),
 			"restore this cluster's bundle from the Git history, or correct spec.id if the cluster never ran")
 	}
 	bundle, nextErr := bundles.WithNext(bundle, fleet, cluster, identities)
 	switch rotating := bundle.Rotation().Authority == authority; {
 	case nextCA && !rotating:
-		return nil, nil, nil, answerNo(cmp.Or(nextErr, fmt.Errorf("%s has no next %s CA", a.clean(name), authority.Title())), "omit --next-ca")
+		return nil, nil, nil, failure.Refuse(cmp.Or(nextErr, fmt.Errorf("%s has no next %s CA", a.clean(name), authority.Title())), "omit --next-ca")
 	case nextCA:
 		bundle = bundle.At(talos.CAIssue)
 	case rotating && !cmd.Flags().Changed("next-ca"):
@@ -69,7 +71,7 @@ func (a *app) bundleInUse(ctx context.Context, machines []*schema.TalosMachine, 
 	}
 	rotation := declared.Rotation()
 	ca := rotation.Authority.Title()
-	stage, shown := bundles.ShownStage(rotation, reconcile.Observe(ctx, client, targets, reconcile.DefaultTiming()))
+	stage, shown := bundles.ShownStage(rotation, reconcile.Observe(ctx, client, targets, core.DefaultTiming()))
 	switch {
 	case !shown:
 		fmt.Fprintf(a.err, "warning: no control plane reports which %s CA is in use, so this uses the current one; if the rotation has completed, add --next-ca\n", ca)
@@ -110,7 +112,7 @@ func (a *app) keyNeedsFile(out, what string) error {
 		if what == "kubeconfig" {
 			alternative = ", or --merge"
 		}
-		return usageError(fmt.Errorf("refusing to print a %s to a terminal, because it contains a private key", what), "set --out FILE"+alternative)
+		return failure.New(fmt.Errorf("refusing to print a %s to a terminal, because it contains a private key", what), "set --out FILE"+alternative)
 	}
 	return nil
 }
@@ -130,13 +132,13 @@ func (a *app) writeCredential(c credential) error {
 	}
 	old, err := readAtMost(c.out, maxSecretFile) // a pipe would be waited for
 	if err == nil && !c.replaces(old, c.cluster) {
-		return answerNo(fmt.Errorf("%s already exists and is not a %s for %s only", c.out, c.what, a.clean(c.cluster)), "write to another file, "+c.merge)
+		return failure.Refuse(fmt.Errorf("%s already exists and is not a %s for %s only", c.out, c.what, a.clean(c.cluster)), "write to another file, "+c.merge)
 	}
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
-		return cannot(fmt.Errorf("cannot read %s: %w", c.out, err), "write to another file")
+		return failure.New(fmt.Errorf("cannot read %s: %w", c.out, err), "write to another file")
 	}
 	if err := c.save(err == nil); err != nil {
-		return cannot(fmt.Errorf("writing %s: %w", c.out, err), "")
+		return failure.New(fmt.Errorf("writing %s: %w", c.out, err), "")
 	}
 	if c.life == 0 {
 		fmt.Fprintf(a.err, "Wrote %s, which holds no key and does not expire\n", a.clean(c.out))

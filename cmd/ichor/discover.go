@@ -16,10 +16,11 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/author/discovery"
 	"ichor.maesh.dev/cmd/ichor/internal/author/scaffold"
 	"ichor.maesh.dev/internal/helper/fact"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/text/bytesize"
 	"ichor.maesh.dev/internal/text/plural"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )
@@ -91,18 +92,18 @@ Addresses that time out are retried once, unless that would take over three minu
 func (a *app) runDiscover(ctx context.Context, f *discoverFlags, args []string) error {
 	switch {
 	case f.role != "" && f.role != string(schema.RoleControlPlane) && f.role != string(schema.RoleWorker):
-		return usageError(fmt.Errorf("unknown --role %s", f.role), "use controlplane or worker")
+		return failure.New(fmt.Errorf("unknown --role %s", f.role), "use controlplane or worker")
 	case f.parallel < 1 || f.parallel > 1024:
-		return usageError(fmt.Errorf("--parallel %d is out of range", f.parallel), "use a number from 1 to 1024")
+		return failure.New(fmt.Errorf("--parallel %d is out of range", f.parallel), "use a number from 1 to 1024")
 	case f.timeout <= 0:
-		return usageError(fmt.Errorf("--timeout %s must be positive", f.timeout), "use a duration such as 2s")
+		return failure.New(fmt.Errorf("--timeout %s must be positive", f.timeout), "use a duration such as 2s")
 	}
 	if err := f.takeNames(args); err != nil {
 		return err
 	}
 	list, err := addresses.Expand(args)
 	if err != nil {
-		return usageError(err, "")
+		return failure.New(err, "")
 	}
 	found, err := a.askAll(ctx, f, list)
 	if err != nil {
@@ -112,7 +113,7 @@ func (a *app) runDiscover(ctx context.Context, f *discoverFlags, args []string) 
 		return err
 	}
 	if len(found) == 0 {
-		return answerNo(fmt.Errorf("no machine in maintenance mode found at %s", plural.Of(len(list), "address", "addresses")),
+		return failure.Refuse(fmt.Errorf("no machine in maintenance mode found at %s", plural.Of(len(list), "address", "addresses")),
 			"boot the machines from a Talos image, check that port 50000 is reachable, or increase --timeout")
 	}
 	return nil
@@ -125,7 +126,7 @@ func (f *discoverFlags) takeNames(args []string) error {
 		if name, address, named := strings.Cut(arg, "="); named {
 			list, err := addresses.Expand([]string{address})
 			if err != nil || len(list) != 1 || name == "" {
-				return usageError(fmt.Errorf("%q does not name one machine", arg), "use NAME=ADDRESS, as in w-2=10.0.0.22")
+				return failure.New(fmt.Errorf("%q does not name one machine", arg), "use NAME=ADDRESS, as in w-2=10.0.0.22")
 			}
 			f.names[list[0].Text], args[n] = name, address
 		}
@@ -207,7 +208,7 @@ func (a *app) printDiscovered(f *discoverFlags, found []discoveredMachine) error
 		if found == nil {
 			found = []discoveredMachine{}
 		}
-		return reconcile.WriteJSON(a.out, found)
+		return status.WriteJSON(a.out, found)
 	}
 	fleet, _ := loadTree(a.fleet.Dir, a.paths...) // 'ichor validate' reports the problems.
 	if !f.clusterGiven && len(fleet.Clusters) == 1 {
@@ -225,13 +226,13 @@ func (a *app) printDiscovered(f *discoverFlags, found []discoveredMachine) error
 		document.InstallImage = approval.OwnImage(fleet, document, m.seen)
 		text, err := document.YAML()
 		if err != nil {
-			return cannot(err, "")
+			return failure.New(err, "")
 		}
 		if i > 0 {
 			fmt.Fprintln(a.out, "---")
 		}
 		if _, err := a.data().Write(text); err != nil {
-			return cannot(fmt.Errorf("printing: %w", err), "")
+			return failure.New(fmt.Errorf("printing: %w", err), "")
 		}
 	}
 	return nil

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/text/plural"
 )
 
@@ -33,7 +34,7 @@ func flagsFromEnvironment(cmd *cobra.Command, getenv func(string) string) error 
 			return
 		}
 		if err := cmd.Flags().Set(flag.Name, value); err != nil {
-			failed = cannot(fmt.Errorf("%s: %w", environmentName(flag.Name), err), "correct or unset the variable")
+			failed = failure.New(fmt.Errorf("%s: %w", environmentName(flag.Name), err), "correct or unset the variable")
 		}
 	})
 	return failed
@@ -54,7 +55,7 @@ func outputApart(cmd *cobra.Command, flag *pflag.Flag, value string) (bool, erro
 		return flag.Annotations[onlyWithNote] != nil && !given(onlyWithNote) || given(notWithNote), nil
 	}
 	if all := allForms(cmd.Root()); !slices.Contains(all, value) {
-		return false, usageError(fmt.Errorf("%s: unknown output format %s", environmentName(flag.Name), value), "use "+plural.Join(all, "or")+", or unset the variable")
+		return false, failure.New(fmt.Errorf("%s: unknown output format %s", environmentName(flag.Name), value), "use "+plural.Join(all, "or")+", or unset the variable")
 	}
 	return true, nil
 }

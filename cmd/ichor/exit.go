@@ -10,7 +10,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/operate/foreground"
 	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/problem/diag"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -34,15 +34,6 @@ func (e *exitError) Unwrap() error { return e.err }
 
 // errNo ends a command with "the answer is no" after it has printed its answer itself.
 var errNo = &exitError{code: exitNo}
-
-// answerNo says that the command ran and the answer is no, for the reason in err.
-func answerNo(err error, hint string) error { return failure.Refuse(err, hint) }
-
-// cannot says that the command could not run.
-func cannot(err error, hint string) error { return failure.New(err, hint) }
-
-// usageError is a command line that makes no sense.
-func usageError(err error, hint string) error { return cannot(err, hint) }
 
 // asExit returns the exit code and hint for an error.
 func asExit(err error) *exitError {
@@ -99,17 +90,17 @@ func (a *app) fail(err error) int {
 }
 
 // exitCodes has the code of each verdict.
-var exitCodes = map[reconcile.VerdictStatus]int{reconcile.VerdictOK: exitOK, reconcile.VerdictPending: exitWaiting, reconcile.VerdictFault: exitNo}
+var exitCodes = map[status.VerdictStatus]int{status.VerdictOK: exitOK, status.VerdictPending: exitWaiting, status.VerdictFault: exitNo}
 
 // exitFor ends a command that has printed its verdict.
-func exitFor(verdict reconcile.VerdictStatus) error {
-	if verdict == reconcile.VerdictOK {
+func exitFor(verdict status.VerdictStatus) error {
+	if verdict == status.VerdictOK {
 		return nil
 	}
 	return exitWith(verdict, nil, "")
 }
 
 // exitWith ends a command with the code of a verdict other than ok, for the reason in err.
-func exitWith(verdict reconcile.VerdictStatus, err error, hint string) error {
+func exitWith(verdict status.VerdictStatus, err error, hint string) error {
 	return &exitError{code: exitCodes[verdict], err: err, hint: hint}
 }

@@ -7,11 +7,13 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/internal/helper/failure"
 )
 
 func TestInterruption(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
-	err := cannot(fmt.Errorf("reading the state: %w", context.Canceled), "try again")
+	err := failure.New(fmt.Errorf("reading the state: %w", context.Canceled), "try again")
 	require.Same(t, err, interruption(ctx, err))
 	cancel()
 	require.Same(t, errNo, interruption(ctx, errNo))

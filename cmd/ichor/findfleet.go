@@ -19,6 +19,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/userconfig"
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/watched"
 	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/schema"
 )
 
@@ -172,7 +173,7 @@ func (a *app) noFleet(cmd *cobra.Command, args []string) error {
 		err = fmt.Errorf("this directory has no fleet, and the saved checkout %s does not exist", watched.SavedCheckout(config))
 	}
 	if a.inGitHook() {
-		return cannot(errors.New("the working directory of this Git hook has no fleet"), "name a directory that has the fleet's files")
+		return failure.New(errors.New("the working directory of this Git hook has no fleet"), "name a directory that has the fleet's files")
 	}
 	if takesPath(cmd) && namesCluster(cmd, args) {
 		err = fmt.Errorf("there is no directory or TalosCluster %s: %w", args[0], err)
@@ -184,7 +185,7 @@ func (a *app) noFleet(cmd *cobra.Command, args []string) error {
 	case cmd.Flags().Lookup("from") != nil:
 		name += " or both --bundle and --from"
 	}
-	return cannot(err, "run this in the fleet's checkout, "+name+", or run 'ichor config set checkout DIR'; 'ichor init' creates a fleet")
+	return failure.New(err, "run this in the fleet's checkout, "+name+", or run 'ichor config set checkout DIR'; 'ichor init' creates a fleet")
 }
 
 // takesTargets matches the usage of a command that names clusters, machines or a directory.

@@ -10,6 +10,7 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/setting"
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/userconfig"
+	"ichor.maesh.dev/internal/helper/failure"
 )
 
 // A flag takes its value from the command line, else from its variable, else from the config file.
@@ -131,7 +132,7 @@ func (a *app) flagsFromConfig(cmd *cobra.Command) error {
 	}
 	config, err := userconfig.Load(a.getenv)
 	if err != nil {
-		return cannot(err, "correct the config file, or set ICHOR_CONFIG=none")
+		return failure.New(err, "correct the config file, or set ICHOR_CONFIG=none")
 	}
 	// Another fleet must not inherit this one's state, credentials or signers.
 	for _, key := range []string{"state", "agent.repo"} {

@@ -5,7 +5,7 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/access"
 	"ichor.maesh.dev/cmd/ichor/internal/operate/foreground"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/statefile"
 )
@@ -29,7 +29,7 @@ func (r *runOpRun) look() runop.Look {
 	if r.f.follow.agent != "" {
 		return r.f.follow.askAgent(cluster.Name())
 	}
-	reader := reconcile.StatusReader{Store: r.store, ProtectedBranch: r.branchIsProtected, Sealer: func(string) (*statefile.Sealer, error) {
+	reader := status.StatusReader{Store: r.store, ProtectedBranch: r.branchIsProtected, Sealer: func(string) (*statefile.Sealer, error) {
 		return access.FleetSealer(r.workspace.Fleet, cluster.Object, r.f.state.identities)
 	}}
 	return foreground.LookInState(reader, cluster.Name(), r.scrubber.Error)

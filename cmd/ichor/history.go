@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"ichor.maesh.dev/internal/helper/xslices"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -55,16 +55,16 @@ were undone, newest first. --verbose adds the changed machines and settings. Tim
 				return err
 			}
 			f.paths = a.paths
-			status, err := f.read(cmd.Context(), args, a.clock.Now)
+			current, err := f.read(cmd.Context(), args, a.clock.Now)
 			if err != nil {
 				return err
 			}
-			rows := slices.DeleteFunc(historyRows(status), func(row historyRow) bool { return row.precedes(start) })
+			rows := slices.DeleteFunc(historyRows(current), func(row historyRow) bool { return row.precedes(start) })
 			if limit > 0 && (since == "" || cmd.Flags().Changed("limit")) {
 				rows = rows[:min(len(rows), limit)]
 			}
 			if f.output == "json" {
-				return reconcile.WriteJSON(a.out, map[string][]historyRow{"history": rows})
+				return status.WriteJSON(a.out, map[string][]historyRow{"history": rows})
 			}
 			return a.printHistory(rows)
 		},
@@ -84,7 +84,7 @@ func (row historyRow) precedes(start time.Time) bool {
 }
 
 // historyRows returns the rows of all clusters, the newest first.
-func historyRows(status *reconcile.Status) []historyRow {
+func historyRows(status *status.Status) []historyRow {
 	rows := []historyRow{}
 	for _, c := range status.Clusters {
 		own := slices.Concat(xslices.Map(c.History, rowOfEntry), xslices.Map(c.Reverts, rowOfEntry), xslices.Map(c.Operations, rowOfOperation))
@@ -118,7 +118,7 @@ func rowOfEntry(e statefile.HistoryEntry) historyRow {
 	return row
 }
 
-func rowOfOperation(op reconcile.OperationStatus) historyRow {
+func rowOfOperation(op status.OperationStatus) historyRow {
 	parse := func(text string) time.Time {
 		at, _ := time.Parse(time.RFC3339, text) // An empty text is the zero time.
 		return at

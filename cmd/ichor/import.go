@@ -12,7 +12,9 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/author/importer"
 	"ichor.maesh.dev/cmd/ichor/internal/author/importer/talhelper"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/text/plural"
+	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/talos"
 )
 
@@ -56,7 +58,7 @@ talosconfig, cluster discovery and etcd. Each must be directly reachable.`,
 	flags.StringSliceVar(&options.Nodes, "nodes", nil, "addresses of all nodes to import (default: discover them)")
 	return a.importFrom(cmd, "", func(ctx context.Context, _ []string) (_ *importer.Source, err error) {
 		if file == "" {
-			return nil, usageError(errors.New("--talosconfig is required"), "talosctl keeps its own in ~/.talos/config")
+			return nil, failure.New(errors.New("--talosconfig is required"), "talosctl keeps its own in ~/.talos/config")
 		}
 		if options.Talosconfig, err = readTalosconfig(file); err != nil {
 			return nil, err
@@ -106,7 +108,7 @@ func (a *app) importFrom(cmd *cobra.Command, online string, read func(context.Co
 	f.addRepository(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if out == "" {
-			return usageError(errors.New("--out is required"), "name the directory of the fleet, as in --out fleet")
+			return failure.New(errors.New("--out is required"), "name the directory of the fleet, as in --out fleet")
 		}
 		if err := (&initFlags{cluster: cmp.Or(f.cluster, "default"), ci: f.ci}).check(); err != nil {
 			return err
@@ -117,7 +119,7 @@ func (a *app) importFrom(cmd *cobra.Command, online string, read func(context.Co
 		}
 		fleet, err := importer.Build(cmd.Context(), source, importer.Options{Name: f.cluster, Now: a.clock.Now(), Observe: f.observe})
 		if err != nil {
-			return cannot(err, "nothing was written")
+			return failure.New(err, "nothing was written")
 		}
 		f.cluster = fleet.Name
 		return a.writeImport(cmd.Context(), f, out, online, fleet)
@@ -128,7 +130,7 @@ func (a *app) importFrom(cmd *cobra.Command, online string, read func(context.Co
 func (a *app) writeImport(ctx context.Context, f *initFlags, out, online string, fleet *importer.Fleet) error {
 	place := filepath.Join(out, "clusters", fleet.Name)
 	if _, err := os.Lstat(place); err == nil {
-		return cannot(fmt.Errorf("%s already exists", place), "choose another --out or --cluster")
+		return failure.New(fmt.Errorf("%s already exists", place), "choose another --out or --cluster")
 	}
 	dir, err := filepath.Abs(out)
 	if err != nil {
@@ -159,7 +161,7 @@ func (a *app) importNext(f *initFlags, out, online string, fleet *importer.Fleet
 		fmt.Fprintf(a.err, "Back up %s: it decrypts the secrets.\n", a.clean(keys.out))
 	}
 	if fleet.Approved == 0 {
-		printCommand(a.err, "\nNext, in %s:\n  ichor render MACHINE --age-identity %s", a.clean(out), a.clean(quoted(cmp.Or(keys.out, "FILE"))))
+		printCommand(a.err, "\nNext, in %s:\n  ichor render MACHINE --age-identity %s", a.clean(out), a.clean(remedy.Quote(cmp.Or(keys.out, "FILE"))))
 		fmt.Fprintf(a.err, "To manage a running cluster, import again %s.\nTo install a new one, set uuid and 'approved: true' on its machines.\n", online)
 		return
 	}

@@ -12,6 +12,7 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/author/importer"
 	"ichor.maesh.dev/cmd/ichor/internal/author/importer/topf"
+	"ichor.maesh.dev/internal/helper/failure"
 )
 
 func readImportFile(name string) ([]byte, error) { return readAtMost(name, maxImportFile) }
@@ -76,7 +77,7 @@ and expressions. SOPS files are decrypted with your sops program; no provider is
 		options.Name, _ = flags.GetString("cluster")
 		options.ReadNodes = func(addresses []string) (_ *importer.Source, err error) {
 			if talosconfig == "" {
-				return nil, usageError(errors.New("--talosconfig or --rendered is required"),
+				return nil, failure.New(errors.New("--talosconfig or --rendered is required"),
 					"'topf talosconfig' prints a talosconfig for the running nodes, and 'topf render' writes the configs to the directory output")
 			}
 			if cluster.Talosconfig, err = readTalosconfig(talosconfig); err != nil {
@@ -111,7 +112,7 @@ any other tool. No node is contacted, so machines are written unapproved, withou
 		for _, entry := range addresses {
 			file, list, _ := strings.Cut(entry, "=")
 			if file == "" || list == "" {
-				return nil, usageError(fmt.Errorf("--address %s does not name a file and an address", entry), "write it as in --address worker.yaml=10.0.0.2")
+				return nil, failure.New(fmt.Errorf("--address %s does not name a file and an address", entry), "write it as in --address worker.yaml=10.0.0.2")
 			}
 			options.Addresses[filepath.Base(file)] = append(options.Addresses[filepath.Base(file)], strings.Split(list, ",")...)
 		}

@@ -15,8 +15,10 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/author/fleetdir"
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/snapshots"
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/userconfig"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/text/plural"
+	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -38,7 +40,7 @@ If the cluster is running, take it over with 'ichor cluster adopt'. If it is los
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if options.From == "" || out == "" || len(options.IdentityFiles) == 0 {
-				return usageError(errors.New("--from, --age-identity and --out are required"), "see 'ichor import backup --help'")
+				return failure.New(errors.New("--from, --age-identity and --out are required"), "see 'ichor import backup --help'")
 			}
 			name := clustercopy.Key
 			if lastSuccessful {
@@ -67,10 +69,10 @@ func (a *app) importBackup(ctx context.Context, f *initFlags, options snapshots.
 	// The saved settings name this directory, so another import must use it too.
 	undo := "delete the files that this import added, commit that"
 	if errors.Is(err, os.ErrNotExist) {
-		undo = fmt.Sprintf("run 'mv %s %s'", quoted(dir), quoted(dir+".failed"))
+		undo = fmt.Sprintf("run 'mv %s %s'", remedy.Quote(dir), remedy.Quote(dir+".failed"))
 	}
 	if _, err := os.Stat(filepath.Join(dir, ".git")); err != nil && len(entries) > 0 {
-		return cannot(fmt.Errorf("%s is not empty, and is not the root of a checkout", out), "choose another --out, or run 'git init' there")
+		return failure.New(fmt.Errorf("%s is not empty, and is not the root of a checkout", out), "choose another --out, or run 'git init' there")
 	}
 	options.Notice = func(text string) { fmt.Fprintln(a.err, "warning:", a.clean(text)) }
 	copies, err := snapshots.FindFiles(ctx, options, name)
@@ -179,7 +181,7 @@ func (a *app) importBackupNext(f *initFlags, out string, identities, takeOver []
 		lines = append(lines, "git init --initial-branch=main && git add . && git commit -m 'Recover from the backup'")
 	}
 	if !f.setup.save {
-		lines = append(lines, "ichor config set age-identity "+strings.Join(xslices.Map(identities, quoted), " "), "# also set state, backup-root, key and allowed-signers")
+		lines = append(lines, "ichor config set age-identity "+strings.Join(xslices.Map(identities, remedy.Quote), " "), "# also set state, backup-root, key and allowed-signers")
 	}
 	fmt.Fprintf(a.err, "\nNext, in %s:\n", a.clean(out))
 	for _, line := range append(lines, takeOver...) {

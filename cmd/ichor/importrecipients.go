@@ -12,6 +12,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/author/rekey"
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/access"
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/userconfig"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/internal/secret/sealed"
@@ -34,14 +35,14 @@ func (a *app) inheritRecipients(ctx context.Context, f *initFlags, dir string) e
 	}
 	hasAgent, err := a.hasAgent(ctx, f.setup.state, fleet)
 	if err != nil {
-		return cannot(fmt.Errorf("cannot tell whether an agent must be able to decrypt the new cluster: %w", err), chooseRecipients)
+		return failure.New(fmt.Errorf("cannot tell whether an agent must be able to decrypt the new cluster: %w", err), chooseRecipients)
 	}
 	if !hasAgent {
 		return nil
 	}
 	f.recipients, err = commonRecipients(os.DirFS(dir), fleet)
 	if err != nil {
-		return cannot(fmt.Errorf("the fleet has an agent, but %w", err), chooseRecipients)
+		return failure.New(fmt.Errorf("the fleet has an agent, but %w", err), chooseRecipients)
 	}
 	fmt.Fprintf(a.err, "The fleet has an agent, so the secrets are encrypted to the %s that its clusters share.\n", plural.Count(len(f.recipients), "recipient"))
 	return nil

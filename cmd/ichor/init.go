@@ -20,6 +20,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/author/migrate"
 	"ichor.maesh.dev/cmd/ichor/internal/author/scaffold"
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/localpath"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/internal/text/plural"
@@ -120,11 +121,11 @@ func (a *app) runInit(ctx context.Context, f *initFlags, dir string) error {
 	}
 	dir, err := filepath.Abs(dir)
 	if err != nil {
-		return cannot(err, "")
+		return failure.New(err, "")
 	}
 	place := filepath.Join(dir, "clusters", f.cluster)
 	if _, err := os.Lstat(place); err == nil {
-		return cannot(fmt.Errorf("%s already exists", place), "choose another --cluster or directory")
+		return failure.New(fmt.Errorf("%s already exists", place), "choose another --cluster or directory")
 	}
 	var machines []initMachine
 	keys, written, err := a.addCluster(ctx, f, dir, func(keys *initKeys) (_ map[string][]byte, err error) {
@@ -151,10 +152,10 @@ func (a *app) runInit(ctx context.Context, f *initFlags, dir string) error {
 // check refuses what makes no sense before anything is asked or made.
 func (f *initFlags) check() error {
 	if f.cluster == "" {
-		return usageError(errors.New("the cluster name is required"), "set --cluster, for example --cluster prod")
+		return failure.New(errors.New("the cluster name is required"), "set --cluster, for example --cluster prod")
 	}
 	if !regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`).MatchString(f.cluster) {
-		return usageError(fmt.Errorf("invalid cluster name %q", f.cluster), "use lower-case letters, digits and dashes, as in prod-1")
+		return failure.New(fmt.Errorf("invalid cluster name %q", f.cluster), "use lower-case letters, digits and dashes, as in prod-1")
 	}
 	if f.count == 0 {
 		f.count = max(len(f.controlPlanes), 1)
@@ -163,7 +164,7 @@ func (f *initFlags) check() error {
 		}
 	}
 	if !slices.Contains([]int{1, 3, 5}, f.count) {
-		return usageError(fmt.Errorf("a cluster must have 1, 3 or 5 control planes, not %d", f.count), "set --control-plane-count to 1, 3 or 5; "+
+		return failure.New(fmt.Errorf("a cluster must have 1, 3 or 5 control planes, not %d", f.count), "set --control-plane-count to 1, 3 or 5; "+
 			"you can add the machines later")
 	}
 	if err := f.checkTalosVersion(); err != nil {
@@ -173,7 +174,7 @@ func (f *initFlags) check() error {
 		return err
 	}
 	if f.approvedBy != "" && !f.approve {
-		return usageError(errors.New("--approved-by requires --approve"), "add --approve")
+		return failure.New(errors.New("--approved-by requires --approve"), "add --approve")
 	}
 	return nil
 }
@@ -184,13 +185,13 @@ func (f *initFlags) workflows() ([]scaffold.CI, error) {
 		return nil, nil
 	}
 	if err := f.ciOrigin.Validate(); err != nil {
-		return nil, usageError(err, "use --ci-image NAME@sha256:DIGEST or --ci-source URL#COMMIT")
+		return nil, failure.New(err, "use --ci-image NAME@sha256:DIGEST or --ci-source URL#COMMIT")
 	}
 	var systems []scaffold.CI
 	for _, name := range f.ci {
 		system := scaffold.CI(name)
 		if !slices.Contains(scaffold.CIs(), system) {
-			return nil, usageError(fmt.Errorf("unknown --ci %q", name), "use github, gitlab, both (github,gitlab) or none")
+			return nil, failure.New(fmt.Errorf("unknown --ci %q", name), "use github, gitlab, both (github,gitlab) or none")
 		}
 		if !slices.Contains(systems, system) {
 			systems = append(systems, system)
@@ -232,7 +233,7 @@ func (a *app) initMachines(ctx context.Context, f *initFlags) ([]initMachine, er
 			name, rest, found := strings.Cut(text, "=")
 			endpoint, uuid, _ := strings.Cut(rest, ",")
 			if !found || name == "" || endpoint == "" {
-				return nil, usageError(fmt.Errorf("invalid %s %q", group.flag, text), "use NAME=ADDRESS,UUID, as in "+
+				return nil, failure.New(fmt.Errorf("invalid %s %q", group.flag, text), "use NAME=ADDRESS,UUID, as in "+
 					"cp-1=10.0.0.11,4c4c4544-0039-3310-8052-b4c04f4a3258")
 			}
 			machines = append(machines, initMachine{name: name, endpoint: endpoint, uuid: uuid, role: group.role})
@@ -244,11 +245,11 @@ func (a *app) initMachines(ctx context.Context, f *initFlags) ([]initMachine, er
 		}
 		found := discovery.RetryOnce(func() discovery.Probe { return discovery.ObserveMaintenance(ctx, a.clock, machines[i].endpoint) })
 		if found.UUID == "" && found.Installation.Platform == imagename.Container {
-			return nil, cannot(fmt.Errorf("%s at %s runs in a container, where Talos cannot be installed", machines[i].name, machines[i].endpoint),
+			return nil, failure.New(fmt.Errorf("%s at %s runs in a container, where Talos cannot be installed", machines[i].name, machines[i].endpoint),
 				"use a VM, or create the cluster with talosctl and import it with --observe")
 		}
 		if found.UUID == "" {
-			return nil, cannot(fmt.Errorf("cannot read the UUID of %s from %s: %s", machines[i].name, machines[i].endpoint, discovery.ProbeFailure(found)),
+			return nil, failure.New(fmt.Errorf("cannot read the UUID of %s from %s: %s", machines[i].name, machines[i].endpoint, discovery.ProbeFailure(found)),
 				fmt.Sprintf("boot it into maintenance mode, or specify its UUID: %s=%s,UUID", machines[i].name, machines[i].endpoint))
 		}
 		machines[i].fingerprint, machines[i].booted = found.Fingerprint, found.TalosVersion
@@ -261,7 +262,7 @@ func (a *app) initMachines(ctx context.Context, f *initFlags) ([]initMachine, er
 		f.endpoint = "https://" + net6(schema.MachineSpec{Endpoint: machines[0].endpoint}.Host()) + ":6443"
 	}
 	if f.endpoint == "" {
-		return nil, usageError(errors.New("the Kubernetes API endpoint is required"),
+		return nil, failure.New(errors.New("the Kubernetes API endpoint is required"),
 			"set --endpoint to a virtual IP, load balancer or DNS name for the control planes, as in https://10.0.0.10:6443")
 	}
 	return machines, nil
@@ -288,7 +289,7 @@ func (a *app) initKeys(f *initFlags, dir string) (*initKeys, error) {
 	if len(f.recipients) > 0 {
 		parsed, err := sealed.ParseRecipients("--recipient", []byte(strings.Join(f.recipients, "\n")))
 		if err != nil {
-			return nil, usageError(err, "use an age public key (age1..., from 'age-keygen -y') or an SSH public key")
+			return nil, failure.New(err, "use an age public key (age1..., from 'age-keygen -y') or an SSH public key")
 		}
 		keys.recipients = parsed
 	}
@@ -299,26 +300,26 @@ func (a *app) initKeys(f *initFlags, dir string) (*initKeys, error) {
 		}
 		base, err := os.UserConfigDir()
 		if err != nil {
-			return nil, cannot(fmt.Errorf("cannot find a directory for the age identity: %w", err), "set --age-identity-out FILE or --recipient")
+			return nil, failure.New(fmt.Errorf("cannot find a directory for the age identity: %w", err), "set --age-identity-out FILE or --recipient")
 		}
 		out = filepath.Join(base, "ichor", f.cluster+".agekey")
 	}
 	out, err := filepath.Abs(out)
 	if err != nil {
-		return nil, cannot(err, "")
+		return nil, failure.New(err, "")
 	}
 	if _, err := os.Lstat(out); err == nil {
-		return nil, cannot(fmt.Errorf("%s already exists", out),
+		return nil, failure.New(fmt.Errorf("%s already exists", out),
 			"set --age-identity-out to a new file, or set --recipient to use an existing identity")
 	}
 	if top := localpath.RepositoryAround(dir); localpath.Within(top, out) {
-		return nil, usageError(fmt.Errorf("%s is inside the repository %s, so anyone with read access could decrypt "+
+		return nil, failure.New(fmt.Errorf("%s is inside the repository %s, so anyone with read access could decrypt "+
 			"the secrets", out, top), "set --age-identity-out to a file "+
 			"outside the repository")
 	}
 	identity, err := age.GenerateX25519Identity()
 	if err != nil {
-		return nil, cannot(fmt.Errorf("generating an age identity: %w", err), "")
+		return nil, failure.New(fmt.Errorf("generating an age identity: %w", err), "")
 	}
 	recipient := identity.Recipient().String()
 	keys.out = out
@@ -338,15 +339,15 @@ func (a *app) initFiles(f *initFlags, keys *initKeys, machines []initMachine) (m
 	}
 	bundle, err := generateBundle(contract)
 	if err != nil {
-		return nil, cannot(fmt.Errorf("generating the Talos secrets: %w", err), "set --talos-version to a supported version")
+		return nil, failure.New(fmt.Errorf("generating the Talos secrets: %w", err), "set --talos-version to a supported version")
 	}
 	secrets, err := bundle.Marshal()
 	if err != nil {
-		return nil, cannot(fmt.Errorf("generating the Talos secrets: %w", err), "")
+		return nil, failure.New(fmt.Errorf("generating the Talos secrets: %w", err), "")
 	}
 	files := map[string][]byte{}
 	if files["secrets.age"], err = sealed.Seal(keys.recipients, secrets); err != nil {
-		return nil, cannot(err, "")
+		return nil, failure.New(err, "")
 	}
 	recipients := xslices.Map(keys.recipients, func(recipient sealed.Recipient) string { return recipient.Text })
 	files["recipients.txt"] = scaffold.Recipients(recipients)
@@ -377,7 +378,7 @@ func (a *app) initFiles(f *initFlags, keys *initKeys, machines []initMachine) (m
 		ServeLoadBalancers: len(f.workers) == 0 && f.schedulable && !patched.decideLoadBalancers(),
 	}.YAML()
 	if err != nil {
-		return nil, cannot(err, "")
+		return nil, failure.New(err, "")
 	}
 	for _, m := range machines {
 		document := scaffold.Machine{Name: m.name, Cluster: f.cluster, Role: m.role, Endpoint: m.endpoint, UUID: m.uuid, Fingerprint: m.fingerprint, Hostname: m.name, InstallImage: m.image}
@@ -387,11 +388,11 @@ func (a *app) initFiles(f *initFlags, keys *initKeys, machines []initMachine) (m
 		}
 		name := "machines/" + m.name + ".yaml"
 		if files[name] != nil || strings.ContainsAny(m.name, `/\`) {
-			return nil, usageError(fmt.Errorf("machine name %q is invalid or used twice", m.name), "use unique names of lower-case letters, "+
+			return nil, failure.New(fmt.Errorf("machine name %q is invalid or used twice", m.name), "use unique names of lower-case letters, "+
 				"digits and dashes")
 		}
 		if files[name], err = document.YAML(); err != nil {
-			return nil, cannot(err, "")
+			return nil, failure.New(err, "")
 		}
 	}
 	if len(f.shape.patches) > 0 && contract == moves.Contract {
@@ -404,7 +405,7 @@ func (a *app) initFiles(f *initFlags, keys *initKeys, machines []initMachine) (m
 func contractOf(version string) (string, error) {
 	match := regexp.MustCompile(`^v?(\d+\.\d+)\.\d+`).FindStringSubmatch(version)
 	if match == nil {
-		return "", usageError(fmt.Errorf("invalid --talos-version %q", version), "use a version such as "+defaultTalosVersion)
+		return "", failure.New(fmt.Errorf("invalid --talos-version %q", version), "use a version such as "+defaultTalosVersion)
 	}
 	return "v" + match[1], nil
 }
@@ -418,7 +419,7 @@ func (f *initFlags) virtualIP(machines []initMachine) (string, error) {
 	if err != nil || net.ParseIP(endpoint.Hostname()) == nil || slices.ContainsFunc(machines, func(m initMachine) bool {
 		return schema.MachineSpec{Endpoint: m.endpoint}.Host() == endpoint.Hostname()
 	}) {
-		return "", usageError(errors.New("--vip-link needs an --endpoint with an IP address that no machine has"), "use a free address in the control planes' subnet")
+		return "", failure.New(errors.New("--vip-link needs an --endpoint with an IP address that no machine has"), "use a free address in the control planes' subnet")
 	}
 	return endpoint.Hostname(), nil
 }

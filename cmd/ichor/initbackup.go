@@ -13,6 +13,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/localpath"
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/snapshots"
 	"ichor.maesh.dev/internal/file/boundedfile"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/statefile"
 )
@@ -36,14 +37,14 @@ func (f *initBackupFlags) add(flags *pflag.FlagSet) {
 func (f *initBackupFlags) parse(repository string) (err error) {
 	if f.url != "" {
 		if f.where, err = snapshots.ParseLocation(f.url); err != nil {
-			return usageError(fmt.Errorf("--backup-to %w", err), "use a path or s3://BUCKET/PREFIX")
+			return failure.New(fmt.Errorf("--backup-to %w", err), "use a path or s3://BUCKET/PREFIX")
 		}
 	}
 	switch root := f.where.Folder; {
 	case f.where.Bucket == "" && f.endpoint+f.region+f.credentials != "":
-		return usageError(errors.New("--backup-endpoint, --backup-region and --backup-credentials need a bucket"), "pass --backup-to s3://BUCKET/PREFIX")
+		return failure.New(errors.New("--backup-endpoint, --backup-region and --backup-credentials need a bucket"), "pass --backup-to s3://BUCKET/PREFIX")
 	case root != "" && (localpath.Within(repository, root) || localpath.Within(root, repository)):
-		return usageError(fmt.Errorf("the backup directory %s overlaps the repository %s", root, repository), "pass a separate directory with --backup-to")
+		return failure.New(fmt.Errorf("the backup directory %s overlaps the repository %s", root, repository), "pass a separate directory with --backup-to")
 	}
 	return nil
 }
@@ -55,7 +56,7 @@ func (a *app) addBackup(f *initFlags, keys *initKeys, files map[string][]byte) (
 		Region: cmp.Or(b.region, state.region), Bucket: b.where.Bucket, Prefix: cmp.Or(b.where.Prefix, f.cluster)}
 	if root := b.where.Folder; root != "" {
 		if where, _ := statefile.ParseStoreURL(state.url); where.Folder != "" && (localpath.Within(root, where.Folder) || localpath.Within(where.Folder, root)) {
-			return usageError(fmt.Errorf("the backup directory %s overlaps the state %s", root, where.Folder), "pass a separate directory with --backup-to")
+			return failure.New(fmt.Errorf("the backup directory %s overlaps the state %s", root, where.Folder), "pass a separate directory with --backup-to")
 		}
 		document.Directory = f.cluster
 		files["backup.yaml"], err = document.YAML()
@@ -64,7 +65,7 @@ func (a *app) addBackup(f *initFlags, keys *initKeys, files map[string][]byte) (
 	var ca string
 	if document.Endpoint == state.endpoint {
 		if keeper.Within("s3://"+document.Bucket+"/"+document.Prefix, state.url) {
-			return usageError(errors.New("--backup-to is inside --state"), "use another bucket or prefix")
+			return failure.New(errors.New("--backup-to is inside --state"), "use another bucket or prefix")
 		}
 		document.Addressing, ca = state.addressing, state.ca
 	}
@@ -72,7 +73,7 @@ func (a *app) addBackup(f *initFlags, keys *initKeys, files map[string][]byte) (
 		return err
 	}
 	if b.credentials == "" {
-		return usageError(errors.New("the backup has no S3 keys"), "pass --backup-credentials FILE, with keys that may be encrypted into the repository")
+		return failure.New(errors.New("the backup has no S3 keys"), "pass --backup-credentials FILE, with keys that may be encrypted into the repository")
 	}
 	credentials, err := backupCredentials(b.credentials, ca)
 	if err != nil {
@@ -93,7 +94,7 @@ func backupCredentials(file, caFile string) ([]byte, error) {
 		return nil, fmt.Errorf("--backup-credentials: %w", err)
 	}
 	if keys.SessionToken != "" {
-		return nil, usageError(errors.New("the S3 keys are temporary, so backups would stop when they expire"), "pass permanent keys with --backup-credentials FILE")
+		return nil, failure.New(errors.New("the S3 keys are temporary, so backups would stop when they expire"), "pass permanent keys with --backup-credentials FILE")
 	}
 	if len(keys.CA) == 0 && caFile != "" {
 		keys.CA, err = boundedfile.Read(caFile)

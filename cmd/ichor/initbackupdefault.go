@@ -13,6 +13,8 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/localpath"
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/snapshots"
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/userconfig"
+	"ichor.maesh.dev/internal/helper/failure"
+	"ichor.maesh.dev/schema/teamfile"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -26,7 +28,7 @@ func (a *app) chooseBackup(ctx context.Context, f *initFlags, dir string) error 
 	}
 	state, _ := statefile.ParseStoreURL(f.setup.state.url) // prepareSetup reports an invalid one.
 	// A shared state means an agent on another host, which cannot use a directory of this one.
-	if state.Bucket != "" || localpath.Exists(filepath.Join(localpath.RepositoryAround(dir), userconfig.TeamFile)) {
+	if state.Bucket != "" || localpath.Exists(filepath.Join(localpath.RepositoryAround(dir), teamfile.Name)) {
 		return a.askBackup(ctx, &f.backup)
 	}
 	root := cmp.Or(a.defaultOf("backup-root")...)
@@ -36,10 +38,10 @@ func (a *app) chooseBackup(ctx context.Context, f *initFlags, dir string) error 
 	}
 	root = cmp.Or(root, userconfig.DefaultBackupRoot(a.getenv))
 	if root == "" {
-		return usageError(errors.New("cannot find your home directory for the backups"), passBackupTo)
+		return failure.New(errors.New("cannot find your home directory for the backups"), passBackupTo)
 	}
 	if own := filepath.Join(root, f.cluster); !f.imports && holdsBackup(own) {
-		return cannot(fmt.Errorf("%s holds the backup of an earlier cluster", own), "choose another --cluster, move that directory away, or pass --backup-to")
+		return failure.New(fmt.Errorf("%s holds the backup of an earlier cluster", own), "choose another --cluster, move that directory away, or pass --backup-to")
 	}
 	f.backup.url = root
 	return nil
@@ -58,7 +60,7 @@ func holdsBackup(dir string) bool {
 
 // askBackup asks for the values of --backup-to and, for a bucket, of --backup-credentials.
 func (a *app) askBackup(ctx context.Context, b *initBackupFlags) (err error) {
-	missing := usageError(errors.New("with a state in S3, the backup has no default destination"), passBackupTo)
+	missing := failure.New(errors.New("with a state in S3, the backup has no default destination"), passBackupTo)
 	if !a.interactive {
 		return missing
 	}
@@ -82,7 +84,7 @@ func (a *app) askPath(ctx context.Context, question string) (string, error) {
 	fmt.Fprint(a.err, question)
 	answer, err := a.readLine(ctx)
 	if err != nil && !errors.Is(err, io.EOF) {
-		return "", cannot(fmt.Errorf("nothing was written: %w", err), "")
+		return "", failure.New(fmt.Errorf("nothing was written: %w", err), "")
 	}
 	expanded, err := expandHomes("backup-to", []string{answer}, userconfig.Home(a.getenv))
 	return cmp.Or(expanded...), err

@@ -14,6 +14,7 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/author/scaffold"
 	"ichor.maesh.dev/internal/helper/fact"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/schema"
@@ -54,14 +55,14 @@ func (c *initClusterFlags) add(flags *pflag.FlagSet) {
 // applyPreset sets the flags that were not given.
 func (f *initFlags) applyPreset() error {
 	if f.shape.cni != "flannel" && f.shape.cni != "none" && f.shape.cni != "cilium" {
-		return usageError(fmt.Errorf("unknown --cni %q", f.shape.cni), "use flannel, none or cilium")
+		return failure.New(fmt.Errorf("unknown --cni %q", f.shape.cni), "use flannel, none or cilium")
 	}
 	if f.shape.preset == "" {
 		return nil
 	}
 	p, known := presets[f.shape.preset]
 	if !known {
-		return usageError(fmt.Errorf("unknown --preset %q", f.shape.preset), "use single, standard or large")
+		return failure.New(fmt.Errorf("unknown --preset %q", f.shape.preset), "use single, standard or large")
 	}
 	f.count = cmp.Or(f.count, p.controlPlanes)
 	if !f.setup.flags.Changed("schedulable") {
@@ -76,7 +77,7 @@ func (f *initFlags) checkTalosVersion() error {
 	if f.kubernetesVersion != "" || !semver.IsValid(version) || talosrelease.AtLeast(version, talosrelease.Oldest) {
 		return nil
 	}
-	return usageError(fmt.Errorf("--talos-version %s is too old: Ichor supports Talos %s and later", version, talosrelease.Oldest),
+	return failure.New(fmt.Errorf("--talos-version %s is too old: Ichor supports Talos %s and later", version, talosrelease.Oldest),
 		"use a version such as "+defaultTalosVersion)
 }
 
@@ -165,12 +166,12 @@ func (c *initClusterFlags) copyPatches(files map[string][]byte) (listed schema.P
 		name := "patches/" + filepath.Base(file)
 		switch {
 		case err != nil:
-			return listed, usageError(fmt.Errorf("--patch: %w", err), "name a file, as in --patch worker=gpu.yaml")
+			return listed, failure.New(fmt.Errorf("--patch: %w", err), "name a file, as in --patch worker=gpu.yaml")
 		case sealed.IsSealed(data):
-			return listed, usageError(fmt.Errorf("--patch %s is encrypted, and the new cluster's key may not decrypt it", file),
+			return listed, failure.New(fmt.Errorf("--patch %s is encrypted, and the new cluster's key may not decrypt it", file),
 				"add it after init, with 'ichor secrets seal'")
 		case files[name] != nil || !patchName.MatchString(filepath.Base(file)):
-			return listed, usageError(errors.New("--patch "+file+" has an invalid or repeated file name"), "give each patch its own name of letters, digits, dots and dashes")
+			return listed, failure.New(errors.New("--patch "+file+" has an invalid or repeated file name"), "give each patch its own name of letters, digits, dots and dashes")
 		}
 		files[name] = data
 		*list = append(*list, schema.Patch{File: name, Expand: strings.Contains(string(data), "${{")})

@@ -6,6 +6,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/change"
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/localpath"
 	"ichor.maesh.dev/internal/file/boundedfile"
+	"ichor.maesh.dev/internal/helper/failure"
 )
 
 // checkNewCluster validates the commit that adds files to the fleet in dir. A cluster that is valid
@@ -26,7 +27,7 @@ func (a *app) checkNewCluster(dir string, written []string) error {
 			files[filepath.ToSlash(name)], err = boundedfile.Read(file)
 		}
 		if err != nil {
-			return cannot(err, "the files are written; commit them")
+			return failure.New(err, "the files are written; commit them")
 		}
 	}
 	engine, err := a.engine()
@@ -34,7 +35,7 @@ func (a *app) checkNewCluster(dir string, written []string) error {
 		return err
 	}
 	if err := repo.CheckCommit(engine, files); err != nil {
-		return answerNo(err, "the files are written; correct them until 'ichor validate' passes, and commit them")
+		return failure.Refuse(err, "the files are written; correct them until 'ichor validate' passes, and commit them")
 	}
 	return nil
 }

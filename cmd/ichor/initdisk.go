@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )
@@ -31,7 +32,7 @@ func (f *initFlags) chooseDisks(patches schema.PatchesSpec, files map[string][]b
 		return installDisks{cluster: f.installDisk}, nil
 	}
 	if len(unpatched) == 0 && f.setup.flags.Changed("install-disk") {
-		return installDisks{}, usageError(errors.New("--install-disk would have no effect, because a --patch selects another disk"),
+		return installDisks{}, failure.New(errors.New("--install-disk would have no effect, because a --patch selects another disk"),
 			"omit --install-disk, or remove the disk from the patch")
 	}
 	return installDisks{machines: unpatched}, nil

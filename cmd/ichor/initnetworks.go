@@ -5,6 +5,7 @@ import (
 	"net/url"
 
 	"ichor.maesh.dev/cmd/ichor/internal/author/scaffold"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/schema"
 )
 
@@ -20,7 +21,7 @@ func (a *app) chooseNetworks(endpoint, vip string, machines []initMachine, patch
 	}
 	networks, err := scaffold.ChooseNetworks(hosts)
 	if err != nil {
-		return networks, cannot(err, "run init with fewer machines, set spec.network, and add the others with 'ichor discover'")
+		return networks, failure.New(err, "run init with fewer machines, set spec.network, and add the others with 'ichor discover'")
 	}
 	if patched.setEverywhere("cluster network podSubnets", "KubeNetworkConfig podSubnets") {
 		networks.PodSubnet = ""

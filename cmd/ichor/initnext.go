@@ -8,6 +8,7 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/userconfig"
 	"ichor.maesh.dev/internal/helper/xslices"
+	"ichor.maesh.dev/problem/remedy"
 )
 
 // printStart prints the last steps of init and import.
@@ -21,7 +22,7 @@ func (a *app) printStart(f *initFlags, keys *initKeys, uncommitted bool) {
 	}
 	var flags, agentFlags string
 	if !s.save || len(s.config.Get("age-identity")) == 0 {
-		flags = " --age-identity " + quoted(cmp.Or(keys.out, "FILE"))
+		flags = " --age-identity " + remedy.Quote(cmp.Or(keys.out, "FILE"))
 	}
 	if s.teamFile != nil && s.remote != "" {
 		printCommand(a.err, "  git push -u origin HEAD\n  ichor check%s\n  ichor agent%[1]s", a.clean(flags))
@@ -75,12 +76,12 @@ func (a *app) printService(config *userconfig.File) {
 			values = xslices.Map(values, func(file string) string { return serviceDir + "/" + filepath.Base(file) })
 		}
 		if len(values) > 0 {
-			printCommand(a.err, "  %s=%s", environmentName(userconfig.Flag(key)), a.clean(quoted(strings.Join(values, ","))))
+			printCommand(a.err, "  %s=%s", environmentName(userconfig.Flag(key)), a.clean(remedy.Quote(strings.Join(values, ","))))
 		}
 	}
 	if len(copies) > 0 {
 		printCommand(a.err, "Copy its files, and make them readable by the group ichor:\n  scp %s root@SERVER:%s/",
-			a.clean(strings.Join(xslices.Map(copies, quoted), " ")), serviceDir)
+			a.clean(strings.Join(xslices.Map(copies, remedy.Quote), " ")), serviceDir)
 	}
 	if len(missing) > 0 {
 		fmt.Fprintf(a.err, "Create these there: %s. See docs/team.md.\n", strings.Join(missing, ", "))

@@ -21,7 +21,9 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/worktree"
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/file/fileurl"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/operation"
+	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -77,7 +79,7 @@ func (a *app) prepareSetup(ctx context.Context, f *initFlags, dir string, keys *
 	if !s.save {
 		for _, name := range []string{"state", "via-state"} {
 			if s.flags.Changed(name) && !a.isDefault(name) {
-				return usageError(fmt.Errorf("--%s has no effect without --save-config", name), "pass --save-config")
+				return failure.New(fmt.Errorf("--%s has no effect without --save-config", name), "pass --save-config")
 			}
 		}
 		return nil
@@ -98,15 +100,15 @@ func (a *app) prepareSetup(ctx context.Context, f *initFlags, dir string, keys *
 		principal := notPrincipal.ReplaceAllString(a.userName(ctx, s.tree.Dir), "_")
 		s.signerLine = fmt.Sprintf(`%s namespaces="ichor-*@%s" %s`, principal, f.cluster, ssh.MarshalAuthorizedKey(public))
 		if _, err := operation.ParseAllowedSigners(s.key, []byte(s.signerLine)); err != nil {
-			return usageError(err, "select another key with --key")
+			return failure.New(err, "select another key with --key")
 		}
 		values["key"], values["allowed-signers"] = []string{s.key}, []string{signers}
 	} else if s.key != "" {
-		return usageError(fmt.Errorf("%s is not an SSH key", s.key), "select another key with --key")
+		return failure.New(fmt.Errorf("%s is not an SSH key", s.key), "select another key with --key")
 	}
 	for _, file := range []string{s.config.Path, signers} {
 		if localpath.Within(s.tree.Dir, file) {
-			return usageError(fmt.Errorf("%s is inside the fleet repository", file), "keep it elsewhere: push access must not grant trust")
+			return failure.New(fmt.Errorf("%s is inside the fleet repository", file), "keep it elsewhere: push access must not grant trust")
 		}
 	}
 	for _, key := range slices.Sorted(maps.Keys(values)) {
@@ -136,10 +138,10 @@ func (a *app) initDefaults(ctx context.Context, f *initFlags, dir string, keys *
 	}
 	s.state.url = cmp.Or(s.state.url, userconfig.DefaultState(a.getenv))
 	if _, err := statefile.ParseStoreURL(s.state.url); err != nil {
-		return nil, usageError(errors.New("--save-config needs a valid --state"), "use s3://BUCKET/PREFIX or file:///PATH")
+		return nil, failure.New(errors.New("--save-config needs a valid --state"), "use s3://BUCKET/PREFIX or file:///PATH")
 	}
 	if s.config.Differs("state", s.state.url) || s.config.Differs("agent.repo", remote) && s.config.Differs("agent.repo", local) {
-		return nil, cannot(fmt.Errorf("%s belongs to another fleet", s.config.Path), "set ICHOR_CONFIG to a new file for this one")
+		return nil, failure.New(fmt.Errorf("%s belongs to another fleet", s.config.Path), "set ICHOR_CONFIG to a new file for this one")
 	}
 	values := map[string][]string{"agent.repo": {remote}, "state": {s.state.url}}
 	if remote != local {
@@ -152,7 +154,7 @@ func (a *app) initDefaults(ctx context.Context, f *initFlags, dir string, keys *
 	}
 	if root := f.backup.where.Folder; root != "" {
 		if s.config.Differs("backup-root", root) {
-			return nil, usageError(fmt.Errorf("%s has another backup-root", s.config.Path), "pass --backup-to "+quoted(s.config.Get("backup-root")[0]))
+			return nil, failure.New(fmt.Errorf("%s has another backup-root", s.config.Path), "pass --backup-to "+remedy.Quote(s.config.Get("backup-root")[0]))
 		}
 		values["backup-root"] = []string{root}
 	}
@@ -187,7 +189,7 @@ func (a *app) finishSetup(ctx context.Context, f *initFlags, written []string) e
 	}
 	if s.save {
 		if err := s.write(); err != nil {
-			return cannot(err, "the repository is written; set your defaults with 'ichor config set'")
+			return failure.New(err, "the repository is written; set your defaults with 'ichor config set'")
 		}
 		fmt.Fprintf(a.err, "Saved your defaults in %s.\n", a.clean(s.config.Path))
 		if s.signerLine == "" {
@@ -199,7 +201,7 @@ func (a *app) finishSetup(ctx context.Context, f *initFlags, written []string) e
 	if s.commit {
 		if s.isNew {
 			if err := s.tree.Init(ctx); err != nil {
-				return cannot(err, "the files are written; create a repository and commit them")
+				return failure.New(err, "the files are written; create a repository and commit them")
 			}
 		}
 		files := slices.DeleteFunc(slices.Clone(written), func(file string) bool { return !localpath.Within(s.tree.Dir, file) })
@@ -207,7 +209,7 @@ func (a *app) finishSetup(ctx context.Context, f *initFlags, written []string) e
 			return err
 		}
 		if err := s.tree.Commit(ctx, "Add cluster "+f.cluster, files); err != nil {
-			return cannot(err, "the files are written; commit them")
+			return failure.New(err, "the files are written; commit them")
 		}
 		fmt.Fprintf(a.err, "Committed %d files.\n", len(files))
 	}

@@ -7,7 +7,7 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/author/fleetdir"
 	"ichor.maesh.dev/cmd/ichor/internal/author/scaffold"
-	"ichor.maesh.dev/cmd/ichor/internal/checkout/userconfig"
+	"ichor.maesh.dev/schema/teamfile"
 )
 
 // addCluster is what init and import share: it writes the files that build returns, with the
@@ -68,7 +68,7 @@ func commonFiles(f *initFlags, keys *initKeys, fleet string) ([]fleetdir.File, e
 	}
 	files := []fleetdir.File{{Name: "README.md", Data: readme}, {Name: ".gitattributes", Data: []byte(scaffold.GitAttributes)}}
 	if f.setup.teamFile != nil {
-		files = append(files, fleetdir.File{Name: scaffold.AtRoot(fleet, userconfig.TeamFile), Data: f.setup.teamFile})
+		files = append(files, fleetdir.File{Name: scaffold.AtRoot(fleet, teamfile.Name), Data: f.setup.teamFile})
 	}
 	for _, system := range systems {
 		origin, err := f.workflowOrigin()

@@ -11,6 +11,8 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/userconfig"
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/helper/xslices"
+	"ichor.maesh.dev/problem/remedy"
+	"ichor.maesh.dev/schema/teamfile"
 )
 
 // choosesState lists the commands whose --state is not that of the checkout in which they run.
@@ -44,14 +46,14 @@ func (a *app) offerSharedState(cmd *cobra.Command) {
 	case team == nil, team.State == current:
 	case current != "":
 		fmt.Fprintf(a.err, "warning: %s names the state %s, but yours is %s; for a second fleet, set ICHOR_CONFIG to a new file\n",
-			userconfig.TeamFile, a.clean(team.State), a.clean(current))
+			teamfile.Name, a.clean(team.State), a.clean(current))
 	case team.Settings == nil:
 		a.stateIsShared = true
-		fmt.Fprintf(a.err, "This fleet has a shared state. Correct %s, and run this command again to see its settings.\n\n", userconfig.TeamFile)
+		fmt.Fprintf(a.err, "This fleet has a shared state. Correct %s, and run this command again to see its settings.\n\n", teamfile.Name)
 	default:
 		a.stateIsShared = true
-		fmt.Fprintf(a.err, "This fleet has a shared state. Check that %s names your team's server, which will receive your S3 keys. Then run:\n", userconfig.TeamFile)
-		printCommand(a.err, "  ichor config set %s", a.clean(strings.Join(xslices.Map(team.Settings, quoted), " ")))
+		fmt.Fprintf(a.err, "This fleet has a shared state. Check that %s names your team's server, which will receive your S3 keys. Then run:\n", teamfile.Name)
+		printCommand(a.err, "  ichor config set %s", a.clean(strings.Join(xslices.Map(team.Settings, remedy.Quote), " ")))
 		fmt.Fprint(a.err, "Add state-credentials=FILE unless your keys are in the AWS_* variables, and age-identity=FILE if you have one.\n\n")
 	}
 }

@@ -14,6 +14,7 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/kubemerge"
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/userconfig"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/network/nodeproxy"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/reconcile/compare"
@@ -86,7 +87,7 @@ func (a *app) kubeconfig(cmd *cobra.Command, f *kubeconfigFlags, name string) er
 	case f.execCredential:
 		return a.printCredential(cmd, f, name)
 	case oidc && (f.exec || cmd.Flags().Changed("group")):
-		return usageError(errors.New("--oidc-issuer cannot be used with --exec or --group"), "omit them; the provider names the user and the groups")
+		return failure.New(errors.New("--oidc-issuer cannot be used with --exec or --group"), "omit them; the provider names the user and the groups")
 	case !oidc && !f.exec && !f.merge:
 		if err := a.keyNeedsFile(f.out, "kubeconfig"); err != nil {
 			return err
@@ -119,7 +120,7 @@ func (a *app) kubeconfig(cmd *cobra.Command, f *kubeconfigFlags, name string) er
 			Cluster: issued.cluster, User: issued.user, Secret: !c.public, KeepProxy: oidc})
 	}
 	if c.text, err = kubeconfigText(name, f.user, issued.cluster, issued.user); err != nil {
-		return cannot(err, "")
+		return failure.New(err, "")
 	}
 	return a.writeCredential(c)
 }
@@ -155,7 +156,7 @@ func (a *app) issueKubernetes(cmd *cobra.Command, f *kubeconfigFlags, name strin
 	}
 	identities, err := sealed.LoadIdentities(f.identities...)
 	if err != nil {
-		return nil, cannot(err, "")
+		return nil, failure.New(err, "")
 	}
 	return a.mintKubernetes(f, compare.New(fleet, cluster, bundle, identities, "").Endpoint(), bundle)
 }
@@ -163,11 +164,11 @@ func (a *app) issueKubernetes(cmd *cobra.Command, f *kubeconfigFlags, name strin
 func (a *app) mintKubernetes(f *kubeconfigFlags, endpoint string, bundle *talos.Bundle) (*kubernetesAccess, error) {
 	minted, err := bundle.MintKubernetes(f.user, f.groups, f.life, a.clock.Now())
 	if err != nil {
-		return nil, cannot(err, "")
+		return nil, failure.New(err, "")
 	}
 	key, err := x509.MarshalPKCS8PrivateKey(minted.PrivateKey)
 	if err != nil {
-		return nil, cannot(fmt.Errorf("encoding the key of the kubeconfig: %w", err), "")
+		return nil, failure.New(fmt.Errorf("encoding the key of the kubeconfig: %w", err), "")
 	}
 	return &kubernetesAccess{
 		clusterID: schema.ClusterID(bundle.ClusterID()),

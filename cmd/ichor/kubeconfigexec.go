@@ -19,6 +19,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/localpath"
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/secretfile"
 	"ichor.maesh.dev/internal/file/userfile"
+	"ichor.maesh.dev/internal/helper/failure"
 )
 
 // execArguments returns the command line that kubectl runs for a certificate. Its paths are
@@ -37,7 +38,7 @@ func (f *kubeconfigFlags) execArguments(cluster string) ([]string, error) {
 		args, err = append(args, "--age-identity="+identity), errors.Join(err, pathErr)
 	}
 	if f.nextCA {
-		return nil, usageError(errors.New("--exec cannot be used with --next-ca, which ends with the rotation"), "omit --next-ca")
+		return nil, failure.New(errors.New("--exec cannot be used with --next-ca, which ends with the rotation"), "omit --next-ca")
 	}
 	return args, err
 }
@@ -68,18 +69,18 @@ func (f *kubeconfigFlags) renewingUser(cluster string, issued *kubernetesAccess)
 // oidcUser returns a user whose token kubectl gets from the kubelogin plugin.
 func (f *kubeconfigFlags) oidcUser() (*clientcmdapi.AuthInfo, error) {
 	if issuer, err := url.Parse(f.oidcIssuer); err != nil || issuer.Scheme != "https" || issuer.Host == "" || issuer.User != nil || f.oidcClientID == "" {
-		return nil, usageError(errors.New("--oidc-issuer must be an https URL, and needs --oidc-client-id"), "use the values that the API server is configured with")
+		return nil, failure.New(errors.New("--oidc-issuer must be an https URL, and needs --oidc-client-id"), "use the values that the API server is configured with")
 	}
 	args := []string{"oidc-login", "get-token", "--oidc-issuer-url=" + f.oidcIssuer, "--oidc-client-id=" + f.oidcClientID}
 	if f.oidcSecretFile != "" {
 		text, err := readAtMost(f.oidcSecretFile, maxTokenFile)
 		if err != nil {
-			return nil, cannot(fmt.Errorf("--oidc-shared-secret-file: %w", err), "")
+			return nil, failure.New(fmt.Errorf("--oidc-shared-secret-file: %w", err), "")
 		}
 		secret, err := userfile.Token(text)
 		wouldBePrinted := f.out == "" && !f.merge
 		if err != nil || secret == "" || wouldBePrinted {
-			return nil, usageError(errors.New("--oidc-shared-secret-file needs a file with one secret and nothing else, and --out or --merge"), "")
+			return nil, failure.New(errors.New("--oidc-shared-secret-file needs a file with one secret and nothing else, and --out or --merge"), "")
 		}
 		args = append(args, "--oidc-client-secret="+secret)
 	}
@@ -134,7 +135,7 @@ func (a *app) printCredential(cmd *cobra.Command, f *kubeconfigFlags, cluster st
 			return err
 		}
 		if data, err = saveCredential(args, issued.user, issued.expires); err != nil {
-			return cannot(err, "")
+			return failure.New(err, "")
 		}
 	}
 	return secretfile.Print(a.data(), secretfile.Bytes(data))

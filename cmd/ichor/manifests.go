@@ -10,6 +10,7 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/author/manifests"
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/localpath"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/schema/initialmanifest"
@@ -50,14 +51,14 @@ are added to spec.initialManifests, whose objects the agent creates once, after 
 
 func (a *app) addManifests(f *manifestsFlags, name, source string) error {
 	if len(validation.IsDNS1123Label(name)) > 0 {
-		return usageError(fmt.Errorf("%q is not a name of lower-case letters, digits and dashes", name), "give a name such as cilium, then the file")
+		return failure.New(fmt.Errorf("%q is not a name of lower-case letters, digits and dashes", name), "give a name such as cilium, then the file")
 	}
 	namespace, release, _ := strings.Cut(f.Release, "/")
 	if f.Release != "" && len(validation.IsDNS1123Label(namespace))+len(validation.IsDNS1123Subdomain(release)) > 0 {
-		return usageError(fmt.Errorf("--helm-release %q is not NAMESPACE/NAME", f.Release), "use a value such as kube-system/cilium")
+		return failure.New(fmt.Errorf("--helm-release %q is not NAMESPACE/NAME", f.Release), "use a value such as kube-system/cilium")
 	}
 	if f.Namespace != "" && (len(validation.IsDNS1123Label(f.Namespace)) > 0 || f.Release != "" && f.Namespace != namespace) {
-		return usageError(fmt.Errorf("--namespace %q is not a valid name, or differs from that of --helm-release", f.Namespace), "use a value such as argocd; a release needs none")
+		return failure.New(fmt.Errorf("--namespace %q is not a valid name, or differs from that of --helm-release", f.Namespace), "use a value such as argocd; a release needs none")
 	}
 	fleet, cluster, err := a.clusterOfCheckout(f.Fleet, f.cluster)
 	if err != nil {
@@ -96,7 +97,7 @@ func (a *app) readManifests(source string) ([]initialmanifest.Object, error) {
 	}
 	objects, err := initialmanifest.Parse(source, data)
 	if err != nil {
-		return nil, answerNo(err, "")
+		return nil, failure.Refuse(err, "")
 	}
 	return objects, nil
 }
@@ -129,13 +130,13 @@ func secretsNoun(objects []initialmanifest.Object) string {
 func (a *app) clusterOfCheckout(folder, name string) (*schema.Fleet, *schema.TalosCluster, error) {
 	fleet, _ := loadTree(folder, a.paths...)
 	if name == "" && len(fleet.Clusters) > 1 {
-		return nil, nil, usageError(fmt.Errorf("%s has %d clusters", folder, len(fleet.Clusters)), "name one, such as --cluster "+fleet.Clusters[0].Metadata.Name)
+		return nil, nil, failure.New(fmt.Errorf("%s has %d clusters", folder, len(fleet.Clusters)), "name one, such as --cluster "+fleet.Clusters[0].Metadata.Name)
 	}
 	for _, cluster := range fleet.Clusters {
 		if name == "" || cluster.Metadata.Name == name {
 			return fleet, cluster, nil
 		}
 	}
-	return nil, nil, cannot(fmt.Errorf("%s contains no valid %s", folder, strings.TrimSpace("TalosCluster "+a.clean(name))),
+	return nil, nil, failure.New(fmt.Errorf("%s contains no valid %s", folder, strings.TrimSpace("TalosCluster "+a.clean(name))),
 		"set --fleet to a checkout, or run 'ichor validate' to find errors")
 }

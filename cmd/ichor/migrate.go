@@ -6,6 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"ichor.maesh.dev/cmd/ichor/internal/author/migrate"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/reconcile/setup"
 	"ichor.maesh.dev/talos/machineconfig/moves"
@@ -46,10 +47,10 @@ func (a *app) runMigrate(f *migrateFlags, name string) error {
 		return err
 	}
 	if current := cluster.Spec.ContractVersion(); f.contract == "" && current != moves.Contract {
-		return usageError(fmt.Errorf("%s has contract %s", name, current), "pass --contract "+moves.Contract+" to raise it")
+		return failure.New(fmt.Errorf("%s has contract %s", name, current), "pass --contract "+moves.Contract+" to raise it")
 	}
 	if f.contract != "" && f.contract != moves.Contract {
-		return usageError(fmt.Errorf("cannot migrate to contract %q", f.contract), "pass --contract "+moves.Contract)
+		return failure.New(fmt.Errorf("cannot migrate to contract %q", f.contract), "pass --contract "+moves.Contract)
 	}
 	identities, err := setup.LoadIdentities(f.identities)
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/agnivade/levenshtein"
 	"github.com/spf13/cobra"
 
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/schema"
 )
@@ -53,7 +54,7 @@ func mistyped(cmd *cobra.Command, given []string, err error) error {
 		if advice := foreignCommands[unknown.holder.CommandPath()+" "+unknown.name]; advice != "" {
 			hint = advice
 		}
-		return usageError(err, hint)
+		return failure.New(err, hint)
 	}
 	_, wants, _ := strings.Cut(cmd.Use, " ")
 	wants = strings.TrimSpace(wants)
@@ -67,7 +68,7 @@ func mistyped(cmd *cobra.Command, given []string, err error) error {
 	default:
 		err = fmt.Errorf("%s requires %s, got %s", cmd.CommandPath(), wants, quotedAll(given))
 	}
-	return usageError(err, hint)
+	return failure.New(err, hint)
 }
 
 func quotedAll(given []string) string {

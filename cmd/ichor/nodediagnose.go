@@ -9,7 +9,8 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/access"
 	"ichor.maesh.dev/cmd/ichor/internal/operate/diagnose"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/internal/helper/failure"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/talos"
 )
 
@@ -36,7 +37,7 @@ func (f *nodeFlags) withNode(ctx context.Context, name string, role talos.Role, 
 	if err != nil && !access.Declares(fleet, f.cluster, name) {
 		applied, _, unread := revealApplied(ctx, &f.state, f.fleet, f.paths(), fleet, f.cluster, name)
 		if unread != nil {
-			return cannot(err, unread.Error())
+			return failure.New(err, unread.Error())
 		}
 		if applied != nil {
 			fleet = applied
@@ -64,7 +65,7 @@ func (f *nodeFlags) withNode(ctx context.Context, name string, role talos.Role, 
 
 func checkTail(tail int) error {
 	if tail < -1 {
-		return usageError(fmt.Errorf("--tail %d is invalid", tail), "use a number of lines, or -1 for all")
+		return failure.New(fmt.Errorf("--tail %d is invalid", tail), "use a number of lines, or -1 for all")
 	}
 	return nil
 }
@@ -130,7 +131,7 @@ It needs no agent or state. Only the Node's conditions come from the Kubernetes 
 					return err
 				}
 				if output == "json" {
-					return reconcile.WriteJSON(a.out, description)
+					return status.WriteJSON(a.out, description)
 				}
 				return description.WriteText(a.out)
 			})

@@ -12,6 +12,7 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/secretfile"
 	"ichor.maesh.dev/cmd/ichor/internal/operate/diagnose"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/talos"
 )
@@ -58,14 +59,14 @@ Packets cannot be redacted, so the file has mode 0600. Treat it as a secret.`,
 func (a *app) checkPcapFlags(f *pcapFlags, filtered bool) (err error) {
 	switch {
 	case f.out == "", f.out == "-" && a.printsToTerminal():
-		return usageError(errors.New("a capture needs a file or a pipe"), "set --out FILE")
+		return failure.New(errors.New("a capture needs a file or a pipe"), "set --out FILE")
 	case f.duration <= 0 || f.maxMiB <= 0 || f.request.Count < 0:
-		return usageError(errors.New("--duration, --max-mib and --count must be positive"), "see 'ichor node pcap --help'")
+		return failure.New(errors.New("--duration, --max-mib and --count must be positive"), "see 'ichor node pcap --help'")
 	}
 	f.request.Limit = int64(f.maxMiB) << 20
 	if filtered { // An empty value means that tcpdump failed, and must not capture everything.
 		if f.request.Filter, err = diagnose.ParseFilter(f.filter); err != nil {
-			return usageError(fmt.Errorf("--bpf: %w", err), `compile the expression, as in --bpf "$(tcpdump -dd -y EN10MB port 53)"`)
+			return failure.New(fmt.Errorf("--bpf: %w", err), `compile the expression, as in --bpf "$(tcpdump -dd -y EN10MB port 53)"`)
 		}
 	}
 	return mustNotExist(f.out)
@@ -74,7 +75,7 @@ func (a *app) checkPcapFlags(f *pcapFlags, filtered bool) (err error) {
 // mustNotExist fails before the work, rather than when its result is saved.
 func mustNotExist(out string) error {
 	if _, err := os.Lstat(out); err == nil && out != "-" {
-		return answerNo(fmt.Errorf("%s already exists", out), "set --out to a new file")
+		return failure.Refuse(fmt.Errorf("%s already exists", out), "set --out to a new file")
 	}
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"time"
 
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/text/duration"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/problem/reason"
@@ -20,7 +21,7 @@ const maxOperation = 1 << 20
 func readOperation(file string) ([]byte, error) {
 	data, err := readAtMost(file, maxOperation)
 	if err != nil {
-		return nil, cannot(err, "specify an operation file, such as operations/20261129-reboot-w1.yaml")
+		return nil, failure.New(err, "specify an operation file, such as operations/20261129-reboot-w1.yaml")
 	}
 	return data, nil
 }
@@ -87,7 +88,7 @@ func untilThen(d time.Duration) string {
 
 // refusedError is a refusal as an error with its way out.
 func refusedError(file string, refusal *operation.Refusal) error {
-	return answerNo(fmt.Errorf("%s would be refused (%s): %w", file, refusal.Reason, errors.New(refusal.Message)), refusalRemedy(refusal.Reason))
+	return failure.Refuse(fmt.Errorf("%s would be refused (%s): %w", file, refusal.Reason, errors.New(refusal.Message)), refusalRemedy(refusal.Reason))
 }
 
 // refusalRemedy returns the remedy for a refusal, or "".

@@ -13,11 +13,12 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/access"
 	"ichor.maesh.dev/cmd/ichor/internal/operate/submit"
 	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/helper/parallel"
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/internal/text/stepname"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -71,7 +72,7 @@ type opLook struct {
 	workspace *submit.Workspace
 	store     statefile.Store
 	scrubber  *scrub.Scrubber
-	clusters  []reconcile.ClusterStatus
+	clusters  []status.ClusterStatus
 	inbox     []*schema.TalosOperation
 }
 
@@ -129,32 +130,32 @@ func (l *opLook) readState(ctx context.Context, f *opLookFlags, wanted inboxFilt
 	names := []string{f.cluster}
 	if f.cluster == "" {
 		if names, err = statefile.Clusters(ctx, l.store); err != nil {
-			return cannot(l.scrubber.Error(err), "")
+			return failure.New(l.scrubber.Error(err), "")
 		}
 	}
-	status, err := reconcile.StatusReader{Store: l.store, Sealer: l.sealer(&f.state)}.Read(ctx, names)
+	status, err := status.StatusReader{Store: l.store, Sealer: l.sealer(&f.state)}.Read(ctx, names)
 	if err == nil {
 		l.clusters = status.Clusters
 	} else if f.cluster == "" || !errors.Is(err, statefile.ErrNotFound) {
-		return cannot(l.scrubber.Error(err), "")
+		return failure.New(l.scrubber.Error(err), "")
 	}
 	if fleet := l.fleet(); fleet != nil && f.cluster == "" { // A cluster can have an inbox before it has a state.
 		names = append(names, xslices.Map(fleet.Clusters, func(c *schema.TalosCluster) string { return c.Metadata.Name })...)
 	}
 	slices.Sort(names)
 	if err := l.readInboxes(ctx, slices.Compact(names), wanted); err != nil {
-		return cannot(l.scrubber.Error(err), "")
+		return failure.New(l.scrubber.Error(err), "")
 	}
 	return nil
 }
 
 // inboxFilter selects the files to read in an inbox, given the operations in the cluster's state.
-type inboxFilter = func(known []reconcile.OperationStatus) func(statefile.InboxFile) bool
+type inboxFilter = func(known []status.OperationStatus) func(statefile.InboxFile) bool
 
 func (l *opLook) readInboxes(ctx context.Context, clusters []string, wanted inboxFilter) error {
-	signed, err := parallel.Map(ctx, reconcile.ParallelReads, clusters, func(ctx context.Context, name string) ([]reconcile.QueuedOperation, error) {
-		var known []reconcile.OperationStatus
-		if c := xslices.Find(l.clusters, func(c reconcile.ClusterStatus) bool { return c.Name == name }); c != nil {
+	signed, err := parallel.Map(ctx, status.ParallelReads, clusters, func(ctx context.Context, name string) ([]status.QueuedOperation, error) {
+		var known []status.OperationStatus
+		if c := xslices.Find(l.clusters, func(c status.ClusterStatus) bool { return c.Name == name }); c != nil {
 			known = c.Operations
 		}
 		inbox, err := submit.ListInbox(ctx, l.store, name)
@@ -163,7 +164,7 @@ func (l *opLook) readInboxes(ctx context.Context, clusters []string, wanted inbo
 		}
 		return submit.SignedIn(ctx, inbox, wanted(known))
 	})
-	l.inbox = xslices.Map(slices.Concat(signed...), func(op reconcile.QueuedOperation) *schema.TalosOperation { return op.TalosOperation })
+	l.inbox = xslices.Map(slices.Concat(signed...), func(op status.QueuedOperation) *schema.TalosOperation { return op.TalosOperation })
 	return err
 }
 
@@ -186,7 +187,7 @@ func (l *opLook) entries(a *app, f *opLookFlags, all bool) []runop.Entry {
 }
 
 func (a *app) opList(ctx context.Context, f *opListFlags) error {
-	l, err := a.lookAtOperations(ctx, &f.opLookFlags, func(known []reconcile.OperationStatus) func(statefile.InboxFile) bool {
+	l, err := a.lookAtOperations(ctx, &f.opLookFlags, func(known []status.OperationStatus) func(statefile.InboxFile) bool {
 		if f.all {
 			return func(statefile.InboxFile) bool { return true }
 		}
@@ -228,7 +229,7 @@ func (a *app) opList(ctx context.Context, f *opListFlags) error {
 // encode prints an answer as JSON or YAML.
 func (a *app) encode(output string, answer any) error {
 	if output == "json" {
-		return reconcile.WriteJSON(a.out, answer)
+		return status.WriteJSON(a.out, answer)
 	}
 	text, err := yaml.Marshal(answer)
 	if err == nil {

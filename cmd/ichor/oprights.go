@@ -8,8 +8,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/locate"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/operation"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 )
 
 // opRightsFlags are the command line of 'ichor operation rights'.
@@ -60,7 +61,7 @@ func (a *app) opRights(f *opRightsFlags) error {
 	}
 	clusters := f.clusters
 	if len(clusters) == 0 && f.fleet == "" {
-		return cannot(locate.ErrNotFound, "set --cluster, or set --fleet to a checkout")
+		return failure.New(locate.ErrNotFound, "set --cluster, or set --fleet to a checkout")
 	}
 	if len(clusters) == 0 {
 		fleet, _ := loadTree(f.fleet, a.paths...)
@@ -70,7 +71,7 @@ func (a *app) opRights(f *opRightsFlags) error {
 		slices.Sort(clusters)
 	}
 	if len(clusters) == 0 {
-		return cannot(fmt.Errorf("%s contains no valid TalosCluster", f.fleet), "set --cluster, or set --fleet to a checkout")
+		return failure.New(fmt.Errorf("%s contains no valid TalosCluster", f.fleet), "set --cluster, or set --fleet to a checkout")
 	}
 	now := a.clock.Now()
 	rights := []opRight{}
@@ -82,7 +83,7 @@ func (a *app) opRights(f *opRightsFlags) error {
 		}
 	}
 	if f.output == "json" {
-		if err := reconcile.WriteJSON(a.out, rights); err != nil {
+		if err := status.WriteJSON(a.out, rights); err != nil {
 			return err
 		}
 	}

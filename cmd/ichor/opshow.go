@@ -12,10 +12,11 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/operate/foreground"
 	"ichor.maesh.dev/cmd/ichor/internal/operate/submit"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/text/stepname"
 	"ichor.maesh.dev/operation"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/statefile"
 )
@@ -46,13 +47,13 @@ commands that resume or cancel it.`,
 
 func (a *app) opShow(ctx context.Context, f *opShowFlags, name string) error {
 	if f.follow.follow && f.state.url == "" && f.follow.agent == "" {
-		return usageError(fmt.Errorf("--follow requires --state or --agent"), "set --state URL, or --agent to a "+
+		return failure.New(fmt.Errorf("--follow requires --state or --agent"), "set --state URL, or --agent to a "+
 			"running agent such as http://127.0.0.1:4246")
 	}
 	if f.follow.follow && f.output != "text" {
-		return usageError(fmt.Errorf("--follow cannot be used with -o %s", f.output), "omit --follow or -o")
+		return failure.New(fmt.Errorf("--follow cannot be used with -o %s", f.output), "omit --follow or -o")
 	}
-	l, err := a.lookAtOperations(ctx, &f.opLookFlags, func([]reconcile.OperationStatus) func(statefile.InboxFile) bool {
+	l, err := a.lookAtOperations(ctx, &f.opLookFlags, func([]status.OperationStatus) func(statefile.InboxFile) bool {
 		return func(file statefile.InboxFile) bool { return file.Name == name }
 	})
 	if err != nil {
@@ -63,9 +64,9 @@ func (a *app) opShow(ctx context.Context, f *opShowFlags, name string) error {
 	if err != nil {
 		return err
 	}
-	var status *reconcile.ClusterStatus
-	if n := slices.IndexFunc(l.clusters, func(c reconcile.ClusterStatus) bool { return c.Name == entry.Cluster }); n >= 0 {
-		status = &l.clusters[n]
+	var current *status.ClusterStatus
+	if n := slices.IndexFunc(l.clusters, func(c status.ClusterStatus) bool { return c.Name == entry.Cluster }); n >= 0 {
+		current = &l.clusters[n]
 	}
 	var events []statefile.Event
 	if entry.Seen {
@@ -76,7 +77,7 @@ func (a *app) opShow(ctx context.Context, f *opShowFlags, name string) error {
 			fmt.Fprintf(a.err, "cannot read the audit log: %s\n", a.clean(l.scrubber.Error(err).Error()))
 		}
 	}
-	detail := runop.Describe(entry, status, events)
+	detail := runop.Describe(entry, current, events)
 	if f.output != "text" {
 		return a.encode(f.output, detail)
 	}
@@ -86,7 +87,7 @@ func (a *app) opShow(ctx context.Context, f *opShowFlags, name string) error {
 	}
 	look := f.follow.askAgent(entry.Cluster)
 	if f.follow.agent == "" {
-		look = foreground.LookInState(reconcile.StatusReader{Store: l.store, Sealer: l.sealer(&f.state), ProtectedBranch: a.branchIsProtected}, entry.Cluster, l.scrubber.Error)
+		look = foreground.LookInState(status.StatusReader{Store: l.store, Sealer: l.sealer(&f.state), ProtectedBranch: a.branchIsProtected}, entry.Cluster, l.scrubber.Error)
 	}
 	fmt.Fprintln(a.out)
 	err = a.console().Follow(ctx, look, entry.Cluster, entry.Name, entry.Digest)
@@ -98,14 +99,14 @@ func (a *app) opShow(ctx context.Context, f *opShowFlags, name string) error {
 
 // recordFollowedRefusal takes a refused operation out of the status, unless someone else has signed it.
 func (a *app) recordFollowedRefusal(ctx context.Context, store statefile.Store, look runop.Look, digest string) {
-	status, err := look(ctx)
+	current, err := look(ctx)
 	if err != nil {
 		return
 	}
-	op := xslices.Find(status.Operations, func(op reconcile.OperationStatus) bool { return op.Digest == digest })
+	op := xslices.Find(current.Operations, func(op status.OperationStatus) bool { return op.Digest == digest })
 	if op != nil && a.mayBeSigner(op.Signer) {
 		// A user who cannot write to the inbox leaves the refusal in the status for a day.
-		_ = submit.RecordReported(ctx, store, status, digest)
+		_ = submit.RecordReported(ctx, store, current, digest)
 	}
 }
 
@@ -117,7 +118,7 @@ func (l *opLook) find(a *app, f *opLookFlags, name string) (runop.Entry, error) 
 	}
 	switch len(found) {
 	case 0:
-		return runop.Entry{}, answerNo(fmt.Errorf("operation %s not found", a.clean(name)), "run 'ichor operation list' to see the operations")
+		return runop.Entry{}, failure.Refuse(fmt.Errorf("operation %s not found", a.clean(name)), "run 'ichor operation list' to see the operations")
 	case 1:
 		return found[0], nil
 	}
@@ -128,7 +129,7 @@ func (l *opLook) find(a *app, f *opLookFlags, name string) (runop.Entry, error) 
 	if !slices.ContainsFunc(found, func(e runop.Entry) bool { return e.Cluster != found[0].Cluster }) {
 		return found[len(found)-1], nil // the newest file of that name
 	}
-	return runop.Entry{}, usageError(fmt.Errorf("%d operations are named %s: %s", len(found), a.clean(name), a.clean(strings.Join(clusters, ", "))), "select one with --cluster")
+	return runop.Entry{}, failure.New(fmt.Errorf("%d operations are named %s: %s", len(found), a.clean(name), a.clean(strings.Join(clusters, ", "))), "select one with --cluster")
 }
 
 func (a *app) printOperation(d runop.Detail) {

@@ -17,6 +17,7 @@ import (
 	"golang.org/x/crypto/ssh/agent"
 
 	"ichor.maesh.dev/internal/file/wholefile"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/schema"
 )
@@ -65,7 +66,7 @@ func (a *app) opSign(ctx context.Context, f *opSignFlags, file string) error {
 	}
 	target := file + operation.SignatureSuffix
 	if _, err := os.Lstat(target); err == nil && !f.force {
-		return answerNo(fmt.Errorf("%s already exists and may be someone else's signature", target), "inspect it with 'ichor operation verify', or "+
+		return failure.Refuse(fmt.Errorf("%s already exists and may be someone else's signature", target), "inspect it with 'ichor operation verify', or "+
 			"replace it with --force")
 	}
 	for _, line := range a.describeOperation(op, a.clock.Now()) {
@@ -78,16 +79,16 @@ func (a *app) opSign(ctx context.Context, f *opSignFlags, file string) error {
 	namespace := operation.Namespaces(op.Spec, override)[0]
 	armoured, err := operation.Sign(data, namespace, signer)
 	if stopped := ctx.Err(); stopped != nil {
-		return cannot(fmt.Errorf("interrupted; nothing was written: %w", stopped), "")
+		return failure.New(fmt.Errorf("interrupted; nothing was written: %w", stopped), "")
 	}
 	if err != nil {
-		return cannot(err, "")
+		return failure.New(err, "")
 	}
 	if now, err := readOperation(file); err != nil || !bytes.Equal(now, data) {
-		return answerNo(fmt.Errorf("%s changed during signing; nothing was written", file), "review it and sign again")
+		return failure.Refuse(fmt.Errorf("%s changed during signing; nothing was written", file), "review it and sign again")
 	}
 	if err := wholefile.Save(target, armoured, 0o644, f.force); err != nil {
-		return cannot(fmt.Errorf("writing %s: %w", target, err), "")
+		return failure.New(fmt.Errorf("writing %s: %w", target, err), "")
 	}
 	a.saySigned(op, file, namespace, signer, sure)
 	return nil
@@ -140,11 +141,11 @@ func (a *app) signer(ctx context.Context, f *opSignFlags) (ssh.Signer, error) {
 	}
 	certificate, err := readAtMost(f.certificate, maxOperation)
 	if err != nil {
-		return nil, cannot(fmt.Errorf("--certificate: %w", err), "use a file such as ~/.ssh/id_ed25519-cert.pub")
+		return nil, failure.New(fmt.Errorf("--certificate: %w", err), "use a file such as ~/.ssh/id_ed25519-cert.pub")
 	}
 	with, err := operation.CertificateSigner(signer, certificate)
 	if err != nil {
-		return nil, cannot(fmt.Errorf("--certificate: %w", err), "use the certificate issued for this key")
+		return nil, failure.New(fmt.Errorf("--certificate: %w", err), "use the certificate issued for this key")
 	}
 	return with, nil
 }
@@ -155,7 +156,7 @@ func (a *app) keyOrAgent(ctx context.Context, f *opSignFlags) (ssh.Signer, error
 	}
 	text, err := readAtMost(f.key, maxOperation)
 	if err != nil {
-		return nil, cannot(fmt.Errorf("--key: %w", err), "use a private key, or a public key that is in the SSH agent")
+		return nil, failure.New(fmt.Errorf("--key: %w", err), "use a private key, or a public key that is in the SSH agent")
 	}
 	if public, _, _, _, err := ssh.ParseAuthorizedKey(text); err == nil {
 		return a.agentSigner(ctx, public, text)
@@ -171,7 +172,7 @@ func (a *app) keyOrAgent(ctx context.Context, f *opSignFlags) (ssh.Signer, error
 		return passphrase, err
 	})
 	if err != nil {
-		return nil, cannot(fmt.Errorf("--key %s: %w", f.key, err), "")
+		return nil, failure.New(fmt.Errorf("--key %s: %w", f.key, err), "")
 	}
 	return signer, nil
 }
@@ -183,12 +184,12 @@ func (a *app) agentSigner(ctx context.Context, public ssh.PublicKey, text []byte
 		socket = windowsAgentPipe
 	}
 	if socket == "" {
-		return nil, cannot(errors.New("no SSH agent is running (SSH_AUTH_SOCK is not set)"), "set --key to a private key, or start an "+
+		return nil, failure.New(errors.New("no SSH agent is running (SSH_AUTH_SOCK is not set)"), "set --key to a private key, or start an "+
 			"agent and run ssh-add")
 	}
 	connection, err := dialSSHAgent(ctx, socket)
 	if err != nil {
-		return nil, cannot(fmt.Errorf("cannot connect to the SSH agent: %w", err), "set --key to a private key, or start an agent")
+		return nil, failure.New(fmt.Errorf("cannot connect to the SSH agent: %w", err), "set --key to a private key, or start an agent")
 	}
 	// It is asked for the signature later, and hung up on with the end of the program, or when that is stopped: an agent that waits for a touch
 	// of a security key, or hangs, gives no answer by itself.
@@ -211,7 +212,7 @@ func (a *app) agentSigner(ctx context.Context, public ssh.PublicKey, text []byte
 	}
 	with, err := operation.CertificateSigner(signer, bytes.TrimSpace(text))
 	if err != nil {
-		return nil, cannot(err, "")
+		return nil, failure.New(err, "")
 	}
 	return with, nil
 }
@@ -220,11 +221,11 @@ func (a *app) agentSigner(ctx context.Context, public ssh.PublicKey, text []byte
 func agentRefused(ctx context.Context, err error, public ssh.PublicKey) error {
 	switch {
 	case ctx.Err() != nil:
-		return cannot(fmt.Errorf("interrupted while waiting for the SSH agent; nothing was signed: %w", ctx.Err()), "")
+		return failure.New(fmt.Errorf("interrupted while waiting for the SSH agent; nothing was signed: %w", ctx.Err()), "")
 	case public == nil:
-		return cannot(err, "set --key to one of its public keys, such as ~/.ssh/id_ed25519.pub, or to a private key")
+		return failure.New(err, "set --key to one of its public keys, such as ~/.ssh/id_ed25519.pub, or to a private key")
 	}
-	return cannot(err, "add it with ssh-add, or set --key to the private key")
+	return failure.New(err, "add it with ssh-add, or set --key to the private key")
 }
 
 // windowsAgentPipe is where the SSH agent of Windows listens.

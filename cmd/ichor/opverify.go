@@ -8,8 +8,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/operation"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/schema"
 )
 
@@ -85,7 +86,7 @@ func (a *app) opVerify(f *opVerifyFlags, file string) error {
 	if f.at != "" {
 		at, err := time.Parse(time.RFC3339, f.at)
 		if err != nil {
-			return usageError(fmt.Errorf("invalid --at %q", f.at), "use a time such as 2026-11-29T12:00:00Z")
+			return failure.New(fmt.Errorf("invalid --at %q", f.at), "use a time such as 2026-11-29T12:00:00Z")
 		}
 		now = at
 	}
@@ -99,11 +100,11 @@ func (a *app) opVerify(f *opVerifyFlags, file string) error {
 	}
 	armoured, err := readAtMost(file+operation.SignatureSuffix, maxOperation)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return cannot(err, "")
+		return failure.New(err, "")
 	}
 	answer, op, sure := judgeOperation(signers, file, data, armoured, f.override, now)
 	if f.output == "json" {
-		if err := reconcile.WriteJSON(a.out, answer); err != nil {
+		if err := status.WriteJSON(a.out, answer); err != nil {
 			return err
 		}
 	} else {

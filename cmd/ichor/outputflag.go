@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/pflag"
 	"sigs.k8s.io/yaml"
 
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/text/plural"
 )
 
@@ -67,7 +68,7 @@ func (a *app) checkOutput(cmd *cobra.Command) error {
 		a.convertToYAML(cmd)
 		return flag.Value.Set("json")
 	default:
-		return usageError(fmt.Errorf("unknown output format %s", asked), "use "+plural.Join(offered(forms), "or"))
+		return failure.New(fmt.Errorf("unknown output format %s", asked), "use "+plural.Join(offered(forms), "or"))
 	}
 }
 
@@ -90,14 +91,14 @@ func writeAsYAML(out io.Writer, values io.Reader) error {
 		if err := decoder.Decode(&value); errors.Is(err, io.EOF) {
 			return nil
 		} else if err != nil {
-			return cannot(fmt.Errorf("cannot convert the output to YAML: %w", err), "use -o json")
+			return failure.New(fmt.Errorf("cannot convert the output to YAML: %w", err), "use -o json")
 		}
 		text, err := yaml.JSONToYAML(value)
 		if err == nil {
 			_, err = fmt.Fprintf(out, "%s%s", separator, text)
 		}
 		if err != nil {
-			return cannot(err, "")
+			return failure.New(err, "")
 		}
 	}
 }

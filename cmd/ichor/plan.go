@@ -13,6 +13,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/change"
 	"ichor.maesh.dev/cmd/ichor/internal/operate/foreground"
 	"ichor.maesh.dev/cmd/ichor/internal/screen"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/reconcile"
@@ -108,10 +109,10 @@ func (a *app) plan(ctx context.Context, f *planFlags, path string) error {
 		"json": (*plan.Report).WriteJSON}[f.output]
 	// One that the environment gives is for the commands that need it.
 	if f.state.url != "" && f.base != "" && !f.live && !a.isDefault("state") {
-		return usageError(errors.New("--state requires --live if --base is set"), "add --live")
+		return failure.New(errors.New("--state requires --live if --base is set"), "add --live")
 	}
 	if f.showUnknown && (f.comment.enabled || !a.printsToTerminal()) {
-		return usageError(errors.New("--show-unknown can print secrets, so it writes only to a terminal"), "run it without --comment, a pipe or a redirection")
+		return failure.New(errors.New("--show-unknown can print secrets, so it writes only to a terminal"), "run it without --comment, a pipe or a redirection")
 	}
 	scrubber := scrub.New()
 	f.comment.cluster = f.only
@@ -132,7 +133,7 @@ func (a *app) plan(ctx context.Context, f *planFlags, path string) error {
 		return err
 	}
 	if err := write(report, a.out); err != nil {
-		return cannot(err, "")
+		return failure.New(err, "")
 	}
 	a.printAround(c.Repo)
 	if c.Base != nil {
@@ -145,12 +146,12 @@ func (a *app) plan(ctx context.Context, f *planFlags, path string) error {
 func (a *app) planChange(ctx context.Context, f *planFlags, c *change.Change, scrubber *scrub.Scrubber) (*plan.Report, error) {
 	for _, finding := range c.Uncompared {
 		if f.only == "" || f.only == finding.Cluster { // The plan would create the cluster again.
-			return nil, cannot(errors.New(finding.Message), "")
+			return nil, failure.New(errors.New(finding.Message), "")
 		}
 	}
 	identities, err := f.state.load()
 	if err != nil {
-		return nil, cannot(err, "")
+		return nil, failure.New(err, "")
 	}
 	options := plan.Options{Now: a.clock.Now(), Identities: identities, Scrubber: scrubber, Cluster: f.only, ShowUnknown: f.showUnknown}
 	options.ShareDiffs = f.output == "text" || f.output == "markdown"
@@ -182,14 +183,14 @@ func (a *app) planChange(ctx context.Context, f *planFlags, c *change.Change, sc
 	}
 	asked.Findings, err = change.PlanFindings(ctx, engine, c, asked.RefusedBase, options)
 	if err != nil {
-		return nil, cannot(err, "this is a bug in ichor; please report it")
+		return nil, failure.New(err, "this is a bug in ichor; please report it")
 	}
 	if f.only != "" {
 		asked.Findings = xslices.Filter(asked.Findings, func(finding validate.Finding) bool { return finding.Cluster == "" || finding.Cluster == f.only })
 	}
 	report, err := plan.Of(ctx, asked, options)
 	if err != nil {
-		return nil, cannot(err, "")
+		return nil, failure.New(err, "")
 	}
 	if err := c.CheckBase(); err != nil {
 		return nil, err

@@ -13,11 +13,13 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/worktree"
 	"ichor.maesh.dev/cmd/ichor/internal/operate/foreground"
 	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/plan"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
@@ -40,7 +42,7 @@ func (a *app) loadChange(ctx context.Context, f *planFlags, path string) (*chang
 	comparesWithNothing := c.Base == nil && !f.live && f.state.url == ""
 	if comparesWithNothing && a.stateIsShared {
 		c.Close()
-		return nil, cannot(errNotJoined, "save its settings; "+planOfflineHint)
+		return nil, failure.New(errNotJoined, "save its settings; "+planOfflineHint)
 	}
 	if c.Base != nil || f.state.url == "" || c.Repo.Checkout == nil {
 		return c, nil
@@ -71,13 +73,13 @@ func (a *app) loadChange(ctx context.Context, f *planFlags, path string) (*chang
 func (a *app) followState(ctx context.Context, f *planFlags, c *change.Change) ([]appliedAt, error) {
 	locked, err := f.lockedClusters(c)
 	if err != nil {
-		return nil, cannot(err, "")
+		return nil, failure.New(err, "")
 	}
 	commits, err := f.appliedCommits(ctx, c)
 	if err != nil {
 		neverApplied := errors.Is(err, fs.ErrNotExist) && strings.HasPrefix(f.state.url, "file:")
 		if !neverApplied { // The plan would show a running cluster as new.
-			return nil, cannot(err, planOfflineHint)
+			return nil, failure.New(err, planOfflineHint)
 		}
 		fmt.Fprintf(a.err, "warning: cannot compare with the applied commit: %s\n", a.clean(err.Error()))
 		return nil, nil
@@ -152,15 +154,15 @@ func (at appliedAt) checkKnownTo(checkout *gitsource.Checkout) error {
 	const hint = "pull, or merge the branch that has it; " + planOfflineHint
 	applied, err := checkout.Revision(at.commit)
 	if err != nil {
-		return answerNo(fmt.Errorf("%s is on commit %.12s, which the checkout lacks", at.cluster, at.commit), hint)
+		return failure.Refuse(fmt.Errorf("%s is on commit %.12s, which the checkout lacks", at.cluster, at.commit), hint)
 	}
 	head, err := checkout.Revision("HEAD")
 	if err != nil {
-		return cannot(err, "")
+		return failure.New(err, "")
 	}
 	fork, _ := checkout.Parted(head, applied)
 	if fork != nil && fork.Commit == head.Commit && head.Commit != at.commit {
-		return answerNo(fmt.Errorf("%s is on commit %.12s, which is ahead of HEAD", at.cluster, at.commit), hint)
+		return failure.Refuse(fmt.Errorf("%s is on commit %.12s, which is ahead of HEAD", at.cluster, at.commit), hint)
 	}
 	return nil
 }
@@ -176,7 +178,7 @@ func (f *planFlags) appliedCommits(ctx context.Context, c *change.Change) (commi
 	}
 	defer store.Close()
 	// The commit only selects what is shown, so the state need not be authenticated.
-	reader := reconcile.StatusReader{Store: store, Shards: &reconcile.ShardCache{}, Sealer: func(string) (*statefile.Sealer, error) { return nil, nil }}
+	reader := status.StatusReader{Store: store, Shards: &status.ShardCache{}, Sealer: func(string) (*statefile.Sealer, error) { return nil, nil }}
 	for _, cluster := range f.selected(c) {
 		name := cluster.Metadata.Name
 		status, err := reader.Read(ctx, []string{name})
@@ -195,7 +197,7 @@ func (f *planFlags) appliedCommits(ctx context.Context, c *change.Change) (commi
 }
 
 // whyUnfinished says what keeps a cluster's applied commit from succeeding, or returns "" if nothing does.
-func whyUnfinished(c *reconcile.ClusterStatus) string {
+func whyUnfinished(c *status.ClusterStatus) string {
 	applied, last := c.Revision.Applied, c.Sync.LastSuccessful
 	outcome := c.OutcomeOf(applied)
 	succeededBefore := last != nil && last.Hash == applied

@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/test/soak"
 )
 
@@ -24,7 +24,7 @@ func TestWhyUnfinished(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var why string
-			require.NoError(t, soak.Reach(situation, keys, func(status *reconcile.Status) { why = whyUnfinished(&status.Clusters[0]) }))
+			require.NoError(t, soak.Reach(situation, keys, func(status *status.Status) { why = whyUnfinished(&status.Clusters[0]) }))
 			require.Regexp(t, want, why)
 		})
 	}

@@ -13,6 +13,7 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/agent/forge"
 	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/helper/retry"
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/reconcile/plan"
@@ -48,26 +49,26 @@ func (a *app) commenter(f *commentFlags, path string, scrubber *scrub.Scrubber) 
 	config, number := f.locate(job, path), cmp.Or(f.pullRequest, job.PullRequest)
 	switch {
 	case config.Kind == "" || number < 0 || number == 0 && job.Kind == "":
-		return nil, usageError(errors.New("--comment cannot tell the pull request"), "outside a CI job, set --forge and --pull-request")
+		return nil, failure.New(errors.New("--comment cannot tell the pull request"), "outside a CI job, set --forge and --pull-request")
 	case number == 0:
 		return skip("this job does not run for a pull request")
 	}
 	var token string
 	client, err := forge.New(config, func() (string, error) { return token, nil }, scrubber)
 	if err != nil {
-		return nil, cannot(err, "")
+		return nil, failure.New(err, "")
 	}
 	token = strings.TrimSpace(a.getenv(client.TokenVariable()))
 	if f.forge.tokenFile != "" {
 		if token, err = f.forge.readToken(scrubber); err != nil {
-			return nil, cannot(err, "")
+			return nil, failure.New(err, "")
 		}
 	}
 	switch scrubber.Add(token); {
 	case token == "" && job.Kind != "": // The jobs of forks get no secrets.
 		return skip(client.TokenVariable() + " is not set")
 	case token == "":
-		return nil, usageError(errors.New("--comment needs a token"), "set --forge-token-file or "+client.TokenVariable())
+		return nil, failure.New(errors.New("--comment needs a token"), "set --forge-token-file or "+client.TokenVariable())
 	}
 	marker := plan.Marker
 	if f.cluster != "" { // With a job for each cluster, none may replace the plan of another.
@@ -93,7 +94,7 @@ func (f *commentFlags) locate(job forge.Job, path string) forge.Config {
 func (a *app) postPlan(ctx context.Context, client *forge.Client, number int, marker string, report *plan.Report) error {
 	var body strings.Builder
 	if err := report.WriteMarkdown(&body); err != nil {
-		return cannot(err, "")
+		return failure.New(err, "")
 	}
 	var delay backoff.ConstantBackOff
 	err := retry.Do(ctx, 3, &delay, func(err error) bool {
@@ -110,7 +111,7 @@ func (a *app) postPlan(ctx context.Context, client *forge.Client, number int, ma
 	if forge.Forbidden(err) { // The token of a fork's job is read-only.
 		fmt.Fprintln(a.err, "warning: the plan was not posted: "+a.clean(err.Error()))
 	} else if err != nil {
-		return cannot(fmt.Errorf("cannot comment on pull request %d: %w", number, err), "")
+		return failure.New(fmt.Errorf("cannot comment on pull request %d: %w", number, err), "")
 	}
 	return nil
 }

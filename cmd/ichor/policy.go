@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/change"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/schema"
@@ -106,7 +107,7 @@ func (a *app) runPolicyTests(r *policyReport, engine *validate.Engine, at string
 	case isFolder:
 		fmt.Fprintf(a.err, "%s contains no PolicyTest; no cases were run (see docs/fields.md#policytest)\n", a.clean(at))
 	default:
-		return cannot(fmt.Errorf("%s contains no PolicyTest", at), "see docs/fields.md#policytest for an example")
+		return failure.New(fmt.Errorf("%s contains no PolicyTest", at), "see docs/fields.md#policytest for an example")
 	}
 	for _, p := range fleet.Policies {
 		if within(p.Source.File) && !tested[p.Metadata.Name] {
@@ -138,7 +139,7 @@ func (a *app) printPolicyReport(f *policyTestFlags, r *policyReport) error {
 	if f.output == "json" {
 		text, err := json.MarshalIndent(r, "", "  ")
 		if err != nil {
-			return cannot(fmt.Errorf("write the results: %w", err), "")
+			return failure.New(fmt.Errorf("write the results: %w", err), "")
 		}
 		fmt.Fprintln(a.out, printable.Lines(string(text)))
 	} else {
@@ -215,6 +216,6 @@ func (a *app) explainRule(engine *validate.Engine, rule, at string) error {
 	if own := validate.PolicyRules(fleet); len(own) > 0 {
 		known = append(own, known...)
 	}
-	return usageError(errors.New("unknown rule "+printable.Text(rule)), "known rules: "+printable.Text(strings.Join(known, ", "))+
+	return failure.New(errors.New("unknown rule "+printable.Text(rule)), "known rules: "+printable.Text(strings.Join(known, ", "))+
 		"; policy rules are read from PATH")
 }

@@ -10,6 +10,7 @@ import (
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/reconcile/setup"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -31,7 +32,7 @@ func (a *app) observer(store statefile.Store, state *stateFlags, open checkoutOp
 			return nil, nil, fmt.Errorf("%w; set --fleet to one", err)
 		}
 		config.Mark = statefile.LocationHash(store)
-		config.OpenState = func(cluster string, bundle *talos.Bundle) (reconcile.StateStore, error) {
+		config.OpenState = func(cluster string, bundle *talos.Bundle) (gate.StateStore, error) {
 			sealer, err := setup.Sealer(bundle)
 			if err != nil {
 				return nil, err
@@ -56,7 +57,7 @@ func (a *app) observerConfig(state *stateFlags, scrubber *scrub.Scrubber) (recon
 		CacheDir:   cache,
 		Identities: func() (*sealed.Identities, error) { return identities, nil },
 		Clock:      a.clock, Clocks: statefile.SystemClocks(), Log: slog.New(slog.DiscardHandler), Scrubber: scrubber,
-		OpenNodes: func(bundle *talos.Bundle) reconcile.Nodes {
+		OpenNodes: func(bundle *talos.Bundle) gate.Nodes {
 			return reconcile.TalosNodes(talos.NewClient(bundle, talos.ClientOptions{Clock: a.clock, Scrubber: scrubber, ReadOnly: true}))
 		},
 		OpenKubernetes: reconcile.OpenKubernetes(a.clock.Now),

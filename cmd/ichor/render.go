@@ -10,6 +10,7 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/access"
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/secretfile"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/validate"
 )
@@ -34,7 +35,7 @@ config for 'talosctl apply-config'. It does not include the agent's state annota
 			}
 			own := &schema.Fleet{Clusters: []*schema.TalosCluster{fleet.Cluster(machine.Spec.ClusterRef.Name)}, Machines: []*schema.TalosMachine{machine}}
 			if findings := validate.CheckDocuments(own); len(findings) > 0 {
-				return cannot(errors.New(findings[0].String()), "")
+				return failure.New(errors.New(findings[0].String()), "")
 			}
 			rendered, err := access.Render(fleet, cluster, args[0], identities)
 			if err != nil {
@@ -65,7 +66,7 @@ func loadMachine(dir, cluster, name string, saved []string) (*schema.Fleet, *sch
 	machine, err := access.FindMachine(fleet, cluster, name)
 	if err != nil && len(problems) > 0 {
 		n := slices.IndexFunc(problems, func(p schema.Problem) bool { return p.Name == name || p.Kind == schema.KindCluster })
-		err = cannot(fmt.Errorf("cannot load the machine %s: %s", name, validate.FromProblems(problems)[max(n, 0)]), "'ichor validate' lists all mistakes")
+		err = failure.New(fmt.Errorf("cannot load the machine %s: %s", name, validate.FromProblems(problems)[max(n, 0)]), "'ichor validate' lists all mistakes")
 	}
 	return fleet, machine, err
 }

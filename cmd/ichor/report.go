@@ -12,6 +12,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/screen"
 	"ichor.maesh.dev/internal/file/boundedfile"
 	"ichor.maesh.dev/internal/file/wholefile"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/validate"
@@ -70,7 +71,7 @@ func (a *app) writeReport(engine *validate.Engine, fleet *schema.Fleet, f *valid
 	}
 	if f.outputFile == "" {
 		if err := write(a.out); err != nil {
-			return cannot(err, "")
+			return failure.New(err, "")
 		}
 		return nil
 	}
@@ -84,7 +85,7 @@ func (a *app) writeReport(engine *validate.Engine, fleet *schema.Fleet, f *valid
 		err = wholefile.Save(f.outputFile, text.Bytes(), 0o644, true)
 	}
 	if err != nil {
-		return cannot(fmt.Errorf("cannot write the findings to %s: %w", f.outputFile, err), "choose another --output-file")
+		return failure.New(fmt.Errorf("cannot write the findings to %s: %w", f.outputFile, err), "choose another --output-file")
 	}
 	return nil
 }

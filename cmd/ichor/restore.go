@@ -52,7 +52,7 @@ planes, but no agent, Kubernetes API or state. A control plane with etcd data is
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			switch {
 			case f.recover == f.live:
-				return usageError(errors.New("specify --live or --recover-cluster"),
+				return failure.New(errors.New("specify --live or --recover-cluster"),
 					"use --live if etcd or an agent is working, or --recover-cluster if etcd is lost; see docs/restore.md")
 			case f.live:
 				return a.restoreLive(cmd.Context(), cmd, live)
@@ -120,12 +120,9 @@ func commandLine(cmd *cobra.Command, without ...string) string {
 			case flag.Value.Type() == "bool":
 				parts = append(parts, "--"+flag.Name+"="+value)
 			default:
-				parts = append(parts, "--"+flag.Name, quoted(value))
+				parts = append(parts, "--"+flag.Name, remedy.Quote(value))
 			}
 		}
 	})
 	return strings.Join(parts, " ")
 }
-
-// quoted quotes a word for the shell.
-func quoted(word string) string { return remedy.Quote(word) }

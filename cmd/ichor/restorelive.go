@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/schema"
 )
 
@@ -69,7 +70,7 @@ func (l *liveRestore) refuse(restore *cobra.Command, belongs func(name string) b
 	if wrong == "" {
 		return nil
 	}
-	return usageError(fmt.Errorf("--%s requires %s", wrong, to), "omit it; docs/restore.md explains the two kinds "+
+	return failure.New(fmt.Errorf("--%s requires %s", wrong, to), "omit it; docs/restore.md explains the two kinds "+
 		"of restore")
 }
 
@@ -91,7 +92,7 @@ func (a *app) restoreLive(ctx context.Context, restore *cobra.Command, l *liveRe
 		}
 	})
 	if failed != nil {
-		return usageError(failed, "")
+		return failure.New(failed, "")
 	}
 	if err := a.useDefaultBackupRoot(l.cmd); err != nil {
 		return err
@@ -110,7 +111,7 @@ func (a *app) restoreLive(ctx context.Context, restore *cobra.Command, l *liveRe
 		f.follow.follow = !ends
 	}
 	if f.follow.follow && !ends && f.state.url == "" && f.follow.agent == "" {
-		return usageError(errors.New("following the restore requires --state or --agent"),
+		return failure.New(errors.New("following the restore requires --state or --agent"),
 			f.followHint()+"; use --follow=false to submit without waiting")
 	}
 	return a.runOp(ctx, f)

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"ichor.maesh.dev/cmd/ichor/internal/operate/disaster"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/network/nodeproxy"
 	"ichor.maesh.dev/reconcile/setup"
 	"ichor.maesh.dev/recovery"
@@ -34,7 +35,7 @@ func (a *app) recoverCluster(cmd *cobra.Command, f *restoreFlags) error {
 	defer proposal.Close()
 	report := &recoveryReport{Recovery: r, source: f.source, out: a.out, verbose: a.verbose}
 	unaccepted := proposal.Loss.NeedsAcceptance() && f.localDataLoss == ""
-	refusal := answerNo(errors.New(proposal.Loss.Refusal()+"; nothing was changed"), "to accept this, add --local-data-loss accepted")
+	refusal := failure.Refuse(errors.New(proposal.Loss.Refusal()+"; nothing was changed"), "to accept this, add --local-data-loss accepted")
 	if r.DryRun {
 		if err := report.dryRun(proposal); err != nil || !unaccepted {
 			return err
@@ -82,17 +83,17 @@ func (a *app) recoverCluster(cmd *cobra.Command, f *restoreFlags) error {
 func (f *restoreFlags) complete(a *app, cmd *cobra.Command) (err error) {
 	o := &f.options
 	if f.File != "" && cmd.Flags().Changed("snapshot") {
-		return usageError(errors.New("--file and --snapshot are mutually exclusive"), "use only one of them")
+		return failure.New(errors.New("--file and --snapshot are mutually exclusive"), "use only one of them")
 	}
 	if f.localDataLoss != "" && f.localDataLoss != "accepted" {
-		return usageError(fmt.Errorf("invalid --local-data-loss %q", f.localDataLoss), "use --local-data-loss accepted, or omit the flag")
+		return failure.New(fmt.Errorf("invalid --local-data-loss %q", f.localDataLoss), "use --local-data-loss accepted, or omit the flag")
 	}
 	if o.FromSurvivor && (f.File != "" || cmd.Flags().Changed("snapshot")) {
-		return usageError(errors.New("--from-survivor cannot be combined with --file or --snapshot"), "use only one of them")
+		return failure.New(errors.New("--from-survivor cannot be combined with --file or --snapshot"), "use only one of them")
 	}
 	f.OptionalBackup = o.FromSurvivor
 	if o.MinRevision < 0 || o.MinRevision > 0 && !o.BumpRevision {
-		return usageError(errors.New("--min-revision must be positive, and cannot be combined with --revision-bump=false"), "correct or omit the flag")
+		return failure.New(errors.New("--min-revision must be positive, and cannot be combined with --revision-bump=false"), "correct or omit the flag")
 	}
 	if err := f.load(a, cmd); err != nil {
 		return err
@@ -128,7 +129,7 @@ func (f *restoreFlags) defaultDirs() error {
 	}
 	cache, err := setup.CacheDir("")
 	if err != nil {
-		return cannot(errors.New("cannot find a cache directory"), "set --spool DIR and --work DIR")
+		return failure.New(errors.New("cannot find a cache directory"), "set --spool DIR and --work DIR")
 	}
 	f.options.SpoolDir = cmp.Or(f.options.SpoolDir, filepath.Join(cache, "spool"))
 	f.options.WorkDir = cmp.Or(f.options.WorkDir, filepath.Join(cache, "recovery", f.source.Owner.ClusterID))

@@ -10,6 +10,7 @@ import (
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/snapshots"
 	"ichor.maesh.dev/cmd/ichor/internal/operate/disaster"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/text/duration"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/kube/storage"
@@ -175,7 +176,7 @@ func (r *recoveryReport) result(p *disaster.Proposal, ended *recovery.Marker) er
 		}
 	}
 	if ended.Unhealthy != "" {
-		return answerNo(fmt.Errorf("etcd is recovered, but %s", ended.Unhealthy), "do not recover again: fix the machine or its config in Git, start the agent, and check 'ichor status'")
+		return failure.Refuse(fmt.Errorf("etcd is recovered, but %s", ended.Unhealthy), "do not recover again: fix the machine or its config in Git, start the agent, and check 'ichor status'")
 	}
 	fmt.Fprintln(r.out, "Start the agent now; an agent that is already running resumes automatically")
 	fmt.Fprintln(r.out, "Without an agent, run 'ichor apply', or 'ichor cluster adopt CLUSTER --follow' if the state was lost")

@@ -12,6 +12,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/locate"
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/userconfig"
 	"ichor.maesh.dev/internal/file/fileurl"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/validate"
 )
@@ -54,7 +55,7 @@ func (a *app) engine() (*validate.Engine, error) {
 	}
 	engine, err := compile()
 	if err != nil {
-		return nil, cannot(err, "this is a bug in ichor; please report it")
+		return nil, failure.New(err, "this is a bug in ichor; please report it")
 	}
 	return engine, nil
 }
@@ -136,7 +137,7 @@ cannot run.`,
 		return cmd.Help()
 	}
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
-		return usageError(err, "see '"+cmd.CommandPath()+" --help'")
+		return failure.New(err, "see '"+cmd.CommandPath()+" --help'")
 	})
 	root.AddCommand(a.commands()...)
 	alignCommands(root)

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"ichor.maesh.dev/cmd/ichor/internal/operate/submit"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/schema"
 )
@@ -166,15 +167,15 @@ func (f *runOpFlags) check() error {
 	}
 	switch {
 	case ways > 1:
-		return usageError(errors.New("--no-push, --print, --via-state and --branch are mutually exclusive"), "use only one of them")
+		return failure.New(errors.New("--no-push, --print, --via-state and --branch are mutually exclusive"), "use only one of them")
 	case f.output == "json" && !f.dryRun:
-		return usageError(errors.New("-o json requires --dry-run"), "add --dry-run, or omit -o json")
+		return failure.New(errors.New("-o json requires --dry-run"), "add --dry-run, or omit -o json")
 	case f.viaState && f.state.url == "":
-		return usageError(errors.New("--via-state requires --state"), "set --state s3://bucket/prefix or file:///path")
+		return failure.New(errors.New("--via-state requires --state"), "set --state s3://bucket/prefix or file:///path")
 	case f.follow.follow && (f.noPush || f.print || f.dryRun):
-		return usageError(errors.New("cannot follow an operation that is not submitted"), "omit --follow")
+		return failure.New(errors.New("cannot follow an operation that is not submitted"), "omit --follow")
 	case f.follow.follow && f.state.url == "" && f.follow.agent == "":
-		return usageError(errors.New("--follow requires --state or --agent"), f.followHint())
+		return failure.New(errors.New("--follow requires --state or --agent"), f.followHint())
 	}
 	return nil
 }

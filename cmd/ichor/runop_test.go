@@ -24,7 +24,7 @@ import (
 
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/operation"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/reconcile/setup"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -304,7 +304,7 @@ func TestAnAgentsOwnAnswerIsFollowedWhereTheStateCannotBeRead(t *testing.T) {
 		require.Equal(t, "/api/v1/clusters/prod", r.URL.Path)
 		name := time.Now().UTC().Format("20060102") + "-reboot-w-1"
 		digest := operation.Digest([]byte(b.server.Git("show", "main:operations/"+name+".yaml") + "\n"))
-		_ = json.NewEncoder(w).Encode(reconcile.ClusterStatus{Name: "prod", Operations: []reconcile.OperationStatus{{Name: name, Digest: digest, Phase: phases[0]}}})
+		_ = json.NewEncoder(w).Encode(status.ClusterStatus{Name: "prod", Operations: []status.OperationStatus{{Name: name, Digest: digest, Phase: phases[0]}}})
 		phases = phases[1:]
 	}))
 	defer served.Close()

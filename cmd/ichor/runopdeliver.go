@@ -9,6 +9,7 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/worktree"
 	"ichor.maesh.dev/cmd/ichor/internal/operate/submit"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/operation"
 )
 
@@ -20,10 +21,10 @@ func (r *runOpRun) signDraft(ctx context.Context, signers *operation.AllowedSign
 	}
 	signature, err := r.Sign(signer, signers, r.clock.Now())
 	if ctx.Err() != nil {
-		return submit.Signature{}, cannot(errors.New("interrupted; nothing was pushed"), "")
+		return submit.Signature{}, failure.New(errors.New("interrupted; nothing was pushed"), "")
 	}
 	if refused, ok := errors.AsType[*submit.RefusedError](err); ok {
-		return submit.Signature{}, answerNo(err, refusalRemedy(refused.Refusal.Reason))
+		return submit.Signature{}, failure.Refuse(err, refusalRemedy(refused.Refusal.Reason))
 	}
 	switch {
 	case err != nil:

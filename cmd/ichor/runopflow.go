@@ -11,6 +11,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/snapshots"
 	"ichor.maesh.dev/cmd/ichor/internal/operate/foreground"
 	"ichor.maesh.dev/cmd/ichor/internal/operate/submit"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile"
@@ -190,35 +191,35 @@ func (r *runOpRun) ask(ctx context.Context) error {
 	case r.f.yes, r.f.print:
 		return nil
 	case !r.interactive:
-		return cannot(errors.New("cannot confirm without a terminal; nothing was signed"), "pass --yes to "+r.goal()+" without a prompt")
+		return failure.New(errors.New("cannot confirm without a terminal; nothing was signed"), "pass --yes to "+r.goal()+" without a prompt")
 	}
 	goal := r.clean(r.goal())
 	fmt.Fprintf(r.err, "%s%s? [y/N] ", strings.ToUpper(goal[:1]), goal[1:])
 	answer, err := r.readLine(ctx)
 	if err != nil && !errors.Is(err, io.EOF) {
-		return cannot(fmt.Errorf("nothing was signed: %w", err), "")
+		return failure.New(fmt.Errorf("nothing was signed: %w", err), "")
 	}
 	switch strings.ToLower(answer) {
 	case "y", "yes":
 		return nil
 	}
-	return answerNo(errors.New("nothing was signed"), "")
+	return failure.Refuse(errors.New("nothing was signed"), "")
 }
 
 func (r *runOpRun) askName(ctx context.Context, name string) error {
 	given := r.f.confirm
 	if given == "" || r.executor == thisCommandForAgent {
 		if !r.interactive {
-			return cannot(fmt.Errorf("cannot confirm the name %s without a terminal; nothing was signed", name), "pass --confirm "+name+" (--yes does not replace it)")
+			return failure.New(fmt.Errorf("cannot confirm the name %s without a terminal; nothing was signed", name), "pass --confirm "+name+" (--yes does not replace it)")
 		}
 		fmt.Fprintf(r.err, "Type %s to %s: ", name, r.clean(r.goal()))
 		var err error
 		if given, err = r.readLine(ctx); err != nil && !errors.Is(err, io.EOF) {
-			return cannot(fmt.Errorf("nothing was signed: %w", err), "")
+			return failure.New(fmt.Errorf("nothing was signed: %w", err), "")
 		}
 	}
 	if given != name {
-		return answerNo(fmt.Errorf("%q does not match %s; nothing was signed", given, name), "")
+		return failure.Refuse(fmt.Errorf("%q does not match %s; nothing was signed", given, name), "")
 	}
 	return nil
 }

@@ -7,26 +7,27 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/operation"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/engine/ops"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/schema"
 )
 
 // runOpPlan is the plan in JSON.
 type runOpPlan struct {
-	Name    string                  `json:"name"`
-	Cluster string                  `json:"cluster"`
-	File    string                  `json:"file"`
-	Does    string                  `json:"does"`
-	ReadAt  string                  `json:"readAt"`
-	Expires string                  `json:"expiresAt"`
-	Plan    reconcile.OperationPlan `json:"plan"`
+	Name    string            `json:"name"`
+	Cluster string            `json:"cluster"`
+	File    string            `json:"file"`
+	Does    string            `json:"does"`
+	ReadAt  string            `json:"readAt"`
+	Expires string            `json:"expiresAt"`
+	Plan    ops.OperationPlan `json:"plan"`
 }
 
 // showPlan prints the plan: to standard output, unless the file itself goes there.
 func (r *runOpRun) showPlan() error {
 	op := r.Draft.Operation
 	if r.f.output == "json" {
-		return reconcile.WriteJSON(r.out, runOpPlan{Name: op.Metadata.Name, Cluster: op.Spec.ClusterRef.Name, File: r.Draft.Path, Does: operation.Sentence(op.Spec),
+		return status.WriteJSON(r.out, runOpPlan{Name: op.Metadata.Name, Cluster: op.Spec.ClusterRef.Name, File: r.Draft.Path, Does: operation.Sentence(op.Spec),
 			ReadAt: r.workspace.ReadAt, Expires: op.Spec.ExpiresAt.UTC().Format("2006-01-02T15:04:05Z07:00"), Plan: r.Plan})
 	}
 	to := r.out

@@ -13,7 +13,9 @@ import (
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/cmd/ichor/internal/operate/submit"
 	"ichor.maesh.dev/cmd/ichor/internal/screen"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/text/bytesize"
+	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/schema"
 )
@@ -58,17 +60,17 @@ func (f *restoreOpFlags) add(cmd *cobra.Command) {
 func (f *restoreOpFlags) check() error {
 	switch {
 	case f.localDataLoss != "" && f.localDataLoss != "accepted":
-		return usageError(fmt.Errorf("invalid --local-data-loss %q", f.localDataLoss), "use --local-data-loss accepted, or omit "+
+		return failure.New(fmt.Errorf("invalid --local-data-loss %q", f.localDataLoss), "use --local-data-loss accepted, or omit "+
 			"it to be prompted")
 	case f.file.path != "" && (f.snapshot != "" || f.digest != "" || f.noFetch):
-		return usageError(errors.New("--file cannot be combined with --snapshot, --sha256 or --no-fetch"), "omit them")
+		return failure.New(errors.New("--file cannot be combined with --snapshot, --sha256 or --no-fetch"), "omit them")
 	case f.file.path == "" && f.file.takenAt != "":
-		return usageError(errors.New("--taken-at requires --file"), "set --file FILE, or omit --taken-at")
+		return failure.New(errors.New("--taken-at requires --file"), "set --file FILE, or omit --taken-at")
 	case f.digest != "" && (f.snapshot == "" || f.snapshot == backup.PreUpgradeAlias):
-		return usageError(errors.New("--sha256 requires --snapshot"), "set --snapshot NAME")
+		return failure.New(errors.New("--sha256 requires --snapshot"), "set --snapshot NAME")
 	}
 	if _, ok := backup.ParseName(f.snapshot); f.snapshot != "" && f.snapshot != backup.PreUpgradeAlias && !ok {
-		return usageError(fmt.Errorf("invalid snapshot name %q; expected a name such as etcd-20261129T100000Z.snapshot.age", f.snapshot), "run 'ichor backup list' to see the snapshots")
+		return failure.New(fmt.Errorf("invalid snapshot name %q; expected a name such as etcd-20261129T100000Z.snapshot.age", f.snapshot), "run 'ichor backup list' to see the snapshots")
 	}
 	return nil
 }
@@ -101,7 +103,7 @@ func (r *runOpRun) openFile() (err error) {
 	case f == nil || f.file.path == "":
 		return nil
 	case r.f.print:
-		return usageError(errors.New("--print cannot be combined with --file, because it uploads nothing"),
+		return failure.New(errors.New("--print cannot be combined with --file, because it uploads nothing"),
 			"upload the file with 'ichor backup put', then use --snapshot")
 	}
 	r.file, err = r.snapshotFile(f.file, f.spool)
@@ -115,7 +117,7 @@ func (r *runOpRun) uploadFile(ctx context.Context) error {
 	}
 	result, err := r.file.Upload(ctx)
 	if err != nil {
-		return cannot(r.scrubber.Error(fmt.Errorf("%w; the operation was not submitted", err)), "run the command again; --s3-credentials sets keys that can write")
+		return failure.New(r.scrubber.Error(fmt.Errorf("%w; the operation was not submitted", err)), "run the command again; --s3-credentials sets keys that can write")
 	}
 	fmt.Fprintln(r.out, r.clean(result))
 	return nil
@@ -125,7 +127,7 @@ func (r *runOpRun) uploadFile(ctx context.Context) error {
 func (r *runOpRun) recoverFlags() string {
 	fleet := "CHECKOUT"
 	if dir := r.workspace.Dir(); dir != "" {
-		fleet = quoted(dir)
+		fleet = remedy.Quote(dir)
 	}
 	text := "--fleet " + fleet + r.f.state.typed() + typedBackupRoot(r.f.restore.backupRoot)
 	if scale := r.f.restore.timeScale; scale != 1 {
@@ -139,10 +141,10 @@ func (a *app) askLocalDataLoss(ctx context.Context, outcome string) error {
 	fmt.Fprint(a.err, "The local data of pods on the wiped control planes will be erased, as listed above.\nType accepted to continue: ")
 	answer, err := a.readLine(ctx)
 	if err != nil && !errors.Is(err, io.EOF) {
-		return cannot(fmt.Errorf("%s: %w", outcome, err), "")
+		return failure.New(fmt.Errorf("%s: %w", outcome, err), "")
 	}
 	if answer != "accepted" {
-		return answerNo(errors.New("local data loss was not accepted; "+outcome), "move the data first; a restore cannot preserve it")
+		return failure.Refuse(errors.New("local data loss was not accepted; "+outcome), "move the data first; a restore cannot preserve it")
 	}
 	return nil
 }
@@ -166,14 +168,14 @@ func (r *runOpRun) chooseSnapshot(ctx context.Context, list []backup.Snapshot) (
 	fmt.Fprintf(r.err, "Snapshot to restore [%d]: ", preset+1)
 	answer, err := r.readLine(ctx)
 	if err != nil && !errors.Is(err, io.EOF) {
-		return backup.Snapshot{}, cannot(fmt.Errorf("nothing was signed: %w", err), "")
+		return backup.Snapshot{}, failure.New(fmt.Errorf("nothing was signed: %w", err), "")
 	}
 	if answer == "" {
 		return shown[preset], nil
 	}
 	n, err := strconv.Atoi(answer)
 	if err != nil || n < 1 || n > len(shown) {
-		return backup.Snapshot{}, answerNo(fmt.Errorf("invalid choice %q; nothing was signed", answer), "enter a number from the list, or pass "+
+		return backup.Snapshot{}, failure.Refuse(fmt.Errorf("invalid choice %q; nothing was signed", answer), "enter a number from the list, or pass "+
 			"--snapshot NAME")
 	}
 	return shown[n-1], nil

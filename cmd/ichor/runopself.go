@@ -10,6 +10,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/access"
 	"ichor.maesh.dev/cmd/ichor/internal/operate/foreground"
 	"ichor.maesh.dev/cmd/ichor/internal/operate/submit"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/schema"
 )
@@ -48,9 +49,9 @@ func (a *app) operationRunner(run ownRun) (*foreground.Runner, error) {
 	case err != nil:
 		return nil, err
 	case run.dir == "":
-		return nil, cannot(errors.New("there is no agent, and running the operation needs a checkout"), "set --repo to one")
+		return nil, failure.New(errors.New("there is no agent, and running the operation needs a checkout"), "set --repo to one")
 	case run.signers.allowed == "" || len(run.state.identities) == 0:
-		return nil, cannot(errors.New("there is no agent, and running the operation needs the allowed signers and an age identity"), unsetForRun(run.state, run.signers))
+		return nil, failure.New(errors.New("there is no agent, and running the operation needs the allowed signers and an age identity"), unsetForRun(run.state, run.signers))
 	}
 	return a.runner(f), nil
 }

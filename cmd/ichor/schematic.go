@@ -14,6 +14,7 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/author/factory"
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/localpath"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/schema/schematic"
 )
@@ -49,7 +50,7 @@ Given a FILE, it registers that schematic with --factory and prints its ID.`,
 			}
 			data, err := readAtMost(args[0], schematic.MaxSize)
 			if err != nil {
-				return cannot(err, "name a schematic file")
+				return failure.New(err, "name a schematic file")
 			}
 			if extensions := schematic.Read(data).Extensions; len(extensions) > 0 && !skipCheck {
 				if len(versions) == 0 {
@@ -58,7 +59,7 @@ Given a FILE, it registers that schematic with --factory and prints its ID.`,
 				for _, version := range versions {
 					err := factory.CheckExtensions(cmd.Context(), client, factoryURL, "v"+strings.TrimPrefix(version, "v"), extensions)
 					if _, unlisted := errors.AsType[*factory.UnlistedError](err); unlisted {
-						return answerNo(fmt.Errorf("%s: %w", args[0], err), "correct the file; for an old name that the factory still accepts, pass --skip-extension-check")
+						return failure.Refuse(fmt.Errorf("%s: %w", args[0], err), "correct the file; for an old name that the factory still accepts, pass --skip-extension-check")
 					}
 					if err != nil {
 						fmt.Fprintf(a.err, "warning: the extensions are not checked: %s\n", a.clean(err.Error()))
@@ -67,10 +68,10 @@ Given a FILE, it registers that schematic with --factory and prints its ID.`,
 			}
 			id, err := factory.Push(cmd.Context(), client, factoryURL, data)
 			if mismatch := (*factory.MismatchError)(nil); errors.As(err, &mismatch) {
-				return cannot(err, "remove install.schematic, and set install.image to the factory's installer followed by /"+mismatch.Remote)
+				return failure.New(err, "remove install.schematic, and set install.image to the factory's installer followed by /"+mismatch.Remote)
 			}
 			if err != nil {
-				return cannot(fmt.Errorf("cannot push %s: %w", args[0], err), "")
+				return failure.New(fmt.Errorf("cannot push %s: %w", args[0], err), "")
 			}
 			fmt.Fprintln(a.out, id)
 			return nil

@@ -7,6 +7,7 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/author/factory"
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/change"
+	"ichor.maesh.dev/internal/helper/failure"
 )
 
 // pushFleet registers the schematics of the fleet in dir, and checks the versions that differ from its base.
@@ -17,7 +18,7 @@ func (a *app) pushFleet(ctx context.Context, check *factory.Check, dir, base str
 	}
 	defer c.Close()
 	if len(c.Proposal.Fleet.Clusters) == 0 || len(c.Proposal.Fleet.Broken) > 0 {
-		return cannot(errors.New("the fleet has no cluster, or objects that cannot be read"), "run 'ichor validate', or name a schematic file")
+		return failure.New(errors.New("the fleet has no cluster, or objects that cannot be read"), "run 'ichor validate', or name a schematic file")
 	}
 	var unchanged []factory.Image
 	if c.Old != nil {
@@ -35,7 +36,7 @@ func (a *app) pushFleet(ctx context.Context, check *factory.Check, dir, base str
 		}
 	}
 	if err := check.Run(ctx, factory.Images(c.Proposal.Fleet), unchanged); err != nil {
-		return usageError(err, "correct --factory")
+		return failure.New(err, "correct --factory")
 	}
 	if failed {
 		return errNo

@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 	testingclock "k8s.io/utils/clock/testing"
 
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/test/soak"
 )
 
@@ -22,24 +22,24 @@ func TestScreens_FleetOfTen(t *testing.T) {
 	keys, err := soak.NewKeys()
 	require.NoError(t, err)
 	now := time.Date(2026, 11, 29, 10, 30, 0, 0, time.UTC)
-	fleet := &reconcile.Status{}
+	fleet := &status.Status{}
 	for situation, names := range map[soak.Situation][]string{
 		soak.Healthy:       {"ci", "dev", "edge-1", "edge-2", "edge-3", "lab", "qa", "staging"},
 		soak.FrozenUpgrade: {"billing"},
 		soak.DeadMachine:   {"prod"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			require.NoError(t, soak.Reach(situation, keys, func(status *reconcile.Status) {
+			require.NoError(t, soak.Reach(situation, keys, func(current *status.Status) {
 				for _, name := range names {
-					c := status.Clusters[0]
+					c := current.Clusters[0]
 					c.Name = name
-					c.Backups = []reconcile.BackupStatus{{Name: name, Ready: true, LastSuccess: now.Add(-25 * time.Minute).Format(time.RFC3339)}}
+					c.Backups = []status.BackupStatus{{Name: name, Ready: true, LastSuccess: now.Add(-25 * time.Minute).Format(time.RFC3339)}}
 					fleet.Clusters = append(fleet.Clusters, c)
 				}
 			}))
 		})
 	}
-	slices.SortFunc(fleet.Clusters, func(a, b reconcile.ClusterStatus) int { return cmp.Compare(a.Name, b.Name) })
+	slices.SortFunc(fleet.Clusters, func(a, b status.ClusterStatus) int { return cmp.Compare(a.Name, b.Name) })
 	r := newScreenRecording(t)
 	r.clock = testingclock.NewFakeClock(now)
 

@@ -21,7 +21,7 @@ import (
 	testingclock "k8s.io/utils/clock/testing"
 
 	"ichor.maesh.dev/cmd/ichor/internal/screen"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/test/soak"
 )
 
@@ -125,7 +125,7 @@ func TestScreens_Status(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				r := newScreenRecording(t)
-				require.NoError(t, soak.Reach(situation, keys, func(status *reconcile.Status) {
+				require.NoError(t, soak.Reach(situation, keys, func(status *status.Status) {
 					if strings.HasPrefix(name, "history") {
 						r.history(status, situation == soak.SharedFleet)
 						return
@@ -140,7 +140,7 @@ func TestScreens_Status(t *testing.T) {
 }
 
 // history shows the table and, if verbose is set, also the details of the last three rows.
-func (r *screenRecording) history(status *reconcile.Status, verbose bool) {
+func (r *screenRecording) history(status *status.Status, verbose bool) {
 	a, rows := r.app(), historyRows(status)
 	r.typed("history")
 	require.NoError(r.t, a.printHistory(rows))

@@ -16,6 +16,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/author/sealfile"
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/localpath"
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/secretfile"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/schema"
@@ -68,7 +69,7 @@ bundle, because backups can be decrypted only with the original.`,
 		RunE: func(*cobra.Command, []string) error {
 			bundle, err := generateBundle(contract)
 			if err != nil {
-				return cannot(err, "")
+				return failure.New(err, "")
 			}
 			return a.writeBundle(f, bundle, "")
 		},
@@ -97,15 +98,15 @@ input.`,
 			}
 			keys, err := sealed.LoadIdentities(identities...)
 			if err != nil {
-				return cannot(err, "")
+				return failure.New(err, "")
 			}
 			plain, wasSealed, err := keys.Open(args[0], data)
 			if err != nil {
-				return cannot(err, "")
+				return failure.New(err, "")
 			}
 			bundle, err := talos.ImportBundle(plain)
 			if err != nil {
-				return answerNo(fmt.Errorf("%s: %w", args[0], err), "")
+				return failure.Refuse(fmt.Errorf("%s: %w", args[0], err), "")
 			}
 			if err := a.writeBundle(f, bundle, talos.ContractOf(plain)); err != nil {
 				return err
@@ -130,11 +131,11 @@ standard input. The original is excluded from Git commits. Delete it afterwards.
 		Args:    cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
 			if f.out == "" && args[0] == "-" {
-				return usageError(errors.New("cannot derive an output file name from standard input"), "set --out FILE")
+				return failure.New(errors.New("cannot derive an output file name from standard input"), "set --out FILE")
 			}
 			f.out = cmp.Or(f.out, strings.TrimSuffix(args[0], filepath.Ext(args[0]))+".age")
 			if localpath.SameFile(args[0], f.out) {
-				return usageError(fmt.Errorf("the output would overwrite the input file %s", args[0]), "set --out, or rename the input; the "+
+				return failure.New(fmt.Errorf("the output would overwrite the input file %s", args[0]), "set --out, or rename the input; the "+
 					".age extension is for encrypted files")
 			}
 			data, err := a.readSecret(args[0])
@@ -142,11 +143,11 @@ standard input. The original is excluded from Git commits. Delete it afterwards.
 				return err
 			}
 			if sealed.IsSealed(data) {
-				return answerNo(fmt.Errorf("%s is already encrypted", args[0]), "to change it, run 'ichor secrets edit'; to re-encrypt it for the current "+
+				return failure.Refuse(fmt.Errorf("%s is already encrypted", args[0]), "to change it, run 'ichor secrets edit'; to re-encrypt it for the current "+
 					"recipients.txt, run 'ichor secrets rekey'")
 			}
 			if _, err := os.Lstat(f.out); err == nil && !f.force {
-				return answerNo(fmt.Errorf("%s already exists and may be the only copy of its secret", f.out),
+				return failure.Refuse(fmt.Errorf("%s already exists and may be the only copy of its secret", f.out),
 					"use --force to replace it and rotate the secret, or --out to write another file")
 			}
 			count, err := f.write(data)
@@ -179,7 +180,7 @@ type secretsAnswer struct {
 func (a *app) writeBundle(f *secretsFlags, bundle *talos.Bundle, contract string) error {
 	text, err := bundle.Marshal()
 	if err != nil {
-		return cannot(err, "")
+		return failure.New(err, "")
 	}
 	count, err := f.write(text)
 	if err != nil {
@@ -222,7 +223,7 @@ func (a *app) readSecret(name string) ([]byte, error) {
 	if name != "-" {
 		file, err := os.Open(name)
 		if err != nil {
-			return nil, cannot(err, "")
+			return nil, failure.New(err, "")
 		}
 		defer file.Close()
 		source = file
@@ -231,13 +232,13 @@ func (a *app) readSecret(name string) ([]byte, error) {
 	}
 	data, err := io.ReadAll(io.LimitReader(source, maxSecretFile+1))
 	if err != nil {
-		return nil, cannot(fmt.Errorf("reading %s: %w", name, err), "")
+		return nil, failure.New(fmt.Errorf("reading %s: %w", name, err), "")
 	}
 	if len(data) > maxSecretFile {
-		return nil, cannot(fmt.Errorf("%s is larger than %d MiB", name, maxSecretFile>>20), "")
+		return nil, failure.New(fmt.Errorf("%s is larger than %d MiB", name, maxSecretFile>>20), "")
 	}
 	if len(strings.TrimSpace(string(data))) == 0 {
-		return nil, cannot(fmt.Errorf("%s is empty", name), "")
+		return nil, failure.New(fmt.Errorf("%s is empty", name), "")
 	}
 	return data, nil
 }

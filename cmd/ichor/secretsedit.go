@@ -15,8 +15,10 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/author/editor"
 	"ichor.maesh.dev/cmd/ichor/internal/author/secretedit"
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/userconfig"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/internal/text/plural"
+	"ichor.maesh.dev/problem/remedy"
 )
 
 type editFlags struct {
@@ -54,7 +56,7 @@ func (a *app) secretsEdit(ctx context.Context, f *editFlags, name string) error 
 	}
 	identities, err := sealed.LoadIdentities(f.identities...)
 	if err != nil {
-		return cannot(fmt.Errorf("--age-identity: %w", err), "")
+		return failure.New(fmt.Errorf("--age-identity: %w", err), "")
 	}
 	name = secretedit.Find(name)
 	file, err := secretedit.Open(ctx, name, secretedit.Options{Identities: identities, Recipients: f.recipients, Home: userconfig.Home(a.getenv), Paths: a.paths})
@@ -104,7 +106,7 @@ func (a *app) editUntilValid(ctx context.Context, program *editor.Editor, file *
 			fmt.Fprintln(a.err, a.clean(problem.Error()))
 		}
 		if !a.editAgain(ctx) {
-			return text, answerNo(errors.New("the edit is not valid, so nothing was changed"), "")
+			return text, failure.Refuse(errors.New("the edit is not valid, so nothing was changed"), "")
 		}
 	}
 }
@@ -119,7 +121,7 @@ func (a *app) reportBroken(verdict secretedit.Verdict) error {
 		fmt.Fprintln(a.err, a.clean(broken.Error()))
 	}
 	if !verdict.Repairs {
-		return answerNo(errors.New("cannot validate the edit until the errors above are fixed, so nothing was changed"), "")
+		return failure.Refuse(errors.New("cannot validate the edit until the errors above are fixed, so nothing was changed"), "")
 	}
 	fmt.Fprintln(a.err, "The patch was checked only on its own; fix the errors above, and run 'ichor validate'")
 	return nil
@@ -142,12 +144,12 @@ func (f *editFlags) setAside(file *secretedit.File, name string, text []byte, ca
 	if err != nil {
 		return fmt.Errorf("%w; cannot keep your edit: %w", cause, err)
 	}
-	command := "ichor secrets edit " + quoted(name) + " --resume " + quoted(kept)
+	command := "ichor secrets edit " + remedy.Quote(name) + " --resume " + remedy.Quote(kept)
 	if f.recipients != "" {
-		command += " --recipients " + quoted(f.recipients)
+		command += " --recipients " + remedy.Quote(f.recipients)
 	}
 	for _, identity := range f.identities {
-		command += " --age-identity " + quoted(identity)
+		command += " --age-identity " + remedy.Quote(identity)
 	}
 	return &exitError{code: asExit(cause).code, err: cause, hint: "your edit is kept, encrypted; to continue it, run: " + command}
 }

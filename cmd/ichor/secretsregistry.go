@@ -20,6 +20,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/localpath"
 	"ichor.maesh.dev/internal/file/boundedfile"
 	"ichor.maesh.dev/internal/file/wholefile"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos/machineconfig/talosrelease"
 )
@@ -56,9 +57,9 @@ var registryHost = regexp.MustCompile(`^([a-z0-9]([a-z0-9.-]{0,200}[a-z0-9])?|\[
 func (a *app) runSecretsRegistry(f *registryFlags, host string) error {
 	switch {
 	case !registryHost.MatchString(host): // It is not quoted, because a URL can hold a password.
-		return usageError(errors.New("invalid registry host"), "use a lower-case host name and an optional port, without https:// or a path")
+		return failure.New(errors.New("invalid registry host"), "use a lower-case host name and an optional port, without https:// or a path")
 	case f.username == "" || !f.passwordStdin:
-		return usageError(errors.New("--username and --password-stdin are required"), "see 'ichor secrets registry --help'")
+		return failure.New(errors.New("--username and --password-stdin are required"), "see 'ichor secrets registry --help'")
 	}
 	_, cluster, err := a.clusterOfCheckout(f.fleet, f.cluster)
 	if err != nil {
@@ -70,11 +71,11 @@ func (a *app) runSecretsRegistry(f *registryFlags, host string) error {
 	}
 	password := strings.TrimRight(string(input), "\r\n")
 	if !utf8.ValidString(password) || strings.ContainsFunc(password, func(r rune) bool { return unicode.IsControl(r) && r != '\n' && r != '\r' }) {
-		return usageError(errors.New("the password is not text"), "pass it as UTF-8")
+		return failure.New(errors.New("the password is not text"), "pass it as UTF-8")
 	}
 	patch, err := registryPatch(cluster.Spec.ContractVersion(), host, f.username, password)
 	if err != nil {
-		return cannot(err, "")
+		return failure.New(err, "")
 	}
 	file := "patches/registry-" + strings.NewReplacer(":", "_", "[", "", "]", "").Replace(host) + ".age"
 	listed := slices.ContainsFunc(cluster.Spec.Patches.All, func(p schema.Patch) bool { return path.Clean(p.File) == file })
@@ -82,13 +83,13 @@ func (a *app) runSecretsRegistry(f *registryFlags, host string) error {
 	// A file that the cluster does not list may be another cluster's, so it is not replaced.
 	out := &secretsFlags{out: filepath.Join(filepath.Dir(source), filepath.FromSlash(file)), recipients: f.recipients, force: listed}
 	if !listed && localpath.Exists(out.out) {
-		return answerNo(fmt.Errorf("%s exists, and %s does not list it", out.out, source), "delete it, or add '- file: "+file+"' to spec.patches.all")
+		return failure.Refuse(fmt.Errorf("%s exists, and %s does not list it", out.out, source), "delete it, or add '- file: "+file+"' to spec.patches.all")
 	}
 	if f.recipients == "" {
 		out.recipients = sealfile.NearestRecipients(filepath.Dir(source))
 	}
 	if err := os.MkdirAll(filepath.Dir(out.out), 0o755); err != nil {
-		return cannot(err, "")
+		return failure.New(err, "")
 	}
 	count, err := out.write(patch)
 	if err != nil {
@@ -106,7 +107,7 @@ func (a *app) runSecretsRegistry(f *registryFlags, host string) error {
 			err = wholefile.Save(source, text, 0o644, true)
 		}
 		if err != nil {
-			return cannot(fmt.Errorf("cannot edit %s: %w", source, err), "add '- file: "+file+"' to spec.patches.all by hand")
+			return failure.New(fmt.Errorf("cannot edit %s: %w", source, err), "add '- file: "+file+"' to spec.patches.all by hand")
 		}
 		fmt.Fprintf(a.err, "Listed it in %s\n", a.clean(source))
 	}

@@ -11,9 +11,10 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/author/rekey"
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/change"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/internal/text/plural"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 )
 
 // rekeyFlags are the command line of secrets rekey.
@@ -64,7 +65,7 @@ secrets.`,
 func (a *app) secretsRekey(ctx context.Context, f *rekeyFlags, path string) error {
 	identities, err := sealed.LoadIdentities(f.identities...)
 	if err != nil {
-		return cannot(fmt.Errorf("--age-identity: %w", err), "")
+		return failure.New(fmt.Errorf("--age-identity: %w", err), "")
 	}
 	repo, err := change.OpenRepository(path)
 	if err != nil {
@@ -122,15 +123,15 @@ func (a *app) agree(ctx context.Context, yes bool, question string) error {
 		return nil
 	}
 	if !a.interactive {
-		return cannot(errors.New("cannot confirm without a terminal; nothing was changed"), "pass --yes")
+		return failure.New(errors.New("cannot confirm without a terminal; nothing was changed"), "pass --yes")
 	}
 	fmt.Fprintf(a.err, "%s [y/N] ", question)
 	answer, err := a.readLine(ctx)
 	if err != nil {
-		return cannot(fmt.Errorf("cannot read the answer; nothing was changed: %w", err), "")
+		return failure.New(fmt.Errorf("cannot read the answer; nothing was changed: %w", err), "")
 	}
 	if !slices.Contains([]string{"y", "yes"}, strings.ToLower(answer)) {
-		return answerNo(errors.New("nothing was changed"), "")
+		return failure.Refuse(errors.New("nothing was changed"), "")
 	}
 	return nil
 }
@@ -153,7 +154,7 @@ func (a *app) printRekeyed(f *rekeyFlags, r *rekey.Plan, inGit bool) error {
 		fmt.Fprintf(a.out, "Encrypted %s for %s; %s\n", a.clean(file.Name), plural.Count(len(file.Recipients), "recipient"), checked)
 	}
 	if f.output == "json" {
-		return reconcile.WriteJSON(a.out, answers)
+		return status.WriteJSON(a.out, answers)
 	}
 	if inGit {
 		fmt.Fprintln(a.err, "Commit the encrypted files together with recipients.txt")

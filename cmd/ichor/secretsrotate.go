@@ -10,6 +10,7 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/access"
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/change"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/reconcile/setup"
 	"ichor.maesh.dev/statefile"
@@ -40,11 +41,11 @@ checks that the rotation has completed. The agent refuses the commit until then.
 		ValidArgs: []string{string(talos.AuthorityTalos), string(talos.AuthorityKubernetes)},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if f.finish == (len(args) == 1) {
-				return usageError(errors.New("specify either a CA or --finish"), "use 'ichor secrets rotate talos', 'ichor secrets rotate kubernetes' or 'ichor secrets rotate --finish'")
+				return failure.New(errors.New("specify either a CA or --finish"), "use 'ichor secrets rotate talos', 'ichor secrets rotate kubernetes' or 'ichor secrets rotate --finish'")
 			}
 			identities, err := f.state.load()
 			if err != nil {
-				return cannot(err, "")
+				return failure.New(err, "")
 			}
 			files, err := bundles.OpenFiles(f.fleet, change.Roots(f.fleet, a.paths), f.cluster, identities)
 			if err != nil {
@@ -72,7 +73,7 @@ func (a *app) prepareRotation(f *rotateFlags, files *bundles.Files, authority ta
 	}
 	text, err := next.Marshal()
 	if err != nil {
-		return cannot(err, "")
+		return failure.New(err, "")
 	}
 	if _, err := (&secretsFlags{out: files.Next, recipients: f.recipients}).write(text); err != nil {
 		return err
@@ -110,11 +111,11 @@ func (a *app) rotationState(ctx context.Context, f *rotateFlags, files *bundles.
 	defer store.Close()
 	sealer, err := setup.Sealer(files.Bundle)
 	if err != nil {
-		return nil, cannot(err, "")
+		return nil, failure.New(err, "")
 	}
 	state, err := access.LoadState(ctx, store, files.Cluster, sealer)
 	if err != nil {
-		return nil, cannot(scrubber.Error(err), "")
+		return nil, failure.New(scrubber.Error(err), "")
 	}
 	return state, nil
 }

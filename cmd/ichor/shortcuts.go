@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/problem/spelling"
 	"ichor.maesh.dev/schema"
 )
@@ -48,7 +49,7 @@ func (a *app) wholeClusterCommand(name string, t schema.OperationType) *cobra.Co
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if len(args) == 1 {
 			if f.request.Cluster != "" && f.request.Cluster != args[0] {
-				return usageError(fmt.Errorf("the argument is %s, but --cluster or ICHOR_CLUSTER is %s", args[0], f.request.Cluster), "name the cluster once")
+				return failure.New(fmt.Errorf("the argument is %s, but --cluster or ICHOR_CLUSTER is %s", args[0], f.request.Cluster), "name the cluster once")
 			}
 			f.request.Cluster = args[0]
 		}

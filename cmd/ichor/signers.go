@@ -10,6 +10,7 @@ import (
 	"ichor.maesh.dev/internal/file/boundedfile"
 	"ichor.maesh.dev/internal/file/fileloader"
 	"ichor.maesh.dev/internal/git/signedcommit"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/schema"
@@ -32,31 +33,31 @@ func (f *signerFlags) add(flags *pflag.FlagSet) {
 func (f *signerFlags) load() (*operation.AllowedSigners, error) {
 	if f.allowed == "" {
 		if f.revoked != "" {
-			return nil, usageError(errors.New("--revoked-signers requires --allowed-signers"), "add --allowed-signers FILE")
+			return nil, failure.New(errors.New("--revoked-signers requires --allowed-signers"), "add --allowed-signers FILE")
 		}
 		return nil, nil
 	}
 	data, err := boundedfile.Read(f.allowed)
 	if err != nil {
-		return nil, cannot(fmt.Errorf("--allowed-signers: %w", err), "see docs/security.md#who-may-sign for the file format")
+		return nil, failure.New(fmt.Errorf("--allowed-signers: %w", err), "see docs/security.md#who-may-sign for the file format")
 	}
 	if f.draft != "" {
 		data = append(data, "\n"+f.draft...)
 	}
 	signers, err := operation.ParseAllowedSigners(f.allowed, data)
 	if err != nil {
-		return nil, cannot(fmt.Errorf("--allowed-signers: %w", err), "fix the line; no signature is accepted until "+
+		return nil, failure.New(fmt.Errorf("--allowed-signers: %w", err), "fix the line; no signature is accepted until "+
 			"the whole file is valid")
 	}
 	if f.revoked == "" {
 		return signers, nil
 	}
 	if data, err = boundedfile.Read(f.revoked); err != nil {
-		return nil, cannot(fmt.Errorf("--revoked-signers: %w", err), "use a file with one public key per line; it "+
+		return nil, failure.New(fmt.Errorf("--revoked-signers: %w", err), "use a file with one public key per line; it "+
 			"may be empty")
 	}
 	if err := signers.Revoke(f.revoked, data); err != nil {
-		return nil, cannot(fmt.Errorf("--revoked-signers: %w", err), "use a file with one public key per line")
+		return nil, failure.New(fmt.Errorf("--revoked-signers: %w", err), "use a file with one public key per line")
 	}
 	return signers, nil
 }
@@ -77,10 +78,10 @@ func (f *commitFlags) add(flags *pflag.FlagSet) {
 func (f *commitFlags) check(signers *signerFlags) error {
 	switch {
 	case f.verify && f.keyring == "" && signers.allowed == "":
-		return usageError(errors.New("--verify-commits requires a list of trusted keys"),
+		return failure.New(errors.New("--verify-commits requires a list of trusted keys"),
 			"set --allowed-signers FILE, --git-keyring FILE or both")
 	case f.keyring != "" && !f.verify:
-		return usageError(errors.New("--git-keyring requires --verify-commits"), "add --verify-commits")
+		return failure.New(errors.New("--git-keyring requires --verify-commits"), "add --verify-commits")
 	}
 	return nil
 }
@@ -92,11 +93,11 @@ func (f *commitFlags) load() (*signedcommit.Keyring, error) {
 	}
 	data, err := boundedfile.Read(f.keyring)
 	if err != nil {
-		return nil, cannot(fmt.Errorf("--git-keyring: %w", err), "use a file written by 'gpg --armor --export'")
+		return nil, failure.New(fmt.Errorf("--git-keyring: %w", err), "use a file written by 'gpg --armor --export'")
 	}
 	keyring, err := signedcommit.ParseKeyring(f.keyring, data)
 	if err != nil {
-		return nil, cannot(fmt.Errorf("--git-keyring: %w", err), "")
+		return nil, failure.New(fmt.Errorf("--git-keyring: %w", err), "")
 	}
 	return keyring, nil
 }
@@ -123,7 +124,7 @@ func (f commitFlags) loader(signers signerFlags) *fileloader.Loader[operation.Co
 func (f *signerFlags) mustLoad() (*operation.AllowedSigners, error) {
 	signers, err := f.load()
 	if err == nil && signers == nil {
-		err = usageError(errors.New("no allowed signers specified"), "set --allowed-signers FILE")
+		err = failure.New(errors.New("no allowed signers specified"), "set --allowed-signers FILE")
 	}
 	return signers, err
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/reconcile/setup"
@@ -72,7 +73,7 @@ func (a *app) acceptState(ctx context.Context, f *stateAcceptFlags, name string)
 	defer store.Close()
 	sealer, err := f.sealer(name)
 	if err != nil {
-		return cannot(fmt.Errorf("cannot derive the integrity key for the state of %s: %w", name, scrubber.Error(err)), "set --age-identity, and set --fleet to "+
+		return failure.New(fmt.Errorf("cannot derive the integrity key for the state of %s: %w", name, scrubber.Error(err)), "set --age-identity, and set --fleet to "+
 			"a checkout")
 	}
 	open := func(cache string) (*statefile.Cluster, error) {
@@ -81,15 +82,15 @@ func (a *app) acceptState(ctx context.Context, f *stateAcceptFlags, name string)
 	// Without the cache nothing is refused for its age, so this shows what would be accepted.
 	plain, err := open("")
 	if err != nil {
-		return cannot(scrubber.Error(err), "")
+		return failure.New(scrubber.Error(err), "")
 	}
 	state, err := plain.Load(ctx)
 	if errors.Is(err, statefile.ErrNotFound) {
-		return answerNo(fmt.Errorf("%s has no state to accept", name), "the agent creates a new state and "+
+		return failure.Refuse(fmt.Errorf("%s has no state to accept", name), "the agent creates a new state and "+
 			"adopts the running cluster")
 	}
 	if err != nil {
-		return cannot(scrubber.Error(err), "")
+		return failure.New(scrubber.Error(err), "")
 	}
 	_, generation := plain.Known()
 	a.showOldState(name, state, generation)
@@ -98,11 +99,11 @@ func (a *app) acceptState(ctx context.Context, f *stateAcceptFlags, name string)
 	}
 	handle, err := open(filepath.Join(cache, "state"))
 	if err != nil {
-		return cannot(scrubber.Error(err), "")
+		return failure.New(scrubber.Error(err), "")
 	}
 	accepted, err := handle.Accept(ctx, whoIsHere(), f.reason)
 	if err != nil {
-		return cannot(scrubber.Error(err), "")
+		return failure.New(scrubber.Error(err), "")
 	}
 	fmt.Fprintf(a.out, "Accepted the state of %s: generation %d is now %d (highest known: %d); agents resume automatically\n",
 		name, accepted.Found, accepted.Now, accepted.Highest)
@@ -127,16 +128,16 @@ func (a *app) confirmName(ctx context.Context, name, given, what string) error {
 		fmt.Fprintf(a.err, "Type the cluster name to %s: ", what)
 		var err error
 		if given, err = a.readLine(ctx); err != nil {
-			return cannot(fmt.Errorf("cannot read the cluster name; nothing was changed: %w", err), "")
+			return failure.New(fmt.Errorf("cannot read the cluster name; nothing was changed: %w", err), "")
 		}
 	}
 	switch given {
 	case name:
 		return nil
 	case "":
-		return cannot(fmt.Errorf("confirm the cluster name to %s", what), "pass --confirm "+name)
+		return failure.New(fmt.Errorf("confirm the cluster name to %s", what), "pass --confirm "+name)
 	}
-	return cannot(fmt.Errorf("%q does not match the cluster name %s; nothing was changed", given, name), "")
+	return failure.New(fmt.Errorf("%q does not match the cluster name %s; nothing was changed", given, name), "")
 }
 
 // maxPromptAnswer limits the bytes that a prompt reads.

@@ -7,6 +7,7 @@ import (
 
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/internal/secret/sealed"
+	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/setup"
 	"ichor.maesh.dev/statefile"
 )
@@ -42,14 +43,14 @@ func (f *stateFlags) typed() string {
 	for _, flag := range []struct{ name, value string }{{"state", f.url}, {"state-credentials", f.credentials}, {"state-endpoint", f.endpoint}, {"state-region", f.region},
 		{"state-ca", f.ca}} {
 		if flag.value != "" {
-			text += " --" + flag.name + " " + quoted(flag.value)
+			text += " --" + flag.name + " " + remedy.Quote(flag.value)
 		}
 	}
 	if f.addressing != "" && f.addressing != "auto" {
-		text += " --state-addressing " + quoted(f.addressing)
+		text += " --state-addressing " + remedy.Quote(f.addressing)
 	}
 	for _, file := range f.identities {
-		text += " --age-identity " + quoted(file)
+		text += " --age-identity " + remedy.Quote(file)
 	}
 	return text
 }

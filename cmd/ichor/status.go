@@ -12,9 +12,10 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/access"
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/localhead"
 	"ichor.maesh.dev/cmd/ichor/internal/operate/await"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/secret/scrub"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -67,18 +68,18 @@ If it rolls out together with a later commit, the outcome of that one counts.
 		RunE: func(cmd *cobra.Command, args []string) error {
 			f.paths = a.paths
 			if f.maxAge < 0 {
-				return usageError(fmt.Errorf("--max-age %s is negative", f.maxAge), "use a duration such as 5m")
+				return failure.New(fmt.Errorf("--max-age %s is negative", f.maxAge), "use a duration such as 5m")
 			}
 			if f.wait < 0 || f.wait > 0 && f.follow {
-				return usageError(errors.New("--wait requires a positive duration and cannot be used with --follow"), "use --wait 15m")
+				return failure.New(errors.New("--wait requires a positive duration and cannot be used with --follow"), "use --wait 15m")
 			}
 			if f.commit != "" && f.follow {
-				return usageError(errors.New("--commit cannot be used with --follow"), "use --commit with --wait 15m")
+				return failure.New(errors.New("--commit cannot be used with --follow"), "use --commit with --wait 15m")
 			}
 			f.head = a.headOptions
 			f.protectedBranch = a.branchIsProtected
 			if f.wait > 0 {
-				f.grace = reconcile.DefaultMaxAge
+				f.grace = status.DefaultMaxAge
 			}
 			if f.wait > 0 || f.commit != "" {
 				return a.waitForStatus(cmd.Context(), f, args)
@@ -103,21 +104,21 @@ If it rolls out together with a later commit, the outcome of that one counts.
 func (a *app) showStatus(ctx context.Context, f *statusFlags, clusters []string) error {
 	source := f.source(clusters)
 	defer source.close()
-	status, err := a.readOrObserve(ctx, source)
+	current, err := a.readOrObserve(ctx, source)
 	if err != nil {
 		return err
 	}
-	if err := a.printStatus(f.output, status); err != nil {
+	if err := a.printStatus(f.output, current); err != nil {
 		return err
 	}
-	if slices.ContainsFunc(status.Clusters, lacksState) {
-		return cannot(errors.New("the status is incomplete, because the state cannot be read"), "")
+	if slices.ContainsFunc(current.Clusters, lacksState) {
+		return failure.New(errors.New("the status is incomplete, because the state cannot be read"), "")
 	}
-	retired := xslices.Find(status.Clusters, func(c reconcile.ClusterStatus) bool { return c.Reason == "NoCluster" })
+	retired := xslices.Find(current.Clusters, func(c status.ClusterStatus) bool { return c.Reason == "NoCluster" })
 	if retired != nil && len(clusters) > 0 {
-		return answerNo(fmt.Errorf("cluster %s is no longer in Git", retired.Name), "")
+		return failure.Refuse(fmt.Errorf("cluster %s is no longer in Git", retired.Name), "")
 	}
-	return exitFor(status.Verdict())
+	return exitFor(current.Verdict())
 }
 
 // followStatus prints the status whenever it differs from what was printed last.
@@ -155,7 +156,7 @@ func (a *app) followStatus(ctx context.Context, f *statusFlags, clusters []strin
 	}
 }
 
-func (a *app) printStatus(output string, status *reconcile.Status) error {
+func (a *app) printStatus(output string, status *status.Status) error {
 	if output == "json" || output == "yaml" {
 		return a.encode(output, status)
 	}

@@ -14,7 +14,7 @@ import (
 	"k8s.io/utils/clock"
 
 	"ichor.maesh.dev/internal/secret/scrub"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/reconcile/setup"
 	"ichor.maesh.dev/statefile"
 )
@@ -80,7 +80,7 @@ func TestStatus_RetiredClusterCountsOnlyIfNamed(t *testing.T) {
 }
 
 func TestStatus_FailsWhileTheAgentIsDown(t *testing.T) {
-	c := reconcile.ClusterStatus{Ready: true, Reason: "Ready", Freshness: &reconcile.Freshness{Observed: true, AgentDown: true}}
+	c := status.ClusterStatus{Ready: true, Reason: "Ready", Freshness: &status.Freshness{Observed: true, AgentDown: true}}
 	c.Assess()
-	require.Equal(t, reconcile.VerdictFault, c.Verdict.Status)
+	require.Equal(t, status.VerdictFault, c.Verdict.Status)
 }

@@ -8,12 +8,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
 )
 
 func TestStatus_CAExpiry(t *testing.T) {
-	status := reconcile.StatusOf(&statefile.State{Cluster: statefile.ClusterIdentity{ID: "id"}, Authorities: statefile.Authorities{
+	status := status.StatusOf(&statefile.State{Cluster: statefile.ClusterIdentity{ID: "id"}, Authorities: statefile.Authorities{
 		"etcd": {SHA256: "e", NotAfter: time.Date(2036, 1, 2, 3, 4, 5, 0, time.UTC)},
 		"os":   {SHA256: "o", NotAfter: time.Date(2027, 5, 6, 0, 0, 0, 0, time.UTC)},
 	}}, nil)

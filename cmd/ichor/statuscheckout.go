@@ -8,6 +8,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/localhead"
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/localpath"
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/watched"
+	"ichor.maesh.dev/problem/remedy"
 )
 
 // checkoutOpener returns the same checkout, or the same error, on every call.
@@ -31,10 +32,10 @@ func (a *app) headOptions(dir string, checkout *access.Checkout) localhead.Optio
 	if here, err := os.Getwd(); err == nil && localpath.Resolved(here) == localpath.Resolved(checkout.Dir) {
 		return options
 	}
-	options.Push = "git -C " + quoted(checkout.Dir) + " " + push
-	options.Pull = "git -C " + quoted(checkout.Dir) + " pull"
+	options.Push = "git -C " + remedy.Quote(checkout.Dir) + " " + push
+	options.Pull = "git -C " + remedy.Quote(checkout.Dir) + " pull"
 	if a.typed["fleet"] == nil && dir != "." {
-		options.Apply += " --fleet " + quoted(dir)
+		options.Apply += " --fleet " + remedy.Quote(dir)
 	}
 	return options
 }

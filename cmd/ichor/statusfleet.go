@@ -9,11 +9,11 @@ import (
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/text/duration"
 	"ichor.maesh.dev/internal/text/plural"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 )
 
 // printFleet prints a row for each cluster, and then why any of them is not ok.
-func (a *app) printFleet(clusters []reconcile.ClusterStatus) {
+func (a *app) printFleet(clusters []status.ClusterStatus) {
 	table := a.table("BACKUP", "KUBERNETES")
 	fmt.Fprintln(table, "CLUSTER\tHEALTH\tSYNC\tTALOS\tKUBERNETES\tBACKUP\tNOTE")
 	for _, c := range clusters {
@@ -34,13 +34,13 @@ func (a *app) printFleet(clusters []reconcile.ClusterStatus) {
 }
 
 // printAttention prints a cluster's problems and its remaining work, or nothing if it has neither.
-func (a *app) printAttention(c reconcile.ClusterStatus) {
-	if c.Verdict.Status == reconcile.VerdictOK && !c.NeedsAttention() && c.Checkout == nil {
+func (a *app) printAttention(c status.ClusterStatus) {
+	if c.Verdict.Status == status.VerdictOK && !c.NeedsAttention() && c.Checkout == nil {
 		return
 	}
 	fmt.Fprintln(a.out)
 	switch v := c.Verdict; {
-	case v.Status != reconcile.VerdictPending:
+	case v.Status != status.VerdictPending:
 		a.printHeading(c)
 	case !v.NotBefore.IsZero():
 		fmt.Fprintf(a.out, "cluster %s: %s (%s) until at least %s\n", a.clean(c.Name), v.Status, a.clean(v.Reason), v.NotBefore.UTC().Format(time.RFC3339))
@@ -57,7 +57,7 @@ func (a *app) printAttention(c reconcile.ClusterStatus) {
 	a.printProblems(c)
 }
 
-func (a *app) describeLastBackup(c reconcile.ClusterStatus) string {
+func (a *app) describeLastBackup(c status.ClusterStatus) string {
 	last := c.LastBackup()
 	if last.IsZero() {
 		return "none"
@@ -66,7 +66,7 @@ func (a *app) describeLastBackup(c reconcile.ClusterStatus) string {
 }
 
 // noteOf names what a person has declared to hold the cluster back.
-func (a *app) noteOf(c reconcile.ClusterStatus) string {
+func (a *app) noteOf(c status.ClusterStatus) string {
 	var notes []string
 	if c.Reason == "NoCluster" {
 		notes = append(notes, "retired")
@@ -82,17 +82,17 @@ func (a *app) noteOf(c reconcile.ClusterStatus) string {
 	return strings.Join(notes, ", ")
 }
 
-func isPaused(m reconcile.MachineStatus) bool { return m.Reason == "Paused" }
+func isPaused(m status.MachineStatus) bool { return m.Reason == "Paused" }
 
 // isFrozen checks the time, because a stored status may outlast its freeze.
-func (a *app) isFrozen(c reconcile.ClusterStatus) bool {
+func (a *app) isFrozen(c status.ClusterStatus) bool {
 	return c.Freeze != nil && c.Freeze.Until.After(a.clock.Now())
 }
 
-func countVerdicts(clusters []reconcile.ClusterStatus) string {
+func countVerdicts(clusters []status.ClusterStatus) string {
 	var counts []string
-	for _, verdict := range []reconcile.VerdictStatus{reconcile.VerdictOK, reconcile.VerdictPending, reconcile.VerdictFault} {
-		if n := len(xslices.Filter(clusters, func(c reconcile.ClusterStatus) bool { return c.Verdict.Status == verdict })); n > 0 {
+	for _, verdict := range []status.VerdictStatus{status.VerdictOK, status.VerdictPending, status.VerdictFault} {
+		if n := len(xslices.Filter(clusters, func(c status.ClusterStatus) bool { return c.Verdict.Status == verdict })); n > 0 {
 			counts = append(counts, fmt.Sprintf("%d %s", n, verdict))
 		}
 	}

@@ -7,14 +7,14 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/operate/explain"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/problem/remedy"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 )
 
 // mostProblems is how many problems the text shows. The JSON has all.
 const mostProblems = 10
 
 // printProblems prints each problem with its cause and remedy, worst first.
-func (a *app) printProblems(c reconcile.ClusterStatus) {
+func (a *app) printProblems(c status.ClusterStatus) {
 	roots := c.Roots()
 	printer := a.printer(a.out, "    ")
 	for _, p := range roots[:min(len(roots), mostProblems)] {

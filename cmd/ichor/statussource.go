@@ -11,9 +11,10 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/access"
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/localhead"
 	"ichor.maesh.dev/cmd/ichor/internal/operate/submit"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/internal/text/plural"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -47,7 +48,7 @@ func (f *statusFlags) source(clusters []string) *statusSource {
 }
 
 // read reads the status of the named clusters, or of all, once.
-func (f *statusFlags) read(ctx context.Context, clusters []string, now func() time.Time) (*reconcile.Status, error) {
+func (f *statusFlags) read(ctx context.Context, clusters []string, now func() time.Time) (*status.Status, error) {
 	source := f.source(clusters)
 	defer source.close()
 	return source.read(ctx, now)
@@ -59,7 +60,7 @@ func (s *statusSource) close() {
 	}
 }
 
-func (s *statusSource) read(ctx context.Context, now func() time.Time) (*reconcile.Status, error) {
+func (s *statusSource) read(ctx context.Context, now func() time.Time) (*status.Status, error) {
 	f := s.flags
 	if s.store == nil {
 		store, err := f.state.open(ctx, s.scrubber)
@@ -69,7 +70,7 @@ func (s *statusSource) read(ctx context.Context, now func() time.Time) (*reconci
 		s.store = store
 		s.queue = &submit.Queue{Store: store, Checkout: s.checkout}
 	}
-	reader := reconcile.StatusReader{Store: s.store, Sealer: s.keptSealers(), Now: now, MaxAge: f.maxAge, History: f.history, Grace: f.grace}
+	reader := status.StatusReader{Store: s.store, Sealer: s.keptSealers(), Now: now, MaxAge: f.maxAge, History: f.history, Grace: f.grace}
 	reader.ProtectedBranch = f.protectedBranch
 	head := localhead.Read(s.head)
 	reader.Checkout = head.Status
@@ -81,12 +82,12 @@ func (s *statusSource) read(ctx context.Context, now func() time.Time) (*reconci
 		return nil, err
 	}
 	if err := submit.AddQueued(ctx, status, s.queue, now()); err != nil {
-		return nil, cannot(s.scrubber.Error(err), "")
+		return nil, failure.New(s.scrubber.Error(err), "")
 	}
 	return status, nil
 }
 
-func (s *statusSource) readClusters(ctx context.Context, reader reconcile.StatusReader, head *localhead.Head) (*reconcile.Status, error) {
+func (s *statusSource) readClusters(ctx context.Context, reader status.StatusReader, head *localhead.Head) (*status.Status, error) {
 	if len(s.clusters) > 0 {
 		status, err := reader.Read(ctx, s.clusters)
 		if errors.Is(err, statefile.ErrNotFound) {
@@ -95,19 +96,19 @@ func (s *statusSource) readClusters(ctx context.Context, reader reconcile.Status
 			}
 		}
 		if err != nil {
-			return nil, cannot(s.scrubber.Error(err), "")
+			return nil, failure.New(s.scrubber.Error(err), "")
 		}
 		return status, nil
 	}
-	status, err := reader.ReadFleet(ctx)
+	current, err := reader.ReadFleet(ctx)
 	if err != nil {
-		return nil, cannot(s.scrubber.Error(err), "")
+		return nil, failure.New(s.scrubber.Error(err), "")
 	}
-	if len(status.Clusters) == 0 {
-		return nil, answerNo(errors.New("the state contains no cluster"), s.emptyStateHint())
+	if len(current.Clusters) == 0 {
+		return nil, failure.Refuse(errors.New("the state contains no cluster"), s.emptyStateHint())
 	}
-	status.Clusters = reconcile.WithDeclared(status.Clusters, head.Clusters())
-	return status, nil
+	current.Clusters = status.WithDeclared(current.Clusters, head.Clusters())
+	return current, nil
 }
 
 // keptSealers returns the sealers for one read. It keeps no error, because the user may repair its cause during a wait.
@@ -138,7 +139,7 @@ func checkClusterNames(ctx context.Context, store statefile.Store, names []strin
 	if err != nil || n < 0 {
 		return nil //nolint:nilerr // A failed listing does not prove that a name is missing.
 	}
-	return cannot(unknownClusterError{names[n], known}, "check the name and --state; a new cluster appears after 'ichor apply', or once an agent has read it")
+	return failure.New(unknownClusterError{names[n], known}, "check the name and --state; a new cluster appears after 'ichor apply', or once an agent has read it")
 }
 
 // unknownClusterError is a [statefile.ErrNotFound] that lists the clusters of the state.

@@ -6,27 +6,29 @@ import (
 	"fmt"
 	"strconv"
 
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
 )
 
 // readOrObserve reads the status or, if the store does not respond, observes the machines instead.
-func (a *app) readOrObserve(ctx context.Context, source *statusSource) (*reconcile.Status, error) {
+func (a *app) readOrObserve(ctx context.Context, source *statusSource) (*status.Status, error) {
 	status, unread := source.read(ctx, a.clock.Now)
 	if !errors.Is(unread, statefile.ErrUnavailable) || ctx.Err() != nil {
 		return status, unread
 	}
 	status, err := a.observeWithoutState(ctx, source, unread)
 	if err != nil {
-		return nil, cannot(unread, "cannot observe the machines instead: "+diag.Of(err).Cause())
+		return nil, failure.New(unread, "cannot observe the machines instead: "+diag.Of(err).Cause())
 	}
 	return status, nil
 }
 
 // observeWithoutState takes the clusters from HEAD of the checkout, because only the state names the applied commit.
-func (a *app) observeWithoutState(ctx context.Context, source *statusSource, unread error) (*reconcile.Status, error) {
+func (a *app) observeWithoutState(ctx context.Context, source *statusSource, unread error) (*status.Status, error) {
 	f := source.flags
 	clusters := source.clusters
 	scrubber := scrub.New()
@@ -48,7 +50,7 @@ func (a *app) observeWithoutState(ctx context.Context, source *statusSource, unr
 	if len(clusters) == 0 {
 		return nil, fmt.Errorf("%s contains no valid TalosCluster; set --fleet to a checkout, or run 'ichor validate' to find errors", f.fleet)
 	}
-	status := &reconcile.Status{}
+	status := &status.Status{}
 	for _, name := range clusters {
 		one, err := reconcile.ObserveWithoutState(ctx, config, checkout, head, name, unread)
 		if err != nil {
@@ -76,4 +78,4 @@ func truthText(fact, unknown bool) string {
 }
 
 // lacksState reports whether a status was made without the state.
-func lacksState(c reconcile.ClusterStatus) bool { return len(c.Unknown) > 0 }
+func lacksState(c status.ClusterStatus) bool { return len(c.Unknown) > 0 }

@@ -15,7 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 )
 
 func TestStatus_ShowsTheMachinesWhileTheBucketIsDown(t *testing.T) {
@@ -25,9 +25,9 @@ func TestStatus_ShowsTheMachinesWhileTheBucketIsDown(t *testing.T) {
 	keys := filepath.Join(b.dir, "s3-keys")
 	require.NoError(t, os.WriteFile(keys, []byte("{accessKeyID: test-key, secretAccessKey: test-secret}"), 0o600))
 	blind := []string{"status", "--state", "s3://state/prod", "--state-endpoint", bucket.URL, "--state-credentials", keys, "--fleet", b.fleet}
-	status := slices.Concat(blind, []string{"--age-identity", b.keys})
+	current := slices.Concat(blind, []string{"--age-identity", b.keys})
 
-	code, out, errText := b.run(status...)
+	code, out, errText := b.run(current...)
 	require.Equal(t, exitCannot, code)
 	require.Contains(t, out, "is in maintenance mode", errText)
 
@@ -36,7 +36,7 @@ func TestStatus_ShowsTheMachinesWhileTheBucketIsDown(t *testing.T) {
 		return strings.Contains(out, `"reason": "Ready"`)
 	})
 	start := time.Now()
-	code, out, errText = b.run(status...)
+	code, out, errText = b.run(current...)
 	t.Log(out, errText)
 	require.Less(t, time.Since(start), time.Minute)
 	require.Equal(t, exitCannot, code)
@@ -45,8 +45,8 @@ func TestStatus_ShowsTheMachinesWhileTheBucketIsDown(t *testing.T) {
 	require.Contains(t, out, "restore access to the bucket")
 	require.Contains(t, errText, "the status is incomplete")
 
-	_, out, _ = b.run(append(status, "prod", "-o", "json")...)
-	var decoded reconcile.Status
+	_, out, _ = b.run(append(current, "prod", "-o", "json")...)
+	var decoded status.Status
 	require.NoError(t, json.Unmarshal([]byte(out), &decoded))
 	c := decoded.Clusters[0]
 	require.False(t, c.Ready)
@@ -62,12 +62,12 @@ func TestStatus_ShowsTheMachinesWhileTheBucketIsDown(t *testing.T) {
 	require.Empty(t, out)
 	require.Contains(t, errText, "cannot observe the machines instead: --age-identity is not set")
 
-	code, out, _ = b.run(append(status, "--commit", "HEAD")...)
+	code, out, _ = b.run(append(current, "--commit", "HEAD")...)
 	require.Equal(t, exitCannot, code, "only the state has the outcome of a commit")
 	require.Empty(t, out)
 
 	b.farm.Close()
-	_, out, _ = b.run(status...)
+	_, out, _ = b.run(current...)
 	require.Contains(t, out, "cp-1 is unreachable (Unreachable)")
 	require.NotContains(t, out, "--gone")
 }

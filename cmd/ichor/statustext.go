@@ -12,13 +12,13 @@ import (
 	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/internal/text/stepname"
 	"ichor.maesh.dev/problem/reason"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
 )
 
 // printCluster prints a cluster's verdict, its problems, and a line for each machine. Without
 // --verbose, it omits the details that are as they should be.
-func (a *app) printCluster(c reconcile.ClusterStatus) {
+func (a *app) printCluster(c status.ClusterStatus) {
 	a.printSummary(c)
 	if len(c.Machines) == 0 {
 		return
@@ -56,22 +56,22 @@ func (a *app) printCluster(c reconcile.ClusterStatus) {
 	a.printBackupStatus(c.Backups)
 }
 
-func hasUnreadyVolume(m reconcile.MachineStatus) bool {
+func hasUnreadyVolume(m status.MachineStatus) bool {
 	return slices.ContainsFunc(m.Volumes, func(v statefile.VolumeSummary) bool { return !v.Ready })
 }
 
 // mayConcernEtcd reports whether the members' sizes or their leader may explain a problem.
-func mayConcernEtcd(c reconcile.ClusterStatus) bool {
-	return slices.ContainsFunc(c.Problems, func(p reconcile.Problem) bool {
+func mayConcernEtcd(c status.ClusterStatus) bool {
+	return slices.ContainsFunc(c.Problems, func(p status.Problem) bool {
 		return strings.HasPrefix(p.Reason, "Etcd") || p.Reason == "DefragmentFailed"
 	})
 }
 
 // printOutcome prints a cluster at the end of a run. The progress has shown machines that are all well.
-func (a *app) printOutcome(c reconcile.ClusterStatus) {
-	backupNeedsRow := slices.ContainsFunc(c.Backups, func(b reconcile.BackupStatus) bool { return !settledBackup(b) })
+func (a *app) printOutcome(c status.ClusterStatus) {
+	backupNeedsRow := slices.ContainsFunc(c.Backups, func(b status.BackupStatus) bool { return !settledBackup(b) })
 	hasDetails := c.Observing || len(c.Remarks()) > 0 || backupNeedsRow
-	if a.verbose || c.Verdict.Status != reconcile.VerdictOK || hasDetails {
+	if a.verbose || c.Verdict.Status != status.VerdictOK || hasDetails {
 		a.printCluster(c)
 		return
 	}
@@ -79,7 +79,7 @@ func (a *app) printOutcome(c reconcile.ClusterStatus) {
 }
 
 // settledOperation reports whether an operation needs no attention. A refusal does for a day, unless its signer has seen it.
-func (a *app) settledOperation(op reconcile.OperationStatus) bool {
+func (a *app) settledOperation(op status.OperationStatus) bool {
 	ended, err := time.Parse(time.RFC3339, op.FinishedAt)
 	if err != nil || op.WayOut != "" {
 		return false
@@ -90,23 +90,23 @@ func (a *app) settledOperation(op reconcile.OperationStatus) bool {
 	return op.Reported || a.clock.Since(ended) > 24*time.Hour
 }
 
-func settledBackup(b reconcile.BackupStatus) bool {
+func settledBackup(b status.BackupStatus) bool {
 	return b.Ready && !b.Suspended && b.LastSuccess != "" && (b.Drill == nil || b.Drill.Passed)
 }
 
 // undrilledNote is appended to the line of a backup that no drill has tested.
-func undrilledNote(b reconcile.BackupStatus) string {
+func undrilledNote(b status.BackupStatus) string {
 	if b.Drill != nil {
 		return ""
 	}
 	return "; not drilled yet"
 }
 
-func (a *app) printHeading(c reconcile.ClusterStatus) {
+func (a *app) printHeading(c status.ClusterStatus) {
 	fmt.Fprintf(a.out, "cluster %s: %s\n", a.clean(c.Name), c.Verdict.Status)
 }
 
-func (a *app) printSummary(c reconcile.ClusterStatus) {
+func (a *app) printSummary(c status.ClusterStatus) {
 	line := func(format string, args ...any) { fmt.Fprintf(a.out, "  %s\n", a.clean(fmt.Sprintf(format, args...))) }
 	a.printHeading(c)
 	a.printHealthAndSync(c)
@@ -163,7 +163,7 @@ func (a *app) printEtcdStatus(etcd *statefile.EtcdSummary) {
 	table.Flush()
 }
 
-func (a *app) printHealthAndSync(c reconcile.ClusterStatus) {
+func (a *app) printHealthAndSync(c status.ClusterStatus) {
 	stored := ""
 	if f := c.Freshness; f != nil && f.Stored() {
 		stored = fmt.Sprintf(" (stored %s ago, not live)", time.Duration(f.AgeSeconds)*time.Second)
@@ -222,7 +222,7 @@ func describeCommit(c statefile.Commit) string {
 	return fmt.Sprintf(`%s "%s" by %s`, shortCommit(c.Hash), c.Subject, c.Author)
 }
 
-func describeCAs(cas []reconcile.CAStatus) string {
+func describeCAs(cas []status.CAStatus) string {
 	var dates []string
 	for _, ca := range cas {
 		date, _, _ := strings.Cut(ca.ExpiresAt, "T")
@@ -231,7 +231,7 @@ func describeCAs(cas []reconcile.CAStatus) string {
 	return "CA expiry: " + strings.Join(dates, ", ")
 }
 
-func describeAge(f reconcile.Freshness) string {
+func describeAge(f status.Freshness) string {
 	text := fmt.Sprintf("confirmed %s ago", time.Duration(f.AgeSeconds)*time.Second)
 	switch {
 	case f.Observed && !f.Agentless:
@@ -259,8 +259,8 @@ const mostOperations = 5
 
 // printOperationStatus prints a line an operation: those that go on or wait, and the last few that are over. What was said of a
 // machine already isn't said again.
-func (a *app) printOperationStatus(c reconcile.ClusterStatus, said map[string]bool) {
-	var shown []reconcile.OperationStatus
+func (a *app) printOperationStatus(c status.ClusterStatus, said map[string]bool) {
+	var shown []status.OperationStatus
 	ended := 0
 	for _, op := range slices.Backward(c.Operations) {
 		if op.FinishedAt != "" {
@@ -309,7 +309,7 @@ func (a *app) printOperationStatus(c reconcile.ClusterStatus, said map[string]bo
 }
 
 // printBackupStatus prints a line a backup, and its sentence.
-func (a *app) printBackupStatus(backups []reconcile.BackupStatus) {
+func (a *app) printBackupStatus(backups []status.BackupStatus) {
 	if len(backups) == 0 {
 		return
 	}
@@ -342,7 +342,7 @@ func shortCommit(commit string) string {
 }
 
 // explainedElsewhere reports whether an operation's message adds nothing to its row and the problems.
-func explainedElsewhere(c reconcile.ClusterStatus, op reconcile.OperationStatus) bool {
+func explainedElsewhere(c status.ClusterStatus, op status.OperationStatus) bool {
 	return op.Phase == string(statefile.OperationCompleted) ||
-		slices.ContainsFunc(c.Problems, func(p reconcile.Problem) bool { return p.Kind == "operation" && p.Subject.Name == op.Name })
+		slices.ContainsFunc(c.Problems, func(p status.Problem) bool { return p.Kind == "operation" && p.Subject.Name == op.Name })
 }

@@ -7,12 +7,12 @@ import (
 
 	"ichor.maesh.dev/internal/text/bytesize"
 	"ichor.maesh.dev/internal/text/plural"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
 )
 
 // printVolumeStatus prints the declared volumes. Machines on which one looks the same share a line.
-func (a *app) printVolumeStatus(machines []reconcile.MachineStatus) {
+func (a *app) printVolumeStatus(machines []status.MachineStatus) {
 	var volumes []statefile.VolumeSummary
 	on := map[statefile.VolumeSummary][]string{}
 	for _, m := range machines {

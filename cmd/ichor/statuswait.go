@@ -12,7 +12,8 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/operate/explain"
 	"ichor.maesh.dev/cmd/ichor/internal/operate/foreground"
 	"ichor.maesh.dev/cmd/ichor/internal/operate/progress"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/internal/helper/failure"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -26,7 +27,7 @@ func (a *app) waitForStatus(ctx context.Context, f *statusFlags, clusters []stri
 	checkout, _ := source.open() // Only a revision's name needs one.
 	goal, err := await.NewGoal(checkout, f.commit, len(clusters) == 0)
 	if err != nil {
-		return usageError(err, "run it in a checkout, set --fleet to one, or pass the commit's full hash")
+		return failure.New(err, "run it in a checkout, set --fleet to one, or pass the commit's full hash")
 	}
 	f.history = f.commit != ""
 	ticker := a.clock.NewTicker(time.Second)
@@ -60,7 +61,7 @@ func (a *app) waitForStatus(ctx context.Context, f *statusFlags, clusters []stri
 }
 
 // checkWait shows the progress of a wait, or ends it with its result.
-func (a *app) checkWait(f *statusFlags, shown *waitProgress, status *reconcile.Status, start time.Time) (ended bool, result error) {
+func (a *app) checkWait(f *statusFlags, shown *waitProgress, status *status.Status, start time.Time) (ended bool, result error) {
 	waited := a.clock.Since(start)
 	p := shown.goal.Check(status, shown.givesUp)
 	if f.wait == noLimit && !shown.goal.HasWork(status) {
@@ -85,7 +86,7 @@ func (a *app) checkWait(f *statusFlags, shown *waitProgress, status *reconcile.S
 const noLimit = time.Duration(math.MaxInt64)
 
 func waitInterrupted() error {
-	return cannot(errors.New("stopped waiting; the work continues"), "run 'ichor status' to see its progress")
+	return failure.New(errors.New("stopped waiting; the work continues"), "run 'ichor status' to see its progress")
 }
 
 // waitProgress shows what a wait is for. stop may be called twice.
@@ -113,7 +114,7 @@ func (a *app) startWaitProgress(limit time.Duration, goal *await.Goal) *waitProg
 }
 
 // show takes a nil status if that could not be read. Without --verbose, it prints only the first cause.
-func (w *waitProgress) show(status *reconcile.Status, pending string) {
+func (w *waitProgress) show(status *status.Status, pending string) {
 	isNew := pending != "" && pending != w.last
 	if isNew && (w.display == nil || w.last == "") {
 		fmt.Fprintln(w.app.err, "Waiting for", w.app.clean(pending))
@@ -149,7 +150,7 @@ func (w *waitProgress) show(status *reconcile.Status, pending string) {
 }
 
 // endWait prints the result of a wait that has reached its goal, cannot reach it, or is out of time.
-func (a *app) endWait(f *statusFlags, status *reconcile.Status, p await.Progress) error {
+func (a *app) endWait(f *statusFlags, current *status.Status, p await.Progress) error {
 	for _, note := range p.Notes {
 		fmt.Fprintln(a.err, a.clean(note))
 	}
@@ -165,17 +166,17 @@ func (a *app) endWait(f *statusFlags, status *reconcile.Status, p await.Progress
 		if f.output == "table" && !a.verbose {
 			return result
 		}
-	case p.Final, f.wait == 0 && p.Verdict == reconcile.VerdictFault:
+	case p.Final, f.wait == 0 && p.Verdict == status.VerdictFault:
 		result = exitWith(p.Verdict, errors.New(p.Message), "")
 	case f.wait == 0:
 		result = exitWith(p.Verdict, errors.New("still waiting for "+p.Message), "add --wait 30m")
 	default:
-		result = exitWith(p.Verdict, errors.New("timed out waiting for "+p.Message), timeoutHint(status, f.commit != ""))
+		result = exitWith(p.Verdict, errors.New("timed out waiting for "+p.Message), timeoutHint(current, f.commit != ""))
 	}
-	return cmp.Or(a.printStatus(f.output, status), result)
+	return cmp.Or(a.printStatus(f.output, current), result)
 }
 
-func timeoutHint(status *reconcile.Status, forCommit bool) string {
+func timeoutHint(status *status.Status, forCommit bool) string {
 	hint := "wait longer or follow that message; if the agent has not seen the commit, run 'ichor check'"
 	for _, c := range status.Clusters {
 		if c.Freshness != nil {
@@ -189,7 +190,7 @@ func timeoutHint(status *reconcile.Status, forCommit bool) string {
 }
 
 // nobodyContinues returns an error if a cluster's wait needs a process that is not running.
-func nobodyContinues(goal *await.Goal, status *reconcile.Status, waited time.Duration) (hint string, why error) {
+func nobodyContinues(goal *await.Goal, status *status.Status, waited time.Duration) (hint string, why error) {
 	for _, c := range status.Clusters {
 		if goal.Reached(&c) {
 			continue

@@ -17,11 +17,13 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/access"
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/secretfile"
 	"ichor.maesh.dev/cmd/ichor/internal/operate/diagnose"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/network/nodeproxy"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/internal/text/plural"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/problem/remedy"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
@@ -73,7 +75,7 @@ func (a *app) support(ctx context.Context, f *supportFlags, name string) error {
 	ctx = nodeproxy.Select(ctx, name)
 	f.paths = a.paths
 	if f.plain && len(f.recipients) > 0 {
-		return usageError(errors.New("--plain cannot be used with --recipient"), "omit one of them")
+		return failure.New(errors.New("--plain cannot be used with --recipient"), "omit one of them")
 	}
 	if f.out == "" {
 		if f.out = a.supportName(name); !f.plain {
@@ -89,7 +91,7 @@ func (a *app) support(ctx context.Context, f *supportFlags, name string) error {
 	}
 	cluster, err := diagnose.Open(fleet, name, f.state.identities)
 	if err != nil && fleet.Cluster(name) == nil && len(f.caveats) > 0 {
-		return cannot(err, strings.Join(f.caveats, "; "))
+		return failure.New(err, strings.Join(f.caveats, "; "))
 	}
 	if err != nil {
 		return err
@@ -111,7 +113,7 @@ func (a *app) support(ctx context.Context, f *supportFlags, name string) error {
 		return err
 	})
 	if err != nil {
-		return cannot(fmt.Errorf("writing %s: %w", f.out, err), "")
+		return failure.New(fmt.Errorf("writing %s: %w", f.out, err), "")
 	}
 	a.reportBundle(f, problems, reached, len(machines))
 	return nil
@@ -162,7 +164,7 @@ func (a *app) reportBundle(f *supportFlags, problems []string, reached, machines
 	fmt.Fprintf(a.out, "Wrote %s; %d of %s responded.\n", a.clean(f.out), reached, plural.Count(machines, "machine"))
 	if !f.plain && len(f.recipients) == 0 {
 		_ = secretfile.Exclude("support.zip") // The user may choose another name.
-		printCommand(a.out, "To open it, run: %s", a.clean("age -d -i "+quoted(f.state.identities[0])+" -o support.zip "+quoted(f.out)))
+		printCommand(a.out, "To open it, run: %s", a.clean("age -d -i "+remedy.Quote(f.state.identities[0])+" -o support.zip "+remedy.Quote(f.out)))
 	}
 }
 
@@ -189,7 +191,7 @@ func (f *supportFlags) encryptTo(cluster *diagnose.Cluster) (recipients []sealed
 		recipients, err = cluster.Recipients(os.DirFS(f.fleet)) // The applied commit may name a key that has been revoked.
 	}
 	if err != nil {
-		return nil, cannot(err, "set --recipient to a public key, or pass --plain")
+		return nil, failure.New(err, "set --recipient to a public key, or pass --plain")
 	}
 	return recipients, nil
 }
@@ -228,7 +230,7 @@ func (a *app) addStateToBundle(ctx context.Context, f *supportFlags, cluster *di
 		return
 	}
 	defer store.Close()
-	status, err := reconcile.StatusReader{Store: store, Sealer: f.sealer, Now: a.clock.Now}.Read(ctx, []string{name})
+	status, err := status.StatusReader{Store: store, Sealer: f.sealer, Now: a.clock.Now}.Read(ctx, []string{name})
 	if bundle.Note("status.json", err); err == nil {
 		bundle.AddJSON("status.json", status)
 	}

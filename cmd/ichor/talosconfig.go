@@ -5,10 +5,10 @@ import (
 	"strings"
 	"time"
 
+	clientconfig "github.com/siderolabs/talos/pkg/machinery/client/config"
 	"github.com/spf13/cobra"
 
-	clientconfig "github.com/siderolabs/talos/pkg/machinery/client/config"
-
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )
@@ -54,7 +54,7 @@ func (a *app) talosconfig(cmd *cobra.Command, f *talosconfigFlags, name string) 
 	}
 	role, err := parseRole(f.role)
 	if err != nil {
-		return usageError(err, "use reader, operator, etcd-backup or admin")
+		return failure.New(err, "use reader, operator, etcd-backup or admin")
 	}
 	fleet, _, bundle, err := a.openCluster(cmd, f.fleet, name, f.identities, f.nextCA, talos.AuthorityTalos)
 	if err != nil {
@@ -69,7 +69,7 @@ func (a *app) talosconfig(cmd *cobra.Command, f *talosconfigFlags, name string) 
 	}
 	text, err := bundle.Talosconfig(options)
 	if err != nil {
-		return cannot(err, "")
+		return failure.New(err, "")
 	}
 	return a.writeCredential(credential{out: f.out, what: "talosconfig", cluster: name, life: f.life, text: text, replaces: onlyCluster,
 		merge: "and merge it with 'talosctl config merge'"})

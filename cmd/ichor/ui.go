@@ -18,7 +18,9 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/operate/submit"
 	"ichor.maesh.dev/cmd/ichor/internal/screen"
 	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/secret/scrub"
+	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/talos"
 )
 
@@ -71,7 +73,7 @@ func (a *app) runUI(ctx context.Context, f *uiFlags) error {
 		f.viaState = false
 	}
 	if f.viaState && f.branch != "" {
-		return usageError(errors.New("--via-state and --branch cannot be combined"), "use one of them")
+		return failure.New(errors.New("--via-state and --branch cannot be combined"), "use one of them")
 	}
 	scrubber := scrub.New()
 	store, err := f.state.open(ctx, scrubber)
@@ -127,11 +129,11 @@ func (a *app) prepareSigning(ctx context.Context, f *uiFlags) (ssh.Signer, submi
 		return nil, restore, err
 	}
 	defer workspace.Close()
-	restore.RecoverFlags = "--fleet " + quoted(cmp.Or(workspace.Dir(), "CHECKOUT")) + f.state.typed() + typedBackupRoot(f.backupRoot)
+	restore.RecoverFlags = "--fleet " + remedy.Quote(cmp.Or(workspace.Dir(), "CHECKOUT")) + f.state.typed() + typedBackupRoot(f.backupRoot)
 	restore.SpoolDir, _ = spoolDir(f.spool) // Without one, the plan says that the snapshot was not inspected.
 	key, err := a.signer(ctx, &f.sign)
 	if err != nil {
-		return nil, restore, cannot(err, "choose a key with --key, or use --read-only")
+		return nil, restore, failure.New(err, "choose a key with --key, or use --read-only")
 	}
 	return key, restore, nil
 }

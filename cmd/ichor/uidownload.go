@@ -10,8 +10,10 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/operate/diagnose"
 	"ichor.maesh.dev/cmd/ichor/internal/operate/operator"
 	"ichor.maesh.dev/cmd/ichor/internal/operate/submit"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/network/nodeproxy"
 	"ichor.maesh.dev/internal/text/plural"
+	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/compare"
 	"ichor.maesh.dev/schema"
@@ -61,7 +63,7 @@ func (a *app) downloadSupport(f *uiFlags) operator.Download {
 		defer cluster.Close()
 		recipients, err := cluster.Recipients(w.Tree())
 		if err != nil {
-			return operator.File{}, cannot(err, "commit a recipients.txt beside the secrets bundle, or run 'ichor support "+name+" --plain'")
+			return operator.File{}, failure.New(err, "commit a recipients.txt beside the secrets bundle, or run 'ichor support "+name+" --plain'")
 		}
 		options := &supportFlags{statusFlags: statusFlags{state: f.state, fleet: w.Dir(), paths: a.paths}, tail: supportTail, caveats: w.Warnings}
 		machines, file := w.Fleet.MachinesOf(name), operator.File{Name: a.supportName(name) + ".age"}
@@ -75,10 +77,10 @@ func (a *app) downloadSupport(f *uiFlags) operator.Download {
 			return err
 		})
 		if err != nil {
-			return operator.File{}, cannot(cluster.Scrubber.Error(err), "run 'ichor support "+name+"'")
+			return operator.File{}, failure.New(cluster.Scrubber.Error(err), "run 'ichor support "+name+"'")
 		}
 		file.Data = out.data.Bytes()
-		file.Note += "To open it, run: age -d -i " + quoted(f.state.identities[0]) + " -o support.zip " + file.Name
+		file.Note += "To open it, run: age -d -i " + remedy.Quote(f.state.identities[0]) + " -o support.zip " + file.Name
 		return file, nil
 	}
 }

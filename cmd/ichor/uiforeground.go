@@ -7,6 +7,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/operate/foreground"
 	"ichor.maesh.dev/cmd/ichor/internal/operate/submit"
 	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/schema"
@@ -55,7 +56,7 @@ func (u uiForeground) Check(ctx context.Context, p *submit.Proposal) error {
 	if planned.More == "" || p.Draft.Operation.Spec.Kind == schema.OperationCancel {
 		return nil
 	}
-	return answerNo(errors.New("there is no agent, and "+planned.More), "run this action's command at a terminal with --follow, which shows the whole plan")
+	return failure.Refuse(errors.New("there is no agent, and "+planned.More), "run this action's command at a terminal with --follow, which shows the whole plan")
 }
 
 // Run cannot ask, because the user is in the browser. It prints its progress at the terminal.
@@ -66,7 +67,7 @@ func (u uiForeground) Run(ctx context.Context, p *submit.Proposal, receipt submi
 	}
 	u.app.fail(err)
 	if exit := asExit(err); exit.err != nil {
-		return cannot(exit.err, exit.hint)
+		return failure.New(exit.err, exit.hint)
 	}
 	return nil // The operation's own status has the failure.
 }

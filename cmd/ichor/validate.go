@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/change"
+	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/internal/text/plural"
@@ -112,7 +113,7 @@ func (a *app) validate(rules func() (*validate.Engine, error), f *validateFlags,
 	report.Findings = append(report.Findings, operations...)
 	identities, err := sealed.LoadIdentities(f.identities...)
 	if err != nil && !f.noRender {
-		return cannot(fmt.Errorf("--age-identity: %w", err), "use age identity files, as written by age-keygen, or SSH keys")
+		return failure.New(fmt.Errorf("--age-identity: %w", err), "use age identity files, as written by age-keygen, or SSH keys")
 	}
 	configs, err := a.renderConfigs(f, c, identities)
 	if err != nil {
@@ -141,7 +142,7 @@ func (a *app) renderConfigs(f *validateFlags, c *change.Change, identities *seal
 	fleet, rendered := c.Proposal.Fleet, c.Proposal.Only(f.only)
 	configs, err := validate.RenderChange(c.Old, rendered, identities, c.History)
 	if err != nil {
-		return configs, cannot(err, "this is a bug in ichor; please report it")
+		return configs, failure.New(err, "this is a bug in ichor; please report it")
 	}
 	configs.Findings = append(configs.Findings, validate.CheckCredentials(fleet, identities)...)
 	configs.Findings = append(configs.Findings, validate.CheckEncryptedManifests(fleet, identities)...)
@@ -168,7 +169,7 @@ func (a *app) judgeSecrets(c *change.Change, found validate.Secrets) ([]validate
 	names := xslices.Map(found.Findings, func(finding validate.Finding) string { return finding.File })
 	leftOut, err := c.Repo.Checkout.LeftOut(names)
 	if err != nil {
-		return nil, cannot(err, "check the repository with 'git status'")
+		return nil, failure.New(err, "check the repository with 'git status'")
 	}
 	var kept []validate.Finding
 	for _, finding := range found.Findings {

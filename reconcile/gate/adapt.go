@@ -12,10 +12,10 @@ import (
 	"k8s.io/client-go/rest"
 
 	"ichor.maesh.dev/kube"
-	"ichor.maesh.dev/talos"
-	"ichor.maesh.dev/talos/health"
-
 	"ichor.maesh.dev/kube/workload"
+	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/connection"
+	"ichor.maesh.dev/talos/health"
 )
 
 // adaptSession completes a released Session. A call that it lacks fails with errors.ErrUnsupported,
@@ -106,7 +106,7 @@ func (unwatched) AwaitFirstInstall(context.Context) error { return nil }
 // missing implements every other part by sending nothing.
 type missing struct{}
 
-var errMissing = fmt.Errorf("%w by this agent's Talos or Kubernetes client (%w)", errors.ErrUnsupported, talos.ErrNotSent)
+var errMissing = fmt.Errorf("%w by this agent's Talos or Kubernetes client (%w)", errors.ErrUnsupported, connection.ErrNotSent)
 
 func (missing) AlarmList(context.Context) ([]talos.EtcdAlarm, error)            { return nil, errMissing }
 func (missing) DisarmAlarms(context.Context) error                              { return errMissing }

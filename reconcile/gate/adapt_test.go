@@ -10,6 +10,7 @@ import (
 
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/connection"
 )
 
 // The clients of these tests embed a nil interface, so a call that reaches a released method panics.
@@ -33,7 +34,7 @@ func TestAdapt_MissingCallsFailUnsent(t *testing.T) {
 			results := method.Call(args)
 			err, _ := results[len(results)-1].Interface().(error)
 			require.ErrorIs(t, err, errors.ErrUnsupported, name)
-			require.ErrorIs(t, err, talos.ErrNotSent, name)
+			require.ErrorIs(t, err, connection.ErrNotSent, name)
 			called++
 		}
 		require.Positive(t, called, released)
@@ -74,6 +75,6 @@ func TestAdapt_OlderCallsReplaceNewerOnes(t *testing.T) {
 
 	err = session.LegacyUpgradeAndWait(t.Context(), "image", talos.RebootDefault)
 	require.Error(t, err, "the install must not count as successful")
-	require.NotErrorIs(t, err, talos.ErrNotSent, "the call must not be sent again")
+	require.NotErrorIs(t, err, connection.ErrNotSent, "the call must not be sent again")
 	require.Equal(t, []string{"PullImage", "LegacyUpgrade"}, released.calls)
 }

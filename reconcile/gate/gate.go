@@ -19,10 +19,10 @@ import (
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/schema/initialmanifest"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
-	"ichor.maesh.dev/talos/intent"
-
 	"ichor.maesh.dev/statefile/contract"
+	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/connection"
+	"ichor.maesh.dev/talos/intent"
 )
 
 // Gate makes a cluster's mutating calls. It checks the machine's identity and boot
@@ -250,7 +250,7 @@ func (g *Gate) send(ctx context.Context, d *checkedCall, started statefile.Insta
 func (g *Gate) probe(ctx context.Context, c Call) (TalosSession, Attempt, error) {
 	a := Attempt{
 		Action: c.Action, Cluster: c.Cluster, Machines: c.Machines, BundleID: g.BundleID, Declared: c.Declared, State: c.Base, Etcd: c.Etcd, Objection: c.Objection,
-		Worker: c.Worker, Mode: CallSpecs[c.Action.Kind].Mode, Partitions: CallSpecs[c.Action.Kind].Partitions, routed: talos.Routed(ctx),
+		Worker: c.Worker, Mode: CallSpecs[c.Action.Kind].Mode, Partitions: CallSpecs[c.Action.Kind].Partitions, routed: connection.Routed(ctx),
 	}
 	_, a.HasDeadline = ctx.Deadline()
 	switch c.Action.Kind {

@@ -3,7 +3,6 @@ package plan
 import (
 	"slices"
 
-	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/decide"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/talos"
@@ -11,7 +10,7 @@ import (
 
 // omitAdditions treats running machines as unchanged if adopting them only applies Ichor's own
 // additions, and reports that in a note.
-func (c *clusterPlan) omitAdditions(in *reconcile.Input) {
+func (c *clusterPlan) omitAdditions(in *core.Input) {
 	var names []string
 	for _, m := range in.Cluster.Machines {
 		name := m.Metadata.Name
@@ -36,7 +35,7 @@ func (c *clusterPlan) omitAdditions(in *reconcile.Input) {
 }
 
 // noteMode describes observe mode, and what its end starts.
-func (c *clusterPlan) noteMode(in reconcile.Input) {
+func (c *clusterPlan) noteMode(in core.Input) {
 	was := c.state != nil && c.state.Observing || c.state == nil && c.hasBase && c.before.cluster.Object.Spec.Observes()
 	refusal := decide.ContainerVerdict((*core.Input)(&in))
 	switch is := in.Cluster.Object.Spec.Observes(); {

@@ -7,8 +7,8 @@ import (
 
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/text/plural"
-	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/reconcile/forecast"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/schema/initialmanifest"
 )
@@ -30,7 +30,7 @@ func (c *clusterPlan) initialManifestsSentence() string {
 }
 
 // noteInitialManifests explains a change to them that has no effect, and a cluster without a CNI.
-func (c *clusterPlan) noteInitialManifests(f reconcile.Forecast) {
+func (c *clusterPlan) noteInitialManifests(f forecast.Forecast) {
 	after := c.after.cluster.Object
 	switch {
 	case c.out.Etcd.Bootstrap != "" && after.Spec.Network.CNI == "none" && len(after.Spec.InitialManifests) == 0:

@@ -11,7 +11,6 @@ import (
 
 	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/internal/text/plural"
-	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/engine/converge"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/forecast"
@@ -53,7 +52,7 @@ func firstConfigSentence(machine string, seen core.Seen) string {
 }
 
 // briefOf returns Step.brief. A step that it does not know keeps its sentence.
-func briefOf(s reconcile.Step, in reconcile.Input, sentence string) string {
+func briefOf(s forecast.Step, in core.Input, sentence string) string {
 	a := s.Action
 	if a == nil {
 		return map[forecast.Event]string{forecast.EventJoin: "join etcd", forecast.EventSnapshot: sentence}[s.Event]
@@ -114,7 +113,7 @@ func briefOf(s reconcile.Step, in reconcile.Input, sentence string) string {
 	return strings.TrimPrefix(sentence, s.Machine+" ") // The line starts with the machine's name.
 }
 
-func briefImages(a reconcile.Action) string {
+func briefImages(a core.Action) string {
 	if a.Component == talos.Talos {
 		return ""
 	}

@@ -10,7 +10,6 @@ import (
 
 	"ichor.maesh.dev/internal/network/nodeproxy"
 	"ichor.maesh.dev/kube"
-	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/statefile"
@@ -26,8 +25,8 @@ type drainPreviewer interface {
 
 // BlockingBudgets describes each pod that the drain of a machine would refuse now, because of a
 // disruption budget or for any other reason, with advice. open connects to one of the cluster's API servers.
-func BlockingBudgets(ctx context.Context, open func(servers []string) (reconcile.Kubernetes, error),
-	cluster reconcile.Cluster, state *statefile.State, machine string) ([]string, error) {
+func BlockingBudgets(ctx context.Context, open func(servers []string) (gate.Kubernetes, error),
+	cluster core.Cluster, state *statefile.State, machine string) ([]string, error) {
 	client, err := open(core.KubernetesServers(cluster))
 	if err != nil {
 		return nil, err

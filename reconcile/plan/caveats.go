@@ -4,15 +4,15 @@ import (
 	"reflect"
 
 	"ichor.maesh.dev/internal/helper/xslices"
-	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/trial"
+	"ichor.maesh.dev/reconcile/forecast"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
 
 // noteUnready names the machines that the forecast lets recover, although nothing shows that they will.
-func (c *clusterPlan) noteUnready(in reconcile.Input, f reconcile.Forecast) {
+func (c *clusterPlan) noteUnready(in core.Input, f forecast.Forecast) {
 	if c.options.Look == nil || len(f.Steps) == 0 {
 		return
 	}
@@ -26,7 +26,7 @@ func (c *clusterPlan) noteUnready(in reconcile.Input, f reconcile.Forecast) {
 }
 
 // noteLinks names the links that a new config needs and its machine lacks. A withheld first config has its own status.
-func (c *clusterPlan) noteLinks(in reconcile.Input) {
+func (c *clusterPlan) noteLinks(in core.Input) {
 	for _, m := range in.Cluster.Machines {
 		seen := in.Seen[m.Metadata.Name]
 		if view := seen.Config; view.LinkProblem != "" && !view.Misfit && view.Wanted != view.Active && (!view.LinkHarm || seen.Mode != talos.ModeMaintenance) {
@@ -37,7 +37,7 @@ func (c *clusterPlan) noteLinks(in reconcile.Input) {
 
 // refuseMisfit fails a plan whose config does not fit a machine. A commit that is applied already goes on
 // for the other machines, and for its backups.
-func (c *clusterPlan) refuseMisfit(in reconcile.Input) {
+func (c *clusterPlan) refuseMisfit(in core.Input) {
 	if look := c.options.Look; look == nil || look.Foreground != nil && look.Foreground.Applied {
 		return
 	}
@@ -50,7 +50,7 @@ func (c *clusterPlan) refuseMisfit(in reconcile.Input) {
 }
 
 // noteWorkloads names the regressions and failed kernel settings that a forecast assumes to end.
-func (c *clusterPlan) noteWorkloads(in reconcile.Input) {
+func (c *clusterPlan) noteWorkloads(in core.Input) {
 	for _, m := range in.Cluster.Machines {
 		name := m.Metadata.Name
 		if problems := core.KernelProblems((*core.Input)(&in), (*core.Input)(&in).Record(name).Kernel, in.Seen[name]); len(problems) > 0 && in.Seen[name].Kernel != nil {
@@ -81,7 +81,7 @@ func (s *Step) markHeld() {
 }
 
 // noteRebootPolicy warns that an offline plan cannot see the work that a new policy releases or holds.
-func (c *clusterPlan) noteRebootPolicy(in reconcile.Input) {
+func (c *clusterPlan) noteRebootPolicy(in core.Input) {
 	if c.options.Look != nil || !c.hasBase || c.before.cluster.Object == nil {
 		return
 	}

@@ -8,7 +8,6 @@ import (
 
 	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/problem/diag"
-	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/effect"
 	"ichor.maesh.dev/reconcile/engine/upgrade"
@@ -19,7 +18,7 @@ import (
 
 // describeDeferred explains the changes that will not be in effect after a machine's calls: those that
 // need an upgrade, and those that no upgrade helps.
-func (c *clusterPlan) describeDeferred(in reconcile.Input, m *schema.TalosMachine, did []reconcile.ActionKind) (atUpgrade, never string) {
+func (c *clusterPlan) describeDeferred(in core.Input, m *schema.TalosMachine, did []core.ActionKind) (atUpgrade, never string) {
 	seen := in.Seen[m.Metadata.Name]
 	fields := strings.Fields(seen.Config.Deferred)
 	if len(fields) == 0 {
@@ -70,11 +69,11 @@ func restoresEffective(state *statefile.State, machine, field string, desired co
 }
 
 // installedBy reports whether an install among a machine's calls brings a field into effect.
-func installedBy(did []reconcile.ActionKind, field string) bool {
+func installedBy(did []core.ActionKind, field string) bool {
 	install := slices.IndexFunc(did, core.Installs)
 	if install < 0 {
 		return false
 	}
 	// An installer reads its options from the active config, and never from a staged one.
-	return field == effect.InstallImage || field == effect.InstallOptions && slices.Contains(did[:install], reconcile.ActConfirm)
+	return field == effect.InstallImage || field == effect.InstallOptions && slices.Contains(did[:install], core.ActConfirm)
 }

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/internal/text/plural"
-	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/engine/converge"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
@@ -19,11 +18,11 @@ import (
 
 // describe puts a forecast into words. started is what was said of each machine before the change; nil where the machines were
 // looked at.
-func (c *clusterPlan) describe(in reconcile.Input, f reconcile.Forecast, started map[string]string) {
+func (c *clusterPlan) describe(in core.Input, f forecast.Forecast, started map[string]string) {
 	c.out.Reason, c.out.Message = f.End.Next.Ready.Reason, c.clean(f.End.Next.Ready.Message)
 	c.out.Waves = f.Waves
-	did := map[string][]reconcile.ActionKind{}
-	held := trial.PreviewHold(core.Input(in))
+	did := map[string][]core.ActionKind{}
+	held := trial.PreviewHold(in)
 	for _, step := range f.Steps {
 		described := c.step(step, in)
 		described.brief = c.clean(briefOf(step, in, described.Sentence))
@@ -40,9 +39,9 @@ func (c *clusterPlan) describe(in reconcile.Input, f reconcile.Forecast, started
 			continue
 		case step.Refused != "":
 			continue
-		case step.Action.Kind == reconcile.ActBootstrap:
+		case step.Action.Kind == core.ActBootstrap:
 			c.out.Etcd.Bootstrap = step.Machine
-		case step.Action.Kind == reconcile.ActRemoveMember:
+		case step.Action.Kind == core.ActRemoveMember:
 			c.out.Etcd.Removed = append(c.out.Etcd.Removed, step.Machine)
 		}
 		did[step.Machine] = append(did[step.Machine], step.Action.Kind)
@@ -52,7 +51,7 @@ func (c *clusterPlan) describe(in reconcile.Input, f reconcile.Forecast, started
 	}
 	end := in
 	end.State, end.Seen = f.End.Next, f.Seen
-	c.out.Etcd.Members, _, _, _ = reconcile.Members(end)
+	c.out.Etcd.Members, _, _, _ = forecast.Members(end)
 	if c.out.Etcd.Members == nil {
 		c.out.Etcd.Members = []string{}
 	}
@@ -85,7 +84,7 @@ func (c *clusterPlan) describe(in reconcile.Input, f reconcile.Forecast, started
 }
 
 // machineNames are the machines of a plan: control planes first, each by name, those that only the state knows last.
-func machineNames(in reconcile.Input, f reconcile.Forecast) []string {
+func machineNames(in core.Input, f forecast.Forecast) []string {
 	var names, gone []string
 	for name := range f.End.Next.Machines {
 		if in.Cluster.Machine(name) == nil {
@@ -105,7 +104,7 @@ func controlPlanesFirst(a, b *schema.TalosMachine) int {
 }
 
 // machine is what happens to one machine.
-func (c *clusterPlan) machine(in reconcile.Input, f reconcile.Forecast, name string, did []reconcile.ActionKind, started map[string]string) Machine {
+func (c *clusterPlan) machine(in core.Input, f forecast.Forecast, name string, did []core.ActionKind, started map[string]string) Machine {
 	memory := f.End.Next.Machines[name]
 	m := Machine{Name: name, Role: memory.Role, Address: memory.Address, Reason: memory.Ready.Reason, Message: c.clean(memory.Ready.Message)}
 	declared := in.Cluster.Machine(name)
@@ -165,15 +164,15 @@ func (c *clusterPlan) machine(in reconcile.Input, f reconcile.Forecast, name str
 }
 
 // outcome is what the calls that are made to a machine, and what is said of it in the end, come to.
-func outcome(did []reconcile.ActionKind, reason string, view reconcile.ConfigView) Outcome {
+func outcome(did []core.ActionKind, reason string, view core.ConfigView) Outcome {
 	switch {
-	case slices.Contains(did, reconcile.ActFirstConfig):
+	case slices.Contains(did, core.ActFirstConfig):
 		return OutcomeFirstConfig
 	case upgrades(did):
 		return OutcomeUpgraded
-	case slices.Contains(did, reconcile.ActStage), slices.Contains(did, reconcile.ActReboot), reason == "RebootRequired":
+	case slices.Contains(did, core.ActStage), slices.Contains(did, core.ActReboot), reason == "RebootRequired":
 		return OutcomeReboot
-	case slices.Contains(did, reconcile.ActTry), slices.Contains(did, reconcile.ActConfirm), slices.Contains(did, reconcile.ActUpdateNode):
+	case slices.Contains(did, core.ActTry), slices.Contains(did, core.ActConfirm), slices.Contains(did, core.ActUpdateNode):
 		return OutcomeLive
 	case reason == "Ready", reason == "Joining", reason == "WaitingForBootstrap" && view.Diff == "":
 		return OutcomeNothing
@@ -210,7 +209,7 @@ func (c *clusterPlan) count(m Machine) {
 }
 
 // step is one step in words.
-func (c *clusterPlan) step(s reconcile.Step, in reconcile.Input) Step {
+func (c *clusterPlan) step(s forecast.Step, in core.Input) Step {
 	step := Step{Action: string(s.Event), Machine: s.Machine, Refused: c.clean(s.Refused)}
 	if s.Event == forecast.EventSnapshot {
 		step.Sentence = fmt.Sprintf("backup %s takes a snapshot", steps.ActiveBackup(in.Cluster).Metadata.Name)
@@ -227,38 +226,38 @@ func (c *clusterPlan) step(s reconcile.Step, in reconcile.Input) Step {
 	}
 	sentence := c.clean(s.Action.Why)
 	switch s.Action.Kind {
-	case reconcile.ActFirstConfig:
+	case core.ActFirstConfig:
 		sentence = c.clean(firstConfigSentence(s.Machine, in.Seen[s.Machine]))
-	case reconcile.ActTry:
+	case core.ActTry:
 		sentence = fmt.Sprintf("%s applies the new config in try mode (rolls back unless it stays healthy)", s.Machine)
-	case reconcile.ActConfirm:
+	case core.ActConfirm:
 		sentence = fmt.Sprintf("%s confirms the new config", s.Machine)
 		if in.Seen[s.Machine].Config.Active == s.Action.Digest {
 			sentence = fmt.Sprintf("%s keeps the config that it already runs, also after a reboot", s.Machine)
 		}
-	case reconcile.ActStage:
+	case core.ActStage:
 		sentence = fmt.Sprintf("%s stages the new config (changing %s needs a reboot)", s.Machine,
 			cmp.Or(c.clean(in.Seen[s.Machine].Config.Why), "it"))
 		if converge.Unstages(*s.Action) {
 			sentence = c.clean(s.Action.Why)
 		}
-	case reconcile.ActBootstrap:
+	case core.ActBootstrap:
 		sentence = fmt.Sprintf("etcd is bootstrapped on %s: %s", s.Machine, c.clean(s.Action.Why))
-	case reconcile.ActReset:
+	case core.ActReset:
 		sentence = fmt.Sprintf("%s wipes EPHEMERAL and reboots: %s", s.Machine, c.clean(s.Action.Why))
 	case core.ActCreateManifests:
 		sentence = c.initialManifestsSentence()
 	case core.ActDeleteKubeProxy:
 		step.Machine, sentence = "", "the kube-proxy DaemonSet is deleted; its packet rules remain on each machine until the next reboot"
-	case reconcile.ActCordon:
+	case core.ActCordon:
 		sentence = fmt.Sprintf("%s is cordoned", s.Machine)
-	case reconcile.ActEvict:
+	case core.ActEvict:
 		sentence = fmt.Sprintf("%s is drained, respecting PodDisruptionBudgets (timeout %s)", s.Machine, in.Cluster.Object.Spec.Rollout.Drain.Limit())
-	case reconcile.ActUncordon:
+	case core.ActUncordon:
 		sentence = fmt.Sprintf("%s is uncordoned", s.Machine)
-	case reconcile.ActReboot:
+	case core.ActReboot:
 		sentence = fmt.Sprintf("%s reboots: %s", s.Machine, c.clean(s.Action.Why))
-	case reconcile.ActRemoveMember:
+	case core.ActRemoveMember:
 		sentence = fmt.Sprintf("the etcd member of %s is removed through %s: %s", s.Machine, s.Action.Via, c.clean(s.Action.Why))
 	}
 	step.Sentence = sentence
@@ -266,11 +265,11 @@ func (c *clusterPlan) step(s reconcile.Step, in reconcile.Input) Step {
 }
 
 // reboots lists the machines that reboot, in the order of the steps, and those that have to.
-func (c *clusterPlan) reboots(end reconcile.Input) {
+func (c *clusterPlan) reboots(end core.Input) {
 	rollout := c.after.cluster.Object.Spec.Rollout
 	drain := rollout.Drain.Limit()
 	for _, step := range c.out.Steps {
-		if kind := reconcile.ActionKind(step.Action); step.Refused == "" && (kind == reconcile.ActReboot || kind == reconcile.ActReset || kind == core.ActLegacyUpgrade) {
+		if kind := core.ActionKind(step.Action); step.Refused == "" && (kind == core.ActReboot || kind == core.ActReset || kind == core.ActLegacyUpgrade) {
 			c.out.Reboots = append(c.out.Reboots, Reboot{Machine: step.Machine, When: "now", Because: step.Sentence, Drain: drain.String(),
 				Message: c.etcdMeanwhile(end, step.Machine)})
 		}
@@ -287,12 +286,12 @@ func (c *clusterPlan) reboots(end reconcile.Input) {
 }
 
 // etcdMeanwhile says what a reboot of a machine means for etcd.
-func (c *clusterPlan) etcdMeanwhile(end reconcile.Input, name string) string {
+func (c *clusterPlan) etcdMeanwhile(end core.Input, name string) string {
 	m := end.Cluster.Machine(name)
 	if m == nil || m.Spec.Role != schema.RoleControlPlane || !slices.Contains(c.out.Etcd.Members, name) {
 		return ""
 	}
-	_, voters, healthy, need := reconcile.Members(end)
+	_, voters, healthy, need := forecast.Members(end)
 	if core.ViewEtcd((*core.Input)(&end)).Joined[name] {
 		healthy-- // An unhealthy member is not in the count.
 	}
@@ -306,7 +305,7 @@ func (c *clusterPlan) etcdMeanwhile(end reconcile.Input, name string) string {
 }
 
 // assumptions names what the plan takes for granted.
-func (c *clusterPlan) assumptions(in reconcile.Input, f reconcile.Forecast) {
+func (c *clusterPlan) assumptions(in core.Input, f forecast.Forecast) {
 	first, unproven := 0, []string{}
 	for _, m := range c.out.Machines {
 		if m.Outcome != OutcomeFirstConfig {

@@ -3,7 +3,7 @@ package plan
 import (
 	"strings"
 
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )
@@ -16,7 +16,7 @@ type configChange struct {
 
 // describeConfig returns how a machine's config changes, without what either side has from an
 // encrypted patch. It is empty if the configs cannot be compared.
-func (c *clusterPlan) describeConfig(m *schema.TalosMachine, seen reconcile.Seen) configChange {
+func (c *clusterPlan) describeConfig(m *schema.TalosMachine, seen core.Seen) configChange {
 	wanted, err := c.after.compare.Desired(m, seen.Observation)
 	if err != nil {
 		return configChange{}

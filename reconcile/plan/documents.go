@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/operation"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/forecast"
 	"ichor.maesh.dev/schema"
 )
 
@@ -41,7 +41,7 @@ func (c *clusterPlan) documents() {
 	if !c.forecastsOperations {
 		c.operations()
 	}
-	for _, f := range reconcile.LeftAlone(c.change.Proposed) {
+	for _, f := range forecast.LeftAlone(c.change.Proposed) {
 		if f.Cluster == c.name && c.isNew(f.Kind, f.Name) {
 			c.note("%s", f.Message)
 		}

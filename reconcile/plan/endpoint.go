@@ -5,14 +5,14 @@ import (
 	"slices"
 	"strings"
 
-	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/virtualip"
+	"ichor.maesh.dev/reconcile/forecast"
 	"ichor.maesh.dev/talos"
 )
 
 // noteEndpoint says what reboots and restarts of API servers do to the cluster endpoint.
-func (c *clusterPlan) noteEndpoint(in reconcile.Input, f reconcile.Forecast) {
+func (c *clusterPlan) noteEndpoint(in core.Input, f forecast.Forecast) {
 	endpoint, err := url.Parse(in.Cluster.Endpoint())
 	if err != nil {
 		return
@@ -46,10 +46,10 @@ func (c *clusterPlan) noteEndpoint(in reconcile.Input, f reconcile.Forecast) {
 
 // noteVIPAlarm warns that reboots during an etcd alarm take the virtual IP away. A plan may not see
 // the alarm, but a new quota suggests one.
-func (c *clusterPlan) noteVIPAlarm(in reconcile.Input, f reconcile.Forecast, host string) {
+func (c *clusterPlan) noteVIPAlarm(in core.Input, f forecast.Forecast, host string) {
 	for _, m := range in.Cluster.Machines {
 		seen := in.Seen[m.Metadata.Name]
-		reboots := seen.Config.NeedsReboot || slices.ContainsFunc(f.Steps, func(s reconcile.Step) bool {
+		reboots := seen.Config.NeedsReboot || slices.ContainsFunc(f.Steps, func(s forecast.Step) bool {
 			return s.Machine == m.Metadata.Name && s.Action != nil && s.Refused == "" && s.Action.Kind == core.ActReboot
 		})
 		if reboots && virtualip.MayHold(seen, host) && (len(seen.Etcd.Alarms) > 0 || strings.Contains(seen.Config.Diff, "quota-backend-bytes")) {

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"ichor.maesh.dev/internal/text/plural"
-	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/trial"
 	"ichor.maesh.dev/reconcile/forecast"
@@ -29,7 +28,7 @@ const (
 )
 
 // durationOf returns how long a step usually takes. Each step that restarts something ends with the quiet period.
-func durationOf(s reconcile.Step, in reconcile.Input) time.Duration {
+func durationOf(s forecast.Step, in core.Input) time.Duration {
 	if s.Event == forecast.EventJoin {
 		return etcdStartTime
 	}
@@ -69,12 +68,12 @@ func durationOf(s reconcile.Step, in reconcile.Input) time.Duration {
 	}
 }
 
-func bootsThroughFirmware(a reconcile.Action, in reconcile.Input) bool {
+func bootsThroughFirmware(a core.Action, in core.Input) bool {
 	reboots := a.Kind == core.ActReboot || a.Kind == core.ActLegacyUpgrade
 	return reboots && core.RebootMode(in.Cluster.Object.Spec.Rollout, core.BootsNewImage(in.State, a)) == talos.RebootPowercycle
 }
 
-func imagesDuration(a reconcile.Action, quiet time.Duration) time.Duration {
+func imagesDuration(a core.Action, quiet time.Duration) time.Duration {
 	images := maps.Collect(core.ImagesOf(a))
 	switch {
 	case images[talos.APIServer] != "", images[talos.Scheduler] != "":
@@ -86,7 +85,7 @@ func imagesDuration(a reconcile.Action, quiet time.Duration) time.Duration {
 }
 
 // estimate sets the plan's duration. A forecast skips most steps of operations, so a plan that runs one has none.
-func (c *clusterPlan) estimate(in reconcile.Input, f reconcile.Forecast) {
+func (c *clusterPlan) estimate(in core.Input, f forecast.Forecast) {
 	if len(f.Steps) == 0 || len(f.Started) > 0 {
 		return
 	}
@@ -113,7 +112,7 @@ func (c *clusterPlan) estimate(in reconcile.Input, f reconcile.Forecast) {
 	}
 }
 
-func isWorker(in reconcile.Input, name string) bool {
+func isWorker(in core.Input, name string) bool {
 	m := in.Cluster.Machine(name)
 	return m != nil && m.Spec.Role == schema.RoleWorker
 }

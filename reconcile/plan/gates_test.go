@@ -8,7 +8,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/engine/ops"
+	"ichor.maesh.dev/reconcile/forecast"
+	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/reconcile/plan"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
@@ -39,12 +41,12 @@ func TestGates_OperationPlanNamesThem(t *testing.T) {
 	fleet, _ := r.fleet()
 	for _, action := range []string{"reboot", "shutdown", "upgrade", "remove"} {
 		op := &schema.TalosOperation{Spec: schema.OperationSpec{Kind: schema.OperationNode, Node: &schema.NodeOperation{Action: action, MachineRef: schema.MachineRef{Name: "w-1"}}}}
-		cluster := reconcile.ClusterOf(fleet, "prod", "")
-		text := strings.Join(reconcile.DescribeOperation(cluster, nil, op).Steps, "\n")
+		cluster := forecast.ClusterOf(fleet, "prod", "")
+		text := strings.Join(ops.DescribeOperation(cluster, nil, op).Steps, "\n")
 		require.Contains(t, text, "health gates (up, down, storage/longhorn)", action)
 		require.Equal(t, action == "remove", strings.Contains(text, "Longhorn moves"), action)
 		op.Spec.Node.SkipGates = true
-		require.Contains(t, strings.Join(reconcile.DescribeOperation(cluster, nil, op).Warnings, "\n"), "gates are skipped", action)
+		require.Contains(t, strings.Join(ops.DescribeOperation(cluster, nil, op).Warnings, "\n"), "gates are skipped", action)
 	}
 }
 
@@ -64,7 +66,7 @@ func TestGates_LivePlanEvaluatesThem(t *testing.T) {
 	c.Storage.Objects = map[string]string{"Pod": "{metadata: {name: pg}, up: true}"}
 	report, err := plan.Of(t.Context(), plan.Change{Proposed: fleet}, plan.Options{Now: time.Now(), Identities: r.identities, Look: &plan.Look{
 		Nodes: func(*talos.Bundle) plan.Nodes { return silentNodes{} },
-		Kubernetes: func(*talos.Bundle, []string) (reconcile.Kubernetes, error) {
+		Kubernetes: func(*talos.Bundle, []string) (gate.Kubernetes, error) {
 			return model.Kubernetes{Client: model.Client{Cluster: c}}, nil
 		},
 	}})

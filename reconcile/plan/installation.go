@@ -10,15 +10,15 @@ import (
 
 	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/internal/text/plural"
-	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/upgrade"
+	"ichor.maesh.dev/reconcile/forecast"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/machineconfig/installation"
 )
 
 // noteInstallations says where an installer does not suit its machine, or will not have the declared effect.
-func (c *clusterPlan) noteInstallations(in reconcile.Input, f reconcile.Forecast) {
+func (c *clusterPlan) noteInstallations(in core.Input, f forecast.Forecast) {
 	machines := map[string][]string{}
 	for _, m := range in.Cluster.Machines {
 		name := m.Metadata.Name
@@ -58,7 +58,7 @@ func installationNotes(install installation.Install, seen core.Seen) (notes []st
 }
 
 // bootChanges describes the platform and board that a machine's new image changes.
-func bootChanges(seen reconcile.Seen) (lines []string) {
+func bootChanges(seen core.Seen) (lines []string) {
 	install := installation.Install{On: seen.Installation, Installer: seen.Config.Installer, Options: seen.Config.Installer.Options}
 	before, after := install.On, install.Result()
 	if install.ChangesPlatform() {

@@ -10,17 +10,18 @@ import (
 	"sync"
 
 	"ichor.maesh.dev/internal/network/nodeproxy"
-	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/compare"
 	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/reconcile/forecast"
 	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/connection"
 )
 
 // look makes the input of what the machines run now and of what is remembered. close ends the connections.
-func (c *clusterPlan) look(ctx context.Context, in *reconcile.Input, bundle *talos.Bundle) (closeNodes func(), err error) {
+func (c *clusterPlan) look(ctx context.Context, in *core.Input, bundle *talos.Bundle) (closeNodes func(), err error) {
 	look := c.options.Look
 	known := false
 	if look.State != nil {
@@ -41,7 +42,7 @@ func (c *clusterPlan) look(ctx context.Context, in *reconcile.Input, bundle *tal
 	}
 	c.upstreamBlocks = c.upstreamProblem(ctx)
 	c.nodes = look.Nodes(bundle)
-	targets := reconcile.Targets(in.Cluster, in.State)
+	targets := core.Targets(in.Cluster, in.State)
 	for n := range targets {
 		targets[n].Links = true
 	}
@@ -65,13 +66,13 @@ func (c *clusterPlan) look(ctx context.Context, in *reconcile.Input, bundle *tal
 	c.omitAdditions(in)
 	c.readSilentNodes(ctx, (*core.Input)(in))
 	c.findStorage(ctx, (*core.Input)(in))
-	reconcile.Approve(in.State, in.Cluster, in.Now)
+	forecast.Approve(in.State, in.Cluster, in.Now)
 	return func() { c.nodes.Close() }, nil
 }
 
 // remember puts into an empty state what can be told from the machines themselves: those that bear an Ichor's mark are taken for
 // this one's.
-func (c *clusterPlan) remember(in *reconcile.Input, seen map[string]talos.Observation) {
+func (c *clusterPlan) remember(in *core.Input, seen map[string]talos.Observation) {
 	in.State.Machines = map[string]*statefile.MachineState{}
 	if c.options.Look.Foreground != nil { // The run starts from an empty state too.
 		c.note("there is no state for %s yet", c.name)
@@ -102,7 +103,7 @@ func (c *clusterPlan) remember(in *reconcile.Input, seen map[string]talos.Observ
 }
 
 // dryRuns puts what the machines showed into the plan, and asks those whose config changes what they would say to it.
-func (c *clusterPlan) dryRuns(ctx context.Context, in reconcile.Input) error {
+func (c *clusterPlan) dryRuns(ctx context.Context, in core.Input) error {
 	if c.options.Look == nil {
 		return nil
 	}
@@ -134,7 +135,7 @@ func (c *clusterPlan) dryRuns(ctx context.Context, in reconcile.Input) error {
 }
 
 // notAsked says why a machine gets no dry run.
-func notAsked(in reconcile.Input, name string, s reconcile.Seen) string {
+func notAsked(in core.Input, name string, s core.Seen) string {
 	view := s.Config
 	switch {
 	case s.Mode != talos.ModeConfigured:
@@ -151,7 +152,7 @@ func notAsked(in reconcile.Input, name string, s reconcile.Seen) string {
 
 const wouldBeLogged = "the change needs a reboot, and Talos before v1.14 would write it to its log"
 
-func (c *clusterPlan) dryRun(ctx context.Context, in reconcile.Input, m *Machine, s reconcile.Seen) {
+func (c *clusterPlan) dryRun(ctx context.Context, in core.Input, m *Machine, s core.Seen) {
 	declared := in.Cluster.Machine(m.Name)
 	rendered, err := c.after.compare.Desired(declared, s.Observation)
 	if err == nil && s.WouldLogChange(rendered.Config) {
@@ -171,7 +172,7 @@ func (c *clusterPlan) dryRun(ctx context.Context, in reconcile.Input, m *Machine
 	case err == nil:
 		m.Live.DryRun = "ok"
 		return
-	case errors.Is(err, talos.ErrNotSent):
+	case errors.Is(err, connection.ErrNotSent):
 		m.Live.DryRun = "not-sent"
 	case talos.Classify(err) == talos.OutcomeRefused:
 		m.Live.DryRun = "refused"
@@ -182,7 +183,7 @@ func (c *clusterPlan) dryRun(ctx context.Context, in reconcile.Input, m *Machine
 }
 
 // kubernetes creates a client that is bound to the cluster's node proxy.
-func (c *clusterPlan) kubernetes(ctx context.Context, cluster reconcile.Cluster) (gate.KubernetesAPI, error) {
+func (c *clusterPlan) kubernetes(ctx context.Context, cluster core.Cluster) (gate.KubernetesAPI, error) {
 	api, err := c.options.Look.Kubernetes(c.bundle, core.KubernetesServers(cluster))
 	if err != nil {
 		return nil, err

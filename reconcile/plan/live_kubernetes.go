@@ -7,8 +7,8 @@ import (
 
 	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/kube"
-	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/reconcile/forecast"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )
@@ -17,7 +17,7 @@ import (
 const kubernetesTimeout = 15 * time.Second
 
 // noteKubernetes adds to a live plan the Nodes outside Git, and the pods that would block its drains.
-func (c *clusterPlan) noteKubernetes(ctx context.Context, in *core.Input, f reconcile.Forecast) {
+func (c *clusterPlan) noteKubernetes(ctx context.Context, in *core.Input, f forecast.Forecast) {
 	if c.options.Look == nil || c.options.Look.Kubernetes == nil || !mayServeAPI(in) {
 		return
 	}
@@ -37,7 +37,7 @@ func mayServeAPI(in *core.Input) bool {
 	return false
 }
 
-func (c *clusterPlan) readKubernetes(ctx context.Context, in *core.Input, f reconcile.Forecast) error {
+func (c *clusterPlan) readKubernetes(ctx context.Context, in *core.Input, f forecast.Forecast) error {
 	api, err := c.kubernetes(ctx, in.Cluster)
 	if err != nil {
 		return err

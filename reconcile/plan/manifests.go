@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"ichor.maesh.dev/kube"
-	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/effect"
+	"ichor.maesh.dev/reconcile/forecast"
 	"ichor.maesh.dev/reconcile/internal/manifests"
 	"ichor.maesh.dev/talos"
 )
@@ -22,7 +22,7 @@ type manifestReader interface {
 const previewTimeout = time.Minute
 
 // manifestSync adds the sync to a plan that leads to one and, in a live plan, what it would undo.
-func (c *clusterPlan) manifestSync(ctx context.Context, in reconcile.Input, f reconcile.Forecast) {
+func (c *clusterPlan) manifestSync(ctx context.Context, in core.Input, f forecast.Forecast) {
 	policy, changed := in.Cluster.Object.Spec.Rollout.ManifestPolicy(), false
 	closedPort := 0
 	for _, m := range in.Cluster.Machines {
@@ -70,7 +70,7 @@ func (c *clusterPlan) noteKubePrism(port int, synced bool) {
 }
 
 // previewManifests uses the current manifests, since only an upgraded node can render the next.
-func (c *clusterPlan) previewManifests(ctx context.Context, in reconcile.Input, policy string) (none kube.ManifestReport, _ error) {
+func (c *clusterPlan) previewManifests(ctx context.Context, in core.Input, policy string) (none kube.ManifestReport, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, previewTimeout)
 	defer cancel()
 	reader, ok := c.nodes.(manifestReader)
@@ -81,7 +81,7 @@ func (c *clusterPlan) previewManifests(ctx context.Context, in reconcile.Input, 
 	if err != nil {
 		return none, err
 	}
-	for _, target := range reconcile.Targets(in.Cluster, in.State) {
+	for _, target := range core.Targets(in.Cluster, in.State) {
 		if target.ControlPlane && in.Seen[target.Name].Config.Active != "" {
 			all, err := reader.Manifests(ctx, target)
 			if err != nil {

@@ -6,14 +6,13 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/internal/text/plural"
-	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos/machineconfig/addressing"
 )
 
 // noteMoves explains changes to a machine's address or hostname.
-func (c *clusterPlan) noteMoves(in reconcile.Input) {
+func (c *clusterPlan) noteMoves(in core.Input) {
 	c.noteMovedMembers(in)
 	for _, m := range in.Cluster.Machines {
 		name := m.Metadata.Name
@@ -45,7 +44,7 @@ func (c *clusterPlan) noteNodeAddress(m *schema.TalosMachine, seen core.Seen) {
 
 // noteMovedMembers warns if too few etcd members keep their addresses to be a quorum. A sole member
 // has no peer to find.
-func (c *clusterPlan) noteMovedMembers(in reconcile.Input) {
+func (c *clusterPlan) noteMovedMembers(in core.Input) {
 	var moved []string
 	members := 0
 	for _, m := range in.Cluster.Machines {

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/connection"
 )
 
 // TalosNodes returns [Nodes] backed by the Talos API.
@@ -21,22 +22,22 @@ func (n talosNodes) Observe(ctx context.Context, target talos.Target) talos.Obse
 func (n talosNodes) DryRun(ctx context.Context, target talos.Target, uuid string, config []byte, staged bool) error {
 	session, err := n.client.Dial(ctx, target, talos.RoleAdmin)
 	if err != nil {
-		return fmt.Errorf("%w (%w)", err, talos.ErrNotSent)
+		return fmt.Errorf("%w (%w)", err, connection.ErrNotSent)
 	}
 	defer session.Close()
 	found, err := session.UUID(ctx)
 	switch {
 	case err != nil:
-		return fmt.Errorf("%w (%w)", err, talos.ErrNotSent)
+		return fmt.Errorf("%w (%w)", err, connection.ErrNotSent)
 	case !strings.EqualFold(found, uuid):
-		return fmt.Errorf("the machine has UUID %s instead of %s: %w", found, uuid, talos.ErrNotSent)
+		return fmt.Errorf("the machine has UUID %s instead of %s: %w", found, uuid, connection.ErrNotSent)
 	}
 	active, persistent, err := session.ConfigDigests(ctx)
 	switch {
 	case err != nil:
-		return fmt.Errorf("%w (%w)", err, talos.ErrNotSent)
+		return fmt.Errorf("%w (%w)", err, connection.ErrNotSent)
 	case persistent != active && (persistent != "" || staged): // Talos shows no stored config after a boot.
-		return fmt.Errorf("it may have a staged or tried config: %w", talos.ErrNotSent)
+		return fmt.Errorf("it may have a staged or tried config: %w", connection.ErrNotSent)
 	}
 	mode := talos.ApplyTry
 	if staged {

@@ -15,6 +15,8 @@ import (
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/compare"
 	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/reconcile/forecast"
+	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/reconcile/healthgate"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/schema/plainvalues"
@@ -75,7 +77,7 @@ type Options struct {
 type Look struct {
 	Nodes func(bundle *talos.Bundle) Nodes
 	// Kubernetes opens the Kubernetes API, as reconcile.OpenKubernetes does. It may be nil.
-	Kubernetes func(bundle *talos.Bundle, servers []string) (reconcile.Kubernetes, error)
+	Kubernetes func(bundle *talos.Bundle, servers []string) (gate.Kubernetes, error)
 	// State, if set, returns a cluster's state, or nil if it has none. Mark is the state's location
 	// hash.
 	State func(ctx context.Context, cluster string, bundle *talos.Bundle) (*statefile.State, error)
@@ -105,7 +107,7 @@ func Of(ctx context.Context, change Change, options Options) (*Report, error) {
 		options.Scrubber = scrub.New()
 	}
 	plainvalues.Publish(options.Scrubber, change.Base, change.Proposed)
-	p := &planner{change: change, options: options, stopped: reconcile.StoppedBy(change.Findings),
+	p := &planner{change: change, options: options, stopped: forecast.StoppedBy(change.Findings),
 		report: &Report{Base: change.BaseCommit, Live: options.Look != nil, Findings: change.Findings, Notes: []string{}, Clusters: []Cluster{}}}
 	if p.report.Findings == nil {
 		p.report.Findings = []validate.Finding{}
@@ -242,7 +244,7 @@ type clusterPlan struct {
 
 // side is a cluster in one of the two fleets, with what renders its configs.
 type side struct {
-	cluster reconcile.Cluster
+	cluster core.Cluster
 	compare *compare.Comparer
 	// closed are the sealed patches of each machine that can't be opened here: their names and digests.
 	closed map[string][]string
@@ -295,8 +297,8 @@ func (c *clusterPlan) plan(ctx context.Context, before *schema.TalosCluster) err
 	}
 	c.after.cluster.RenderedEndpoint = c.after.compare.Endpoint()
 	c.noteClosed()
-	in := reconcile.Input{Cluster: c.after.cluster, Now: c.options.Now, Timing: reconcile.DefaultTiming(), Mark: mark,
-		TrustedNetworks: c.options.TrustedNetworks, Backups: &reconcile.Listing{}}
+	in := core.Input{Cluster: c.after.cluster, Now: c.options.Now, Timing: core.DefaultTiming(), Mark: mark,
+		TrustedNetworks: c.options.TrustedNetworks, Backups: &core.Listing{}}
 	var started map[string]string
 	if c.options.Look != nil {
 		if !real {
@@ -331,20 +333,20 @@ func (c *clusterPlan) plan(ctx context.Context, before *schema.TalosCluster) err
 
 // imagine is the cluster as it stands at the base, every machine that is new or not approved there waiting in maintenance mode. It
 // gives what was said of each machine before the change.
-func (c *clusterPlan) imagine(in *reconcile.Input) map[string]string {
+func (c *clusterPlan) imagine(in *core.Input) map[string]string {
 	started := map[string]string{}
 	in.State, in.Seen = &statefile.State{SchemaVersion: statefile.SchemaVersion,
-		Writer: statefile.Writer{ID: "plan", Epoch: 1, Since: in.Now}}, map[string]reconcile.Seen{}
-	stood := map[string]reconcile.Seen{} // by UUID
+		Writer: statefile.Writer{ID: "plan", Epoch: 1, Since: in.Now}}, map[string]core.Seen{}
+	stood := map[string]core.Seen{} // by UUID
 	if c.hasBase {
-		configs := map[string]reconcile.ConfigView{}
+		configs := map[string]core.ConfigView{}
 		for _, m := range c.before.cluster.Machines {
 			configs[m.Metadata.Name] = c.before.compare.View(m, waiting(m))
 		}
 		base := *in
 		base.Cluster = c.before.cluster
 		base.Cluster.Machines = slices.DeleteFunc(slices.Clone(base.Cluster.Machines), c.hasSuccessor)
-		settled := reconcile.Settled(base, configs)
+		settled := forecast.Settled(base, configs)
 		in.State = settled.State
 		for _, m := range base.Cluster.Machines {
 			name := m.Metadata.Name
@@ -367,7 +369,7 @@ func (c *clusterPlan) imagine(in *reconcile.Input) map[string]string {
 		name := m.Metadata.Name
 		seen, known := stood[strings.ToLower(m.Spec.UUID)]
 		if !known || seen.Mode != talos.ModeConfigured {
-			in.Seen[name] = reconcile.Waiting(m, c.after.compare.View(m, waiting(m)))
+			in.Seen[name] = forecast.Waiting(m, c.after.compare.View(m, waiting(m)))
 			continue
 		}
 		seen.Config = c.after.compare.View(m, seen.Observation)
@@ -376,7 +378,7 @@ func (c *clusterPlan) imagine(in *reconcile.Input) map[string]string {
 		}
 		in.Seen[name] = seen
 	}
-	reconcile.Approve(in.State, in.Cluster, in.Now)
+	forecast.Approve(in.State, in.Cluster, in.Now)
 	if in.TrustedNetworks == nil {
 		in.TrustedNetworks = []netip.Prefix{netip.MustParsePrefix("0.0.0.0/0"), netip.MustParsePrefix("::/0")}
 	}
@@ -403,7 +405,7 @@ func waiting(m *schema.TalosMachine) talos.Observation {
 
 // side makes one side, leaving out the sealed patches that can't be opened here unless the machines are looked at.
 func (c *clusterPlan) side(fleet *schema.Fleet, commit string, bundle *talos.Bundle, mark string) side {
-	s := side{cluster: reconcile.ClusterOf(fleet, c.name, commit), closed: map[string][]string{}}
+	s := side{cluster: forecast.ClusterOf(fleet, c.name, commit), closed: map[string][]string{}}
 	if c.options.Look == nil {
 		c.leaveOutSealed(fleet, &s)
 	}

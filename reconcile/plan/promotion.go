@@ -8,7 +8,7 @@ import (
 
 	"ichor.maesh.dev/internal/text/duration"
 	"ichor.maesh.dev/internal/text/plural"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/upgrade"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/reconcile/revisions"
@@ -64,7 +64,7 @@ func inRolloutOrder(names []string, fleet *schema.Fleet) (ordered []string) {
 }
 
 // sharedFiles returns the files whose change must succeed in the other cluster first.
-func (c *clusterPlan) sharedFiles(in reconcile.Input) []string {
+func (c *clusterPlan) sharedFiles(in core.Input) []string {
 	var waiting []string
 	if wait := in.State.SharedWait; wait != nil {
 		waiting = wait.Files
@@ -79,7 +79,7 @@ func (c *clusterPlan) sharedFiles(in reconcile.Input) []string {
 }
 
 // promotionNotes adds what spec.rollout.after holds back.
-func (c *clusterPlan) promotionNotes(in reconcile.Input) {
+func (c *clusterPlan) promotionNotes(in core.Input) {
 	after := in.Cluster.Object.Spec.Rollout.After
 	if after == nil {
 		return

@@ -5,14 +5,14 @@ import (
 	"slices"
 	"strings"
 
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos/machineconfig/installation"
 )
 
 // assumeRecovery lets the new control planes of an offline plan take over etcd, if they have replaced all
 // the old ones. Otherwise those would count against the cap. byUUID has the assumed observations.
-func (c *clusterPlan) assumeRecovery(in *reconcile.Input, byUUID map[string]reconcile.Seen) {
+func (c *clusterPlan) assumeRecovery(in *core.Input, byUUID map[string]core.Seen) {
 	successors := recreatedControlPlanes(c.before.cluster.Machines, c.after.cluster.Machines)
 	if len(successors) == 0 {
 		return

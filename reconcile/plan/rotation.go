@@ -3,8 +3,8 @@ package plan
 import (
 	"maps"
 
-	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/reconcile/forecast"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/bundles"
@@ -45,7 +45,7 @@ func checkRotationBundles(declared *talos.Bundle, state *statefile.State) error 
 }
 
 // noteRotation explains a rotation that the forecast does not complete.
-func (c *clusterPlan) noteRotation(in reconcile.Input, f reconcile.Forecast) {
+func (c *clusterPlan) noteRotation(in core.Input, f forecast.Forecast) {
 	switch end := f.End.Next; {
 	case end.Rotation != nil:
 		c.note("the CA rotation does not finish (%s): %s", end.Ready.Reason, end.Ready.Message)

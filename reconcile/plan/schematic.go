@@ -6,7 +6,7 @@ import (
 
 	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/internal/text/printable"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/report/settingtext"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/schema/schematic"
@@ -17,7 +17,7 @@ import (
 // contents of the new schematic are known.
 //
 // Extensions are not redacted: a schematic is never encrypted, but their names recur in their encrypted configs.
-func (c *clusterPlan) schematicChanges(seen reconcile.Seen) (lines []string) {
+func (c *clusterPlan) schematicChanges(seen core.Seen) (lines []string) {
 	after, known := c.schematic(seen.Config.Installer.Schematic)
 	if !known || seen.Config.Installer.SameSchematic(seen.Installation) != fact.No {
 		return nil

@@ -10,15 +10,13 @@ import (
 
 	"github.com/siderolabs/talos/pkg/machinery/config"
 
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/text/printable"
+	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/reconcile/report/settingtext"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/machineconfig/meaning"
 	"ichor.maesh.dev/talos/machineconfig/transition"
-
-	"ichor.maesh.dev/internal/helper/xslices"
-
-	"ichor.maesh.dev/reconcile"
-	"ichor.maesh.dev/reconcile/report/settingtext"
 )
 
 // maxSettings bounds the settings that are listed for a group of machines. The diff has all.
@@ -29,7 +27,7 @@ type settingLines struct{ full, wanted []string }
 
 // settings describes the changes of a machine's settings, and notes their dangers if
 // validation has no base to find them with. diff is the redacted diff of the same configs.
-func (c *clusterPlan) settings(host string, seen reconcile.Seen, wanted, before *talos.Rendered, diff string) settingLines {
+func (c *clusterPlan) settings(host string, seen core.Seen, wanted, before *talos.Rendered, diff string) settingLines {
 	if !c.hasBase {
 		c.noteDangers(host, meaning.Of(seen.Active), meaning.Of(wanted.Config))
 	}

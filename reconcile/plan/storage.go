@@ -7,14 +7,13 @@ import (
 	"ichor.maesh.dev/internal/network/nodeproxy"
 	"ichor.maesh.dev/kube/storage"
 	"ichor.maesh.dev/kube/storage/live"
-	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/gate"
 )
 
 // StorageInventory reads where a cluster keeps data on its machines. open connects to one of the
 // cluster's API servers.
-func StorageInventory(ctx context.Context, open func(servers []string) (reconcile.Kubernetes, error), cluster reconcile.Cluster) storage.Inventory {
+func StorageInventory(ctx context.Context, open func(servers []string) (gate.Kubernetes, error), cluster core.Cluster) storage.Inventory {
 	client, err := open(core.KubernetesServers(cluster))
 	if err != nil {
 		return storage.Unread("cannot read the cluster: %s", err)

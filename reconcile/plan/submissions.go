@@ -7,9 +7,9 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/operation"
-	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/ops"
+	"ichor.maesh.dev/reconcile/forecast"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/contract"
@@ -31,7 +31,7 @@ type Submissions struct {
 }
 
 // loadSubmissions gives the forecast the operation files that a run would find.
-func (c *clusterPlan) loadSubmissions(ctx context.Context, in *reconcile.Input) error {
+func (c *clusterPlan) loadSubmissions(ctx context.Context, in *core.Input) error {
 	read := c.options.Look.Submissions
 	if read == nil {
 		return nil
@@ -65,7 +65,7 @@ func (c *clusterPlan) loadSubmissions(ctx context.Context, in *reconcile.Input) 
 }
 
 // describeOperations lists the operations that a run would advance, and notes the new ones that it would not.
-func (c *clusterPlan) describeOperations(in reconcile.Input, f reconcile.Forecast) {
+func (c *clusterPlan) describeOperations(in core.Input, f forecast.Forecast) {
 	if in.Operations == nil {
 		return
 	}
@@ -101,7 +101,7 @@ func (c *clusterPlan) describeOperations(in reconcile.Input, f reconcile.Forecas
 	}
 }
 
-func (c *clusterPlan) listOperation(in reconcile.Input, op *statefile.OperationState, spec schema.OperationSpec) {
+func (c *clusterPlan) listOperation(in core.Input, op *statefile.OperationState, spec schema.OperationSpec) {
 	sentence := operation.Sentence(spec) + "; it is signed"
 	switch op.Phase {
 	case statefile.OperationPaused:

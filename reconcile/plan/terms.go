@@ -16,6 +16,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/admit"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
+	"ichor.maesh.dev/reconcile/forecast"
 	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -38,7 +39,7 @@ type Foreground struct {
 }
 
 // observe observes the machines, after any wait that [Foreground] asks for.
-func (c *clusterPlan) observe(ctx context.Context, in *reconcile.Input, targets []talos.Target) map[string]talos.Observation {
+func (c *clusterPlan) observe(ctx context.Context, in *core.Input, targets []talos.Target) map[string]talos.Observation {
 	run := cmp.Or(c.options.Look.Foreground, &Foreground{})
 	start := time.Now()
 	var told string
@@ -63,7 +64,7 @@ func (c *clusterPlan) observe(ctx context.Context, in *reconcile.Input, targets 
 }
 
 // hasLiveReturn reports whether a machine is to take its previous config without a reboot.
-func (c *clusterPlan) hasLiveReturn(in *reconcile.Input, seen map[string]talos.Observation) bool {
+func (c *clusterPlan) hasLiveReturn(in *core.Input, seen map[string]talos.Observation) bool {
 	compared := c.after.compare.Compare(in.Cluster, c.state, seen, slices.Values([]*schema.Fleet{}))
 	d := &steps.Decision{In: &core.Input{Cluster: in.Cluster, State: in.State, Seen: compared}, Next: in.State}
 	return slices.ContainsFunc(in.Cluster.Machines, func(m *schema.TalosMachine) bool {
@@ -73,7 +74,7 @@ func (c *clusterPlan) hasLiveReturn(in *reconcile.Input, seen map[string]talos.O
 }
 
 // rebooting returns a machine that was told to reboot after a time and has not booted yet, or "".
-func rebooting(in *reconcile.Input, seen map[string]talos.Observation, after time.Time) string {
+func rebooting(in *core.Input, seen map[string]talos.Observation, after time.Time) string {
 	for _, intent := range in.State.Intents() {
 		o, kind := seen[intent.Machine], core.ActionKind(intent.Action)
 		sameBoot := o.BootID == intent.BootID && intent.Outcome == statefile.OutcomeOK
@@ -96,7 +97,7 @@ func rebooting(in *reconcile.Input, seen map[string]talos.Observation, after tim
 }
 
 // describeTerms collects the disruptions of a live plan, and the machines that may be rolled back.
-func (c *clusterPlan) describeTerms(in reconcile.Input, f reconcile.Forecast) {
+func (c *clusterPlan) describeTerms(in core.Input, f forecast.Forecast) {
 	if c.options.Look == nil {
 		return
 	}
@@ -131,7 +132,7 @@ func (c *clusterPlan) describeTerms(in reconcile.Input, f reconcile.Forecast) {
 }
 
 // describeUncertain lists the disruptions that a run may need although the forecast does not show them.
-func (c *clusterPlan) describeUncertain(in reconcile.Input, end *statefile.State) {
+func (c *clusterPlan) describeUncertain(in core.Input, end *statefile.State) {
 	c.describeRollbacksFirst(in)
 	for _, f := range core.Rollouts(in.State) {
 		name := f.Machine()
@@ -172,7 +173,7 @@ func joinsOutdated(seen core.Seen, declared string) bool {
 
 // describeRollbacksFirst lists the machines that may be rolled back before they take the config in Git. A plan
 // cannot render the previous config, so the forecast compares Git with the failed one, and may miss a reboot.
-func (c *clusterPlan) describeRollbacksFirst(in reconcile.Input) {
+func (c *clusterPlan) describeRollbacksFirst(in core.Input) {
 	for _, f := range in.State.AllFlights() {
 		name := f.Machine()
 		seen := in.Seen[name]
@@ -193,7 +194,7 @@ func (c *clusterPlan) describeRollbacksFirst(in reconcile.Input) {
 }
 
 // isNeverRebooted reports whether a machine's default boot entry rules out a reboot, even for a rollback.
-func isNeverRebooted(in reconcile.Input, name string) bool {
+func isNeverRebooted(in core.Input, name string) bool {
 	memory := in.State.Machines[name]
 	return memory != nil && core.BootEntryInDoubt(memory, in.Seen[name])
 }
@@ -212,7 +213,7 @@ func bootedConfigOf(f statefile.Flight) string {
 }
 
 // noteRollbacks says that the contract covers the rollback of a config.
-func (c *clusterPlan) noteRollbacks(in reconcile.Input) {
+func (c *clusterPlan) noteRollbacks(in core.Input) {
 	reboots := slices.ContainsFunc(c.out.Terms.Disruptions, func(d contract.Disruption) bool {
 		return d.Kind == contract.Reboot && d.Operation == "" && !isNeverRebooted(in, d.Machine)
 	})
@@ -222,7 +223,7 @@ func (c *clusterPlan) noteRollbacks(in reconcile.Input) {
 }
 
 // describeRefused lists what the previous run of this commit needed, such as a repair that no plan can foresee.
-func (c *clusterPlan) describeRefused(in reconcile.Input, f reconcile.Forecast) {
+func (c *clusterPlan) describeRefused(in core.Input, f forecast.Forecast) {
 	const why = "because the previous run stopped before that"
 	for _, d := range c.refusedBefore {
 		if d.Operation != "" || in.Cluster.Machine(d.Machine) == nil {
@@ -245,7 +246,7 @@ func (c *clusterPlan) describeRefused(in reconcile.Input, f reconcile.Forecast) 
 }
 
 // describeUnreachable lists a machine that does not respond, unless it is removed by the end of the run.
-func (c *clusterPlan) describeUnreachable(in reconcile.Input, end *statefile.State, name string) {
+func (c *clusterPlan) describeUnreachable(in core.Input, end *statefile.State, name string) {
 	if after := end.Machines[name]; after != nil && after.Removed {
 		return
 	}
@@ -334,7 +335,7 @@ func (c *Cluster) operationLine(o Operation) string {
 
 // mayGetEarlierConfig reports whether a machine has lost a config that differs from Git's. The run
 // searches more commits for that config than the plan does.
-func mayGetEarlierConfig(in reconcile.Input, name string) bool {
+func mayGetEarlierConfig(in core.Input, name string) bool {
 	seen := in.Seen[name]
 	if seen.Config.Earlier {
 		return true

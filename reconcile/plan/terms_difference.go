@@ -5,12 +5,12 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/internal/helper/xslices"
-	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/engine/admit"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/reconcile/engine/trial"
 	"ichor.maesh.dev/reconcile/engine/upgrade"
+	"ichor.maesh.dev/reconcile/forecast"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/contract"
@@ -64,7 +64,7 @@ func awaitsRevert(s *statefile.State, name string, seen core.Seen) bool {
 }
 
 // withinPolicy removes what a freeze or manual reboots forbid.
-func (d difference) withinPolicy(in reconcile.Input, name string) difference {
+func (d difference) withinPolicy(in core.Input, name string) difference {
 	rollout := in.Cluster.Object.Spec.Rollout
 	if rollout.RebootPolicy() == schema.RebootsManual {
 		d.install = false
@@ -80,7 +80,7 @@ func (d difference) withinPolicy(in reconcile.Input, name string) difference {
 }
 
 // passesFreeze reports whether a machine may take its config during a freeze.
-func passesFreeze(in reconcile.Input, name string) bool {
+func passesFreeze(in core.Input, name string) bool {
 	if in.State.Machines[name] == nil || awaitsRevert(in.State, name, in.Seen[name]) {
 		return true
 	}
@@ -91,7 +91,7 @@ func passesFreeze(in reconcile.Input, name string) bool {
 // describeDifference permits whatever still differs from Git after the forecast's steps. A forecast
 // stops at obstacles that a run may see end, such as a failing machine that the run repairs, so it
 // must not limit the contract.
-func (c *clusterPlan) describeDifference(in reconcile.Input, f reconcile.Forecast) {
+func (c *clusterPlan) describeDifference(in core.Input, f forecast.Forecast) {
 	if _, paused := core.Paused(in.Cluster.Object.Metadata); paused || in.Cluster.Object.Spec.Observes() {
 		return
 	}
@@ -137,7 +137,7 @@ func (c *clusterPlan) describeDifference(in reconcile.Input, f reconcile.Forecas
 
 // describeSplitBoots permits a second reboot where the steps boot a config together with a new image.
 // A hold can let the config pass while the image waits, and the forecast cannot know when it ends.
-func (c *clusterPlan) describeSplitBoots(in reconcile.Input) {
+func (c *clusterPlan) describeSplitBoots(in core.Input) {
 	if len(trial.Holding(in.State.Trial)) == 0 {
 		return
 	}

@@ -3,15 +3,15 @@ package plan
 import (
 	"slices"
 
-	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/reconcile/forecast"
 	"ichor.maesh.dev/statefile/contract"
 	"ichor.maesh.dev/talos"
 )
 
 // describeLiveChanges lists the configs and Kubernetes steps that a run may need although no
 // machine differs from Git by them yet.
-func (c *clusterPlan) describeLiveChanges(in reconcile.Input, f reconcile.Forecast) {
+func (c *clusterPlan) describeLiveChanges(in core.Input, f forecast.Forecast) {
 	for _, flight := range in.State.AllFlights() {
 		if step := flight.Component; step != nil {
 			var components []talos.Component

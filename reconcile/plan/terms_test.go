@@ -5,14 +5,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
 
 func TestRemovedMachineIsNotInstalled(t *testing.T) {
-	in := reconcile.Input{State: &statefile.State{}, Cluster: core.Cluster{Object: &schema.TalosCluster{}}}
+	in := core.Input{State: &statefile.State{}, Cluster: core.Cluster{Object: &schema.TalosCluster{}}}
 	end := &statefile.State{Machines: map[string]*statefile.MachineState{"w-1": {Removed: true}}}
 	c := &clusterPlan{}
 	c.describeUnreachable(in, end, "w-1")

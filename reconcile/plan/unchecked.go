@@ -3,13 +3,13 @@ package plan
 import (
 	"slices"
 
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/machineconfig/talosrelease"
 )
 
 // noteRegistryTest says that the workload check pulls an image, which a user may not expect.
-func (c *clusterPlan) noteRegistryTest(in reconcile.Input) {
+func (c *clusterPlan) noteRegistryTest(in core.Input) {
 	if !in.Cluster.Object.Spec.Rollout.Workloads.On() {
 		return
 	}
@@ -19,7 +19,7 @@ func (c *clusterPlan) noteRegistryTest(in reconcile.Input) {
 }
 
 // noteUntestedTime says that a change of the time or network settings is not tested against NTS.
-func (c *clusterPlan) noteUntestedTime(in reconcile.Input) {
+func (c *clusterPlan) noteUntestedTime(in core.Input) {
 	for _, m := range in.Cluster.Machines {
 		seen := in.Seen[m.Metadata.Name]
 		if !seen.Config.ChangesTime && !seen.Config.ChangesAddresses {

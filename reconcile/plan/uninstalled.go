@@ -7,6 +7,7 @@ import (
 
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/reconcile/forecast"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/machineconfig/transition"
@@ -42,7 +43,7 @@ func (c *clusterPlan) warnOnly(accepted func(validate.Finding) bool, prefix stri
 		}
 	}
 	c.report.Findings = findings
-	c.stopped = reconcile.StoppedBy(findings)
+	c.stopped = forecast.StoppedBy(findings)
 }
 
 // observeProposed observes the machines of the proposed fleet, without a state.
@@ -55,7 +56,7 @@ func (c *clusterPlan) observeProposed(ctx context.Context) (side, map[string]tal
 	proposed := c.side(fleet, "", bundle, unknownMark)
 	nodes := c.options.Look.Nodes(bundle)
 	defer func() { _ = nodes.Close() }()
-	return proposed, reconcile.Observe(ctx, nodes, reconcile.Targets(proposed.cluster, &statefile.State{}), reconcile.DefaultTiming()), nil
+	return proposed, reconcile.Observe(ctx, nodes, core.Targets(proposed.cluster, &statefile.State{}), core.DefaultTiming()), nil
 }
 
 // harmsNoMachine reports whether every approved machine is seen to be in maintenance mode, or safe with its new config.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/forecast"
 	"ichor.maesh.dev/schema"
 )
 
@@ -33,7 +33,7 @@ func (c *clusterPlan) untouched(ctx context.Context, before *schema.TalosCluster
 		return err
 	}
 	c.options.Identities.HideIn(c.options.Scrubber)
-	c.after.cluster = reconcile.ClusterOf(c.change.Proposed, c.name, c.change.BaseCommit)
+	c.after.cluster = forecast.ClusterOf(c.change.Proposed, c.name, c.change.BaseCommit)
 	c.out.Reason = reasonUntouched
 	c.out.Message = "the change does not touch this cluster"
 	for _, m := range slices.SortedFunc(slices.Values(c.after.cluster.Machines), controlPlanesFirst) {

@@ -10,18 +10,18 @@ import (
 
 	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/internal/helper/xslices"
-	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/engine/canary"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/reconcile/engine/upgrade"
+	"ichor.maesh.dev/reconcile/forecast"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
 
 // upgradeSentence describes a call of an upgrade.
-func upgradeSentence(s reconcile.Step, in reconcile.Input) string {
+func upgradeSentence(s forecast.Step, in core.Input) string {
 	a, seen := s.Action, in.Seen[s.Machine]
 	var text string
 	switch a.Kind {
@@ -54,7 +54,7 @@ func upgradeSentence(s reconcile.Step, in reconcile.Input) string {
 }
 
 // imagesSentence describes a call that changes Kubernetes components.
-func imagesSentence(a reconcile.Action, running talos.Images) string {
+func imagesSentence(a core.Action, running talos.Images) string {
 	var moves []string
 	components := map[string][]string{}
 	for c, image := range core.ImagesOf(a) {
@@ -77,13 +77,13 @@ func imagesSentence(a reconcile.Action, running talos.Images) string {
 }
 
 // upgrades reports whether the calls to a machine include an upgrade.
-func upgrades(did []reconcile.ActionKind) bool {
+func upgrades(did []core.ActionKind) bool {
 	return slices.ContainsFunc(did, core.Installs) || slices.Contains(did, core.ActSetImage)
 }
 
 // forecast follows the agent's decisions. An upgrade is planned as if its window were open and
 // nothing else delayed it, since its steps are what a reviewer needs to see.
-func (c *clusterPlan) forecast(in reconcile.Input) reconcile.Forecast {
+func (c *clusterPlan) forecast(in core.Input) forecast.Forecast {
 	if c.hasBase {
 		(*core.Input)(&in).SetPrevious(&core.Previous{Cluster: c.before.cluster, Compared: func(string) bool { return c.options.Look == nil || c.options.Look.State != nil }})
 	}
@@ -98,13 +98,13 @@ func (c *clusterPlan) forecast(in reconcile.Input) reconcile.Forecast {
 		// The plan is a contract, which must not permit what a current freeze forbids.
 		object.Spec.Rollout.Freezes = currentFreezes(rollout, in.Now)
 	}
-	f := reconcile.Foretell(in)
+	f := forecast.Foretell(in)
 	// A window may open during a foreground run, which is held to this plan.
 	rebootWaits := func(m *statefile.MachineState) bool { return m.Ready.Reason == "RebootRequired" }
 	waiting := f.End.Next.Upgrade != nil || foreground && slices.ContainsFunc(slices.Collect(maps.Values(f.End.Next.Machines)), rebootWaits)
 	if waiting && rollout.RebootPolicy() == schema.RebootsWindow {
 		object.Spec.Rollout.Reboots = schema.RebootsAutomatic
-		f = reconcile.Foretell(in)
+		f = forecast.Foretell(in)
 		c.note("each upgrade step and each reboot starts only during a maintenance window")
 	}
 	c.noteFreezes(rollout, in.Now, f)
@@ -112,9 +112,9 @@ func (c *clusterPlan) forecast(in reconcile.Input) reconcile.Forecast {
 }
 
 // noteFreezes names the freezes that the steps may wait for. A later one matters only to steps that can take long.
-func (c *clusterPlan) noteFreezes(rollout schema.RolloutSpec, now time.Time, f reconcile.Forecast) {
-	changes := slices.ContainsFunc(f.Steps, func(s reconcile.Step) bool { return s.Action != nil && changesMachineInService(*s.Action) })
-	reboots := slices.ContainsFunc(f.Steps, func(s reconcile.Step) bool {
+func (c *clusterPlan) noteFreezes(rollout schema.RolloutSpec, now time.Time, f forecast.Forecast) {
+	changes := slices.ContainsFunc(f.Steps, func(s forecast.Step) bool { return s.Action != nil && changesMachineInService(*s.Action) })
+	reboots := slices.ContainsFunc(f.Steps, func(s forecast.Step) bool {
 		return s.Action != nil && (s.Action.Image != "" || s.Action.Kind == core.ActStage)
 	})
 	for _, freeze := range rollout.Freezes {
@@ -129,7 +129,7 @@ func (c *clusterPlan) noteFreezes(rollout schema.RolloutSpec, now time.Time, f r
 	}
 }
 
-func changesMachineInService(a reconcile.Action) bool {
+func changesMachineInService(a core.Action) bool {
 	return a.Image != "" || slices.Contains([]core.ActionKind{core.ActTry, core.ActStage, core.ActUpdateNode}, a.Kind)
 }
 
@@ -138,7 +138,7 @@ func currentFreezes(rollout schema.RolloutSpec, now time.Time) []schema.Freeze {
 }
 
 // upgradeNotes adds why an upgrade stops, and what a revert cannot undo.
-func (c *clusterPlan) upgradeNotes(in reconcile.Input, f reconcile.Forecast) {
+func (c *clusterPlan) upgradeNotes(in core.Input, f forecast.Forecast) {
 	if end := f.End.Next; end.Upgrade != nil && !end.Ready.Status {
 		c.note("the upgrade does not finish (%s): %s", end.Ready.Reason, end.Ready.Message)
 	}

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/internal/text/bytesize"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/placement"
 	"ichor.maesh.dev/talos"
 )
@@ -24,7 +24,7 @@ type Volume struct {
 }
 
 // volumes predicts the disks of a machine's declared volumes.
-func (c *clusterPlan) volumes(in reconcile.Input, name string) (volumes []Volume) {
+func (c *clusterPlan) volumes(in core.Input, name string) (volumes []Volume) {
 	declared, seen := in.Cluster.Machine(name), in.Seen[name]
 	if declared == nil || !slices.ContainsFunc(seen.Disks, func(d talos.Disk) bool { return d.Layout != nil }) {
 		return nil

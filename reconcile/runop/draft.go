@@ -16,17 +16,12 @@ import (
 	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile/engine/core"
-	"ichor.maesh.dev/reconcile/engine/ops"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
 
 // DefaultLife is how long an operation may wait to start by default.
 const DefaultLife = 24 * time.Hour
-
-// RestoreLife replaces DefaultLife for a restore that needs no review. The longer a restore waits,
-// the more it discards that its plan did not show.
-const RestoreLife = ops.RestoreLife
 
 // Draft is an operation that is written and not signed yet.
 type Draft struct {

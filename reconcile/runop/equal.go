@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"ichor.maesh.dev/operation"
-	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/ops"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
@@ -17,7 +17,7 @@ import (
 type Waiting struct {
 	Name string
 	// Unseen is its file if the state has no record of it, and otherwise nil.
-	Unseen *reconcile.QueuedOperation
+	Unseen *status.QueuedOperation
 
 	digest string
 	spec   schema.OperationSpec
@@ -25,7 +25,7 @@ type Waiting struct {
 
 // WaitingEquals returns the waiting operations that do the same as a draft, apart from those that a
 // waiting cancel names. The state may be nil.
-func WaitingEquals(draft *Draft, state *statefile.State, queued []reconcile.QueuedOperation, now time.Time) (equal []Waiting) {
+func WaitingEquals(draft *Draft, state *statefile.State, queued []status.QueuedOperation, now time.Time) (equal []Waiting) {
 	waiting := slices.DeleteFunc(waitingOperations(state, queued), func(op Waiting) bool { return !now.Before(op.spec.ExpiresAt) })
 	for _, op := range waiting {
 		cancels := func(other Waiting) bool { return other.spec.Cancel != nil && other.spec.Cancel.Digest == op.digest }
@@ -36,7 +36,7 @@ func WaitingEquals(draft *Draft, state *statefile.State, queued []reconcile.Queu
 	return equal
 }
 
-func waitingOperations(state *statefile.State, queued []reconcile.QueuedOperation) (waiting []Waiting) {
+func waitingOperations(state *statefile.State, queued []status.QueuedOperation) (waiting []Waiting) {
 	if state == nil {
 		state = &statefile.State{}
 	}

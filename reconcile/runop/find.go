@@ -11,7 +11,8 @@ import (
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/operation"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/reconcile/forecast"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
@@ -87,7 +88,7 @@ type RestoreRequest struct {
 
 // Target holds the objects in a fleet to which a request refers.
 type Target struct {
-	Cluster reconcile.Cluster
+	Cluster core.Cluster
 	// Machine is nil if it is not in Git or the request has no machine.
 	Machine *schema.TalosMachine
 	Backup  *schema.TalosEtcdBackup
@@ -119,7 +120,7 @@ func Find(fleet *schema.Fleet, commit string, request Request) (*Target, error) 
 		return nil, err
 	}
 	name := cluster.Metadata.Name
-	target := &Target{Cluster: reconcile.ClusterOf(fleet, name, commit)}
+	target := &Target{Cluster: forecast.ClusterOf(fleet, name, commit)}
 	switch request.Type().Target {
 	case schema.TargetMachine:
 		target.Machine = target.Cluster.Machine(request.Target)
@@ -206,7 +207,7 @@ func machineNames(machines []*schema.TalosMachine) string {
 	return plural.List(names, most)
 }
 
-func findBackup(cluster reconcile.Cluster, name string) (*schema.TalosEtcdBackup, error) {
+func findBackup(cluster core.Cluster, name string) (*schema.TalosEtcdBackup, error) {
 	var names []string
 	for _, b := range cluster.Backups {
 		if b.Metadata.Name == name || name == "" && len(cluster.Backups) == 1 {

@@ -9,7 +9,7 @@ import (
 
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/text/stepname"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -17,7 +17,7 @@ import (
 const followEvery = 2 * time.Second
 
 // Look returns a cluster's status, from the state or from an agent.
-type Look func(ctx context.Context) (*reconcile.ClusterStatus, error)
+type Look func(ctx context.Context) (*status.ClusterStatus, error)
 
 // Follower reports an operation's progress.
 type Follower struct {
@@ -37,7 +37,7 @@ type followed struct {
 
 // Follow polls the operation with the given digest and reports changes until it has ended, is
 // paused or has shut down its machine. It returns an error only if ctx is done.
-func (f Follower) Follow(ctx context.Context, digest string) (*reconcile.OperationStatus, error) {
+func (f Follower) Follow(ctx context.Context, digest string) (*status.OperationStatus, error) {
 	ticker := f.Clock.NewTicker(followEvery)
 	defer ticker.Stop()
 	told := &followed{}
@@ -71,7 +71,7 @@ func (f Follower) once(last *string, text string) {
 }
 
 // tell says what is new, and gives the operation where nothing more happens by itself.
-func (f Follower) tell(told *followed, status *reconcile.ClusterStatus, digest string) *reconcile.OperationStatus {
+func (f Follower) tell(told *followed, status *status.ClusterStatus, digest string) *status.OperationStatus {
 	op := find(status, digest)
 	if op == nil {
 		f.once(&told.waits, unseen(status))
@@ -108,12 +108,12 @@ func timeOf(text string, clk clock.PassiveClock) time.Time {
 }
 
 // find gives the operation with a digest, or nil.
-func find(status *reconcile.ClusterStatus, digest string) *reconcile.OperationStatus {
-	return xslices.Find(status.Operations, func(op reconcile.OperationStatus) bool { return op.Digest == digest })
+func find(current *status.ClusterStatus, digest string) *status.OperationStatus {
+	return xslices.Find(current.Operations, func(op status.OperationStatus) bool { return op.Digest == digest })
 }
 
 // unseen says why an operation may not be there yet.
-func unseen(status *reconcile.ClusterStatus) string {
+func unseen(status *status.ClusterStatus) string {
 	const waits = "no agent has seen the operation yet"
 	switch {
 	case status.WhyNoAdmission() != "":
@@ -127,7 +127,7 @@ func unseen(status *reconcile.ClusterStatus) string {
 }
 
 // Sentence returns a one-line summary of an operation's status.
-func Sentence(op reconcile.OperationStatus) string {
+func Sentence(op status.OperationStatus) string {
 	text := op.Phase
 	if op.Step != "" && !statefile.OperationPhase(op.Phase).Over() {
 		text += " (" + stepname.Text(op.Step) + ")"

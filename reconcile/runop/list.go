@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/operation"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
@@ -16,7 +16,7 @@ import (
 // Entry combines an operation's information from Git and the state. Its JSON form is stable.
 type Entry struct {
 	Cluster string `json:"cluster"`
-	reconcile.OperationStatus
+	status.OperationStatus
 	// Does summarizes the operation if its file is available.
 	Does string `json:"does,omitempty"`
 	// Seen is false, and the phase is empty, for a file that no agent has processed.
@@ -25,7 +25,7 @@ type Entry struct {
 
 // List returns the operations in the clusters' states, in the order first seen, followed by those
 // that are only in fleet, which may be nil. Expired files are omitted unless all is set.
-func List(fleet *schema.Fleet, clusters []reconcile.ClusterStatus, now time.Time, all bool) []Entry {
+func List(fleet *schema.Fleet, clusters []status.ClusterStatus, now time.Time, all bool) []Entry {
 	entries := []Entry{}
 	for _, c := range clusters {
 		for _, op := range c.Operations {
@@ -45,9 +45,9 @@ func List(fleet *schema.Fleet, clusters []reconcile.ClusterStatus, now time.Time
 		if seen || !all && !now.Before(file.Spec.ExpiresAt) {
 			continue
 		}
-		entries = append(entries, Entry{Cluster: file.Spec.ClusterRef.Name, Does: operation.Sentence(file.Spec), OperationStatus: reconcile.OperationStatus{
+		entries = append(entries, Entry{Cluster: file.Spec.ClusterRef.Name, Does: operation.Sentence(file.Spec), OperationStatus: status.OperationStatus{
 			Name: file.Metadata.Name, Digest: digest, Kind: string(file.Spec.Kind), Action: actionOf(file.Spec), Target: operation.TargetOf(file.Spec),
-			ExpiresAt: file.Spec.ExpiresAt.UTC().Format(time.RFC3339), Source: "git", File: file.Source.File, Steps: []reconcile.OperationStepStatus{}}})
+			ExpiresAt: file.Spec.ExpiresAt.UTC().Format(time.RFC3339), Source: "git", File: file.Source.File, Steps: []status.OperationStepStatus{}}})
 	}
 	return entries
 }
@@ -78,7 +78,7 @@ type Detail struct {
 	// completion.
 	Events []Event `json:"events"`
 	// Intent is the call in progress, if any.
-	Intent *reconcile.IntentStatus `json:"intent"`
+	Intent *status.IntentStatus `json:"intent"`
 	// Next lists suggested commands; see [Next].
 	Next []string `json:"next"`
 }
@@ -94,7 +94,7 @@ type Event struct {
 
 // Describe returns the details of an operation, given its cluster's status, which may be nil, and
 // audit log.
-func Describe(entry Entry, status *reconcile.ClusterStatus, events []statefile.Event) Detail {
+func Describe(entry Entry, status *status.ClusterStatus, events []statefile.Event) Detail {
 	detail := Detail{Entry: entry, Events: []Event{}, Next: Next(entry.Cluster, entry.OperationStatus)}
 	for _, e := range events {
 		if entry.Digest != "" && e.Operation == entry.Digest {
@@ -115,7 +115,7 @@ var (
 
 // Next returns the shell commands that apply to an operation in its current phase. It returns none
 // if a name or digest is malformed, because it may come from a forged state or another agent.
-func Next(cluster string, op reconcile.OperationStatus) []string {
+func Next(cluster string, op status.OperationStatus) []string {
 	if !isLabel.MatchString(cluster) || !isLabel.MatchString(op.Name) || !isDigest.MatchString(op.Digest) {
 		return []string{}
 	}

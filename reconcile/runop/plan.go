@@ -7,7 +7,8 @@ import (
 	"time"
 
 	"ichor.maesh.dev/operation"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/engine/ops"
+	"ichor.maesh.dev/reconcile/revisions"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/validate"
@@ -18,7 +19,7 @@ const ruleLocalData = "restore-local-data"
 
 // Plan describes what a draft would do and any objections from the state or the fleet's rules. The
 // state is nil if it was not read, and known is nil except for a restore.
-func Plan(engine *validate.Engine, fleet *schema.Fleet, state *statefile.State, draft *Draft, known *reconcile.RestoreKnown, now time.Time) reconcile.OperationPlan {
+func Plan(engine *validate.Engine, fleet *schema.Fleet, state *statefile.State, draft *Draft, known *ops.RestoreKnown, now time.Time) ops.OperationPlan {
 	current := *fleet
 	if draft.Operation.Spec.EtcdRestore != nil {
 		// The rules know only of removals in Git, but the draft also omits machines that were removed through the state.
@@ -30,7 +31,7 @@ func Plan(engine *validate.Engine, fleet *schema.Fleet, state *statefile.State, 
 	proposed.Operations = append(slices.Clone(fleet.Operations), draft.Operation)
 	var objections, warnings []string
 	only := validate.OnlyAbout(schema.KindOperation, draft.Operation.Metadata.Name)
-	for _, f := range engine.Check(&current, &proposed, only, validate.WithRemovalOutcomes(reconcile.RemovalOutcomes(state))) {
+	for _, f := range engine.Check(&current, &proposed, only, validate.WithRemovalOutcomes(revisions.RemovalOutcomes(state))) {
 		if f.Kind != schema.KindOperation || f.Name != draft.Operation.Metadata.Name {
 			continue
 		}
@@ -46,11 +47,11 @@ func Plan(engine *validate.Engine, fleet *schema.Fleet, state *statefile.State, 
 	if why := beingRemoved(fleet, state, draft, now); why != "" {
 		objections = append(objections, why)
 	}
-	var plan reconcile.OperationPlan
+	var plan ops.OperationPlan
 	if known != nil {
-		plan = reconcile.DescribeRestore(draft.Target.Cluster, state, draft.Operation, *known, objections...)
+		plan = ops.DescribeRestore(draft.Target.Cluster, state, draft.Operation, *known, objections...)
 	} else {
-		plan = reconcile.DescribeOperation(draft.Target.Cluster, state, draft.Operation, objections...)
+		plan = ops.DescribeOperation(draft.Target.Cluster, state, draft.Operation, objections...)
 	}
 	plan.Warnings = append(plan.Warnings, warnings...)
 	plan.Namespace = operation.Namespaces(draft.Operation.Spec, draft.Override)[0]

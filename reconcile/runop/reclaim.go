@@ -12,7 +12,6 @@ import (
 	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/problem/reason"
-	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/ops"
 	"ichor.maesh.dev/reconcile/engine/reclaim"
@@ -159,7 +158,7 @@ func (d *ReclaimDraft) chooseDisk() string {
 
 // CheckOSDs blocks the draft if the machine's Node has Ceph OSDs. It calls open only if the agent
 // would check for them too.
-func (d *ReclaimDraft) CheckOSDs(ctx context.Context, open func(servers []string) (reconcile.Kubernetes, error)) {
+func (d *ReclaimDraft) CheckOSDs(ctx context.Context, open func(servers []string) (gate.Kubernetes, error)) {
 	state, name := d.facts.State, d.target.Machine.Metadata.Name
 	if !reclaim.MayHoldOSD(*d.Reclaim, d.facts.Seen.Disks) || state != nil && state.Bootstrap == nil {
 		return
@@ -172,7 +171,7 @@ func (d *ReclaimDraft) CheckOSDs(ctx context.Context, open func(servers []string
 	}
 }
 
-func (d *ReclaimDraft) osds(ctx context.Context, open func([]string) (reconcile.Kubernetes, error)) (osds []string, problem string) {
+func (d *ReclaimDraft) osds(ctx context.Context, open func([]string) (gate.Kubernetes, error)) (osds []string, problem string) {
 	name := d.target.Machine.Metadata.Name
 	client, err := open(core.KubernetesServers(d.target.Cluster))
 	if err != nil {

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -69,7 +69,7 @@ func TestDraftReclaim(t *testing.T) {
 				return
 			}
 			require.NoError(t, err)
-			draft.CheckOSDs(t.Context(), func([]string) (reconcile.Kubernetes, error) {
+			draft.CheckOSDs(t.Context(), func([]string) (gate.Kubernetes, error) {
 				return model.Kubernetes{Client: model.Client{Cluster: cluster}}, nil
 			})
 			if test.blocked != "" {

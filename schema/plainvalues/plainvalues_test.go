@@ -136,7 +136,7 @@ func wordsOfCommands(t *testing.T) (words []string) {
 		}
 		return true
 	}
-	for _, top := range []string{"backup", "cmd", "internal", "reconcile", "recovery", "talos", "validate"} {
+	for _, top := range []string{"backup", "cmd", "internal", "kube", "problem", "reconcile", "recovery", "statefile", "talos", "validate", "web"} {
 		require.NoError(t, fs.WalkDir(root, top, func(name string, _ fs.DirEntry, err error) error {
 			if err != nil || !strings.HasSuffix(name, ".go") || strings.HasSuffix(name, "_test.go") {
 				return err

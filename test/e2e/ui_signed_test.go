@@ -15,7 +15,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/clientcmd"
 
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/test/support/browser"
 	"ichor.maesh.dev/test/talossim"
 )
@@ -100,7 +100,7 @@ func TestLaptop_UIAfterATypoAndAnInterruption(t *testing.T) {
 	u.screenshot("interrupted-cluster")
 
 	await(t, "the same verdict as 'ichor status'", func(context.Context) error {
-		var status reconcile.Status
+		var status status.Status
 		require.NoError(t, json.Unmarshal([]byte(l.run(0, "cd fleet; ichor status -o json 2>/dev/null || true")), &status))
 		wanted := []string{"Health " + status.Clusters[0].Health.Status}
 		for _, problem := range status.Clusters[0].Roots() {

@@ -28,6 +28,8 @@ import (
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -163,7 +165,7 @@ func startAgent(t *testing.T, w *world, farm *talossim.Farm, endpoint string, co
 	require.NoError(t, err)
 	engine, err := validate.New()
 	require.NoError(t, err)
-	timing := reconcile.DefaultTiming()
+	timing := core.DefaultTiming()
 	timing.WriterQuiet, timing.Busy, timing.Steady, timing.Inbox = 300*time.Millisecond, 500*time.Millisecond, time.Second, time.Second
 	timing.Quiet = timing.Scaled(20).Quiet // at the speed of the machines
 	timing.Patience = timing.Scaled(20).Patience
@@ -183,13 +185,13 @@ func startAgent(t *testing.T, w *world, farm *talossim.Farm, endpoint string, co
 		Identities:     func() (*sealed.Identities, error) { return identities, nil },
 		Signers:        func() (*operation.AllowedSigners, error) { return signers, nil },
 		OpenKubernetes: reconcile.OpenKubernetes(time.Now),
-		OpenNodes: func(bundle *talos.Bundle) reconcile.Nodes {
+		OpenNodes: func(bundle *talos.Bundle) gate.Nodes {
 			return reconcile.TalosNodes(talos.NewClient(bundle, talos.ClientOptions{Scrubber: scrubber}))
 		},
 		Inbox: func(ctx context.Context, cluster string) ([]statefile.InboxFile, bool, error) {
 			return statefile.ReadInbox(ctx, store, cluster, time.Time{})
 		},
-		OpenState: func(cluster string, bundle *talos.Bundle) (reconcile.StateStore, error) {
+		OpenState: func(cluster string, bundle *talos.Bundle) (gate.StateStore, error) {
 			material := bundle.SealingMaterial()
 			sealer, err := statefile.NewSealer(material.ClusterID, material.EncryptionSecret, "")
 			if err != nil {

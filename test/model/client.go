@@ -10,6 +10,7 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/connection"
 )
 
 var (
@@ -153,7 +154,7 @@ func (c Client) Connect(ctx context.Context, target talos.Target, fingerprint st
 		return nil
 	})
 	if err != nil {
-		return nil, fmt.Errorf("%s can't be reached at %s: %w: %w", target.Name, target.Endpoint, err, talos.ErrNotSent)
+		return nil, fmt.Errorf("%s can't be reached at %s: %w: %w", target.Name, target.Endpoint, err, connection.ErrNotSent)
 	}
 	return s, nil
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
 
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/addressing"
 	"ichor.maesh.dev/test/support/uplink"
 )
 
@@ -94,7 +95,7 @@ func ParseConfig(data []byte) (*Config, error) {
 			parsed.address = address.Address().Addr().String()
 		}
 	}
-	for _, vip := range talos.VirtualIPs(provider) {
+	for _, vip := range addressing.VirtualIPs(provider) {
 		parsed.vip = vip
 	}
 	for _, route := range provider.NetworkBlackholeRouteConfigs() {

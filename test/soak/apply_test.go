@@ -10,19 +10,20 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/test/model"
 )
 
 // apply replaces the agent with one foreground run. It returns nil if the run was killed.
-func (s *scenario) apply(starting func(*process)) (result *reconcile.ClusterStatus) {
+func (s *scenario) apply(starting func(*process)) (result *status.ClusterStatus) {
 	s.t.Helper()
 	s.awaitEnd(s.startApply(starting, &result))
 	return result
 }
 
 // startApply starts a run, which sets result if it ends without an error.
-func (s *scenario) startApply(starting func(*process), result **reconcile.ClusterStatus) *process {
+func (s *scenario) startApply(starting func(*process), result **status.ClusterStatus) *process {
 	s.w.foreground = func(ctx context.Context, p *process) {
 		if starting != nil {
 			starting(p)

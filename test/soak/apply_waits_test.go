@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/test/model"
 )
@@ -178,7 +178,7 @@ func TestApply_StaysCurrentDuringASlowSnapshot(t *testing.T) {
 		s.requireApplied(statefile.ResultSuccess, "")
 		s.notices(time.Hour)
 		s.pushLive()
-		var during *reconcile.ClusterStatus
+		var during *status.ClusterStatus
 		ended := s.apply(func(p *process) {
 			var watch func(string)
 			watch = func(point string) {

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -118,7 +118,7 @@ func (d *day) startRun() *process {
 	if !d.noAgent {
 		return nil
 	}
-	return d.startApply(nil, new(*reconcile.ClusterStatus))
+	return d.startApply(nil, new(*status.ClusterStatus))
 }
 
 func (d *day) interrupt(run *process) {

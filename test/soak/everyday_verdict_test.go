@@ -8,6 +8,7 @@ import (
 
 	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/test/model"
 )
@@ -61,7 +62,7 @@ func (d *day) judgeVerdict(status jsonStatus) {
 // compareInterfaces requires that the store, which commands read, agrees with the agent's report, which the API, the
 // metrics and the pages show. The agent publishes some facts only with its next heartbeat.
 func (d *day) compareInterfaces() {
-	var stored, served reconcile.VerdictStatus
+	var stored, served status.VerdictStatus
 	agree := func() bool {
 		report := d.hosts[0].process.agent.Report()
 		prod := slices.IndexFunc(report.Clusters, func(c reconcile.ClusterReport) bool { return c.Name == "prod" })

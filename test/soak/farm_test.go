@@ -13,6 +13,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -121,11 +123,11 @@ func (r *farmRun) raise(count int) {
 func (r *farmRun) adapt(p *process, config reconcile.Config) reconcile.Config {
 	config.PollInterval = time.Second
 	config.TrustedNetworks = []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}
-	config.Timing = reconcile.DefaultTiming().Scaled(farmScale)
-	config.OpenNodes = func(bundle *talos.Bundle) reconcile.Nodes {
+	config.Timing = core.DefaultTiming().Scaled(farmScale)
+	config.OpenNodes = func(bundle *talos.Bundle) gate.Nodes {
 		return farmNodes{Nodes: reconcile.TalosNodes(talos.NewClient(bundle, talos.ClientOptions{Scrubber: config.Scrubber})), p: p}
 	}
-	config.OpenKubernetes = func(bundle *talos.Bundle, servers []string) (reconcile.Kubernetes, error) {
+	config.OpenKubernetes = func(bundle *talos.Bundle, servers []string) (gate.Kubernetes, error) {
 		if p.isDead() {
 			return nil, model.ErrKilled
 		}
@@ -231,7 +233,7 @@ func (namedStore) Location() string { return "memory://soak" }
 
 // farmNodes are the farm's machines as a process reaches them, while it lives.
 type farmNodes struct {
-	reconcile.Nodes
+	gate.Nodes
 	p *process
 }
 
@@ -242,15 +244,15 @@ func (n farmNodes) Observe(ctx context.Context, target talos.Target) talos.Obser
 	return n.Nodes.Observe(ctx, target)
 }
 
-func (n farmNodes) Dial(ctx context.Context, target talos.Target) (reconcile.Session, error) {
-	return n.session(ctx, target, func() (reconcile.Session, error) { return n.Nodes.Dial(ctx, target) })
+func (n farmNodes) Dial(ctx context.Context, target talos.Target) (gate.Session, error) {
+	return n.session(ctx, target, func() (gate.Session, error) { return n.Nodes.Dial(ctx, target) })
 }
 
-func (n farmNodes) DialMaintenance(ctx context.Context, target talos.Target, fingerprint string) (reconcile.Session, error) {
-	return n.session(ctx, target, func() (reconcile.Session, error) { return n.Nodes.DialMaintenance(ctx, target, fingerprint) })
+func (n farmNodes) DialMaintenance(ctx context.Context, target talos.Target, fingerprint string) (gate.Session, error) {
+	return n.session(ctx, target, func() (gate.Session, error) { return n.Nodes.DialMaintenance(ctx, target, fingerprint) })
 }
 
-func (n farmNodes) session(ctx context.Context, target talos.Target, dial func() (reconcile.Session, error)) (reconcile.Session, error) {
+func (n farmNodes) session(ctx context.Context, target talos.Target, dial func() (gate.Session, error)) (gate.Session, error) {
 	if err := n.p.point(ctx, target.Name, "dial"); err != nil {
 		return nil, err
 	}
@@ -263,7 +265,7 @@ func (n farmNodes) session(ctx context.Context, target talos.Target, dial func()
 
 // farmSession is a session of a process, which may die before a call of it or after.
 type farmSession struct {
-	reconcile.Session
+	gate.Session
 	p    *process
 	name string
 }

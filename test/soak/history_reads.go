@@ -5,8 +5,9 @@ import (
 	"encoding/json"
 	"time"
 
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/reconcile/plan"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -19,7 +20,7 @@ func (r *run) readCluster(c *wantedCluster, _ *model.Machine) func() {
 	defer cancel()
 	r.w.say("someone reads the status and a live plan of %s", c.c.Name)
 	store := readerStore{r.w.store, r.w}
-	reader := reconcile.StatusReader{Store: store, History: true, Sealer: func(string) (*statefile.Sealer, error) { return c.c.keys.Sealer, nil }}
+	reader := status.StatusReader{Store: store, History: true, Sealer: func(string) (*statefile.Sealer, error) { return c.c.keys.Sealer, nil }}
 	_, _ = reader.Read(ctx, []string{c.c.Name}) // The report rules check the result.
 
 	base, _ := schema.Load(r.fleet.tree(), []string{"."})
@@ -40,7 +41,7 @@ func (w *World) planAccess(c *cluster) *plan.Look {
 	return &plan.Look{
 		Mark:  w.stateID(),
 		Nodes: func(bundle *talos.Bundle) plan.Nodes { return readerNodes{w.reader(c, bundle)} },
-		Kubernetes: func(bundle *talos.Bundle, servers []string) (reconcile.Kubernetes, error) {
+		Kubernetes: func(bundle *talos.Bundle, servers []string) (gate.Kubernetes, error) {
 			return model.Kubernetes{Client: w.reader(c, bundle), Servers: servers}, nil
 		},
 		State: func(context.Context, string, *talos.Bundle) (state *statefile.State, err error) {

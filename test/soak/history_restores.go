@@ -8,7 +8,8 @@ import (
 	"time"
 
 	"ichor.maesh.dev/backup"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/engine/ops"
+	"ichor.maesh.dev/reconcile/forecast"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -152,8 +153,8 @@ func (r *run) downgradeFor(c *wantedCluster, s backup.Snapshot) string {
 	if state == nil || fleet == nil || fleet.Cluster(c.c.Name) == nil {
 		return ""
 	}
-	known := reconcile.RestoreKnown{Snapshot: &s}
-	return known.Downgrade(reconcile.ClusterOf(fleet, c.c.Name, ""), state)
+	known := ops.RestoreKnown{Snapshot: &s}
+	return known.Downgrade(forecast.ClusterOf(fleet, c.c.Name, ""), state)
 }
 
 // loseQuorum takes the disks of most control planes away at once, so that etcd has no quorum any more, where a snapshot is there to restore.

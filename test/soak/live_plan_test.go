@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/reconcile/plan"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -95,7 +95,7 @@ func (s *scenario) livePlan(base *schema.Fleet) *plan.Report {
 	client := model.Client{Cluster: s.cluster.c.Cluster}
 	look := &plan.Look{
 		Nodes: func(*talos.Bundle) plan.Nodes { return unguardedNodes{client} },
-		Kubernetes: func(*talos.Bundle, []string) (reconcile.Kubernetes, error) {
+		Kubernetes: func(*talos.Bundle, []string) (gate.Kubernetes, error) {
 			return model.Kubernetes{Client: client}, nil
 		},
 	}

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/test/model"
@@ -128,7 +128,7 @@ func (v *clusterReports) trackCommits() {
 }
 
 // checkOutcomes checks the result of each commit in the status and its history.
-func (v *clusterReports) checkOutcomes(status *reconcile.ClusterStatus) {
+func (v *clusterReports) checkOutcomes(status *status.ClusterStatus) {
 	v.checkOutcome(status.Sync.Attempted.Hash, status.Sync.CommitOutcome)
 	for _, e := range status.History {
 		if e.Upgrade == "" {
@@ -159,7 +159,7 @@ func (v *clusterReports) checkOutcome(commit string, outcome statefile.CommitOut
 }
 
 // unfinished returns the places that do not show the success of a newest commit that the machines run.
-func (v *clusterReports) unfinished(status *reconcile.ClusterStatus) (due []string) {
+func (v *clusterReports) unfinished(status *status.ClusterStatus) (due []string) {
 	d := v.newest()
 	if v.difference(d) != "" || slices.ContainsFunc(d.machines, func(m *model.Machine) bool { return m.Hurt() != "" }) {
 		return nil // A reverted version, for example, stays pending.

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -23,7 +23,7 @@ func takesPodsOf(to, from *model.Machine) bool {
 
 // checkCordon enforces that an old cordon is a reported problem, and that Ichor keeps none on a
 // machine that it could finish or uncordon.
-func (v *clusterReports) checkCordon(m *model.Machine, status *reconcile.ClusterStatus, elapsed time.Duration, able bool) {
+func (v *clusterReports) checkCordon(m *model.Machine, current *status.ClusterStatus, elapsed time.Duration, able bool) {
 	t, limit := v.track(m), v.w.scaled(cordonLimit)
 	// A machine that was shut down or removed on request keeps its cordon.
 	if !cordonedByIchor(m) || m.DownBy == "shutdown" || v.retired(m) {
@@ -47,7 +47,7 @@ func (v *clusterReports) checkCordon(m *model.Machine, status *reconcile.Cluster
 	if t.cordonAge == limit {
 		v.checked["old cordon"]++
 	}
-	named := slices.ContainsFunc(status.Problems, func(p reconcile.Problem) bool {
+	named := slices.ContainsFunc(current.Problems, func(p status.Problem) bool {
 		return slices.Contains(p.Machines, m.Name) || slices.Contains(word.FindAllString(p.Title+" "+p.Cause, -1), m.Name)
 	})
 	if named {

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/gitsource"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/test/model"
 )
@@ -49,7 +49,7 @@ type clusterReports struct {
 	// lastCutOff is the last sample at which the observer had no route to a machine.
 	lastCutOff time.Time
 	// status is the last one that was read.
-	status *reconcile.ClusterStatus
+	status *status.ClusterStatus
 	readAt time.Time
 	wait   silentWait
 	rollouts
@@ -113,8 +113,8 @@ type serverStore struct{ statefile.Store }
 func (serverStore) Skew() time.Duration { return 0 }
 
 // statusOf returns the status as 'ichor status' reads it.
-func (w *World) statusOf(c *cluster) (*reconcile.ClusterStatus, error) {
-	reader := reconcile.StatusReader{Store: serverStore{w.store}, History: true, Sealer: func(string) (*statefile.Sealer, error) { return c.keys.Sealer, nil }}
+func (w *World) statusOf(c *cluster) (*status.ClusterStatus, error) {
+	reader := status.StatusReader{Store: serverStore{w.store}, History: true, Sealer: func(string) (*statefile.Sealer, error) { return c.keys.Sealer, nil }}
 	status, err := reader.Read(context.Background(), []string{c.Name})
 	if err != nil {
 		return nil, err
@@ -123,19 +123,19 @@ func (w *World) statusOf(c *cluster) (*reconcile.ClusterStatus, error) {
 }
 
 // read returns the status, which is empty if it cannot be read.
-func (v *clusterReports) read() *reconcile.ClusterStatus {
-	status, err := v.w.statusOf(v.c)
+func (v *clusterReports) read() *status.ClusterStatus {
+	current, err := v.w.statusOf(v.c)
 	if err != nil {
 		if !errors.Is(err, statefile.ErrNotFound) { // There is no state before the first pass.
 			v.violate(ruleState, "cannot read the status of %s: %v", v.c.Name, err)
 		}
-		return &reconcile.ClusterStatus{}
+		return &status.ClusterStatus{}
 	}
-	return status
+	return current
 }
 
 // sample applies the rules to the status of this moment.
-func (v *clusterReports) sample(status *reconcile.ClusterStatus) {
+func (v *clusterReports) sample(status *status.ClusterStatus) {
 	previous := v.observer
 	v.observer = v.w.workingAgent(status.Lease.Holder, status.Revision.Applied)
 	if p := v.observer; p != nil && p.only != nil && p.only != v.c {
@@ -190,7 +190,7 @@ func (h *host) routesTo(m *model.Machine) bool {
 }
 
 // checkHealth enforces that Healthy is not shown for long during a fault.
-func (v *clusterReports) checkHealth(p *part, status *reconcile.ClusterStatus, sameAgent bool) {
+func (v *clusterReports) checkHealth(p *part, status *status.ClusterStatus, sameAgent bool) {
 	if p.faulty() && p.outage.observed > healthyLimit && p.outage.first("health") {
 		v.checked["fault over a minute"]++
 	}

@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/tier"
@@ -49,7 +49,7 @@ func TestLong_FaultFreeSeeds(t *testing.T) {
 type forged struct {
 	*scenario
 	*clusterReports
-	status reconcile.ClusterStatus
+	status status.ClusterStatus
 	broken []string
 }
 

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/test/model"
 )
@@ -230,7 +230,7 @@ func (v *clusterReports) checkCall(p *process, t taken, i *meant) {
 }
 
 // sampleRollouts applies the rules that limit a duration.
-func (v *clusterReports) sampleRollouts(status *reconcile.ClusterStatus) {
+func (v *clusterReports) sampleRollouts(status *status.ClusterStatus) {
 	v.noteDisturbance()
 	v.countSoak()
 	state := v.w.stateOf(v.c.Name)

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/kube"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/test/model"
@@ -138,7 +138,7 @@ func TestRules_CordonAge(t *testing.T) {
 		f.expect("w-1 is healthy, and rollout has kept it cordoned", "no problem names it")
 
 		f.applied.paused = []string{"w-2"}
-		f.status.Problems = []reconcile.Problem{{Machines: []string{"w-2"}}}
+		f.status.Problems = []status.Problem{{Machines: []string{"w-2"}}}
 		f.cordon("w-2")
 		f.show("Degraded", cordonLimit+2*handoverLimit)
 		f.expect()

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/test/model"
 )
@@ -48,7 +48,7 @@ func (o *monitor) notReturned(cluster string, was, op *statefile.OperationState)
 	if was == nil || was.Shutdown == nil {
 		return ""
 	}
-	timedOut := was.Step == statefile.ShutdownReturning && op.FinishedAt.Sub(was.StepSince) >= reconcile.DefaultTiming().Return
+	timedOut := was.Step == statefile.ShutdownReturning && op.FinishedAt.Sub(was.StepSince) >= core.DefaultTiming().Return
 	if timedOut && strings.Contains(op.Message, " is not back") {
 		return ""
 	}

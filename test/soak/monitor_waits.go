@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -20,7 +20,7 @@ type silentWait struct {
 }
 
 // checkWait requires that a commit which has no effect on the model becomes a problem, unless the user asked for the wait.
-func (v *clusterReports) checkWait(status *reconcile.ClusterStatus) {
+func (v *clusterReports) checkWait(status *status.ClusterStatus) {
 	silent := status.Sync.Result == statefile.ResultPending && len(status.Problems) == 0 && !waitsAsAsked(status)
 	if !silent || v.observer == nil {
 		v.wait = silentWait{}
@@ -41,7 +41,7 @@ var askedFor = []string{"Paused", "ShutDown"}
 // rolloutPolicy matches a wait for manual reboots, a window, a freeze or staging.
 var rolloutPolicy = regexp.MustCompile(`manual|window|freeze|once \S+ has rebooted|has run it for|has succeeded in`)
 
-func waitsAsAsked(status *reconcile.ClusterStatus) bool {
+func waitsAsAsked(status *status.ClusterStatus) bool {
 	for _, m := range status.Machines {
 		for _, c := range m.Conditions {
 			postponable := slices.Contains([]string{"RebootRequired", "ChangePending", "NodeUpdatePending"}, c.Reason) || c.Type == "UpgradePending"

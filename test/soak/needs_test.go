@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/fleettest"
@@ -18,7 +19,7 @@ import (
 var localTime = fleettest.TimeServerPatch(uplink.LocalTimeServer)
 
 func withDefaultTiming(s *scenario) {
-	s.w.spoil = func(_ *process, c *reconcile.Config) { c.Timing = reconcile.DefaultTiming() }
+	s.w.spoil = func(_ *process, c *reconcile.Config) { c.Timing = core.DefaultTiming() }
 }
 
 // revertFiles takes back what a test has put into Git, and requires that this repairs the cluster.

@@ -8,14 +8,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/test/model"
 )
 
 // read returns the status as 'ichor status --commit' reads it from the store.
-func (s *scenario) read() *reconcile.ClusterStatus {
-	reader := reconcile.StatusReader{Store: s.w.store, History: true, Sealer: func(string) (*statefile.Sealer, error) { return s.cluster.c.keys.Sealer, nil }}
+func (s *scenario) read() *status.ClusterStatus {
+	reader := status.StatusReader{Store: s.w.store, History: true, Sealer: func(string) (*statefile.Sealer, error) { return s.cluster.c.keys.Sealer, nil }}
 	status, err := reader.Read(s.t.Context(), []string{"prod"})
 	require.NoError(s.t, err)
 	return &status.Clusters[0]
@@ -23,7 +23,7 @@ func (s *scenario) read() *reconcile.ClusterStatus {
 
 // settled waits for the first outcome of a commit that is not pending, and returns it with each
 // ill health that was reported meanwhile.
-func (s *scenario) settled(commit string) (outcome statefile.CommitOutcome, unhealthy []reconcile.Health) {
+func (s *scenario) settled(commit string) (outcome statefile.CommitOutcome, unhealthy []status.Health) {
 	s.t.Helper()
 	require.True(s.t, s.until(2*time.Hour, func() bool {
 		c := s.read()
@@ -57,7 +57,7 @@ func TestOutcome_RolloutIsHealthyAndSucceedsOnTheNodes(t *testing.T) {
 		s.die("w-2")
 		s.sleep(3 * time.Minute)
 		c := s.read()
-		require.Equal(s.t, reconcile.Health{Status: "Degraded", Message: "4 of 5 machines are healthy; not healthy: w-2 (Unreachable)"}, c.Health)
+		require.Equal(s.t, status.Health{Status: "Degraded", Message: "4 of 5 machines are healthy; not healthy: w-2 (Unreachable)"}, c.Health)
 		require.Equal(s.t, statefile.ResultSuccess, c.Sync.Result, "a later fault does not fail the commit")
 	})
 }

@@ -11,6 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/test/model"
 )
@@ -23,15 +25,15 @@ func (withoutKubeletPath) ReachKubelet(context.Context, string) (string, error) 
 }
 
 // withoutProbes has only the released methods, so the time servers and the registry are not asked.
-type withoutProbes struct{ reconcile.Nodes }
+type withoutProbes struct{ gate.Nodes }
 
 func skipKubeletPath(s *scenario) {
 	s.w.spoil = func(_ *process, c *reconcile.Config) {
 		open := c.OpenKubernetes
-		c.Timing = reconcile.DefaultTiming()
+		c.Timing = core.DefaultTiming()
 		nodes := c.OpenNodes
-		c.OpenNodes = func(bundle *talos.Bundle) reconcile.Nodes { return withoutProbes{nodes(bundle)} }
-		c.OpenKubernetes = func(bundle *talos.Bundle, servers []string) (reconcile.Kubernetes, error) {
+		c.OpenNodes = func(bundle *talos.Bundle) gate.Nodes { return withoutProbes{nodes(bundle)} }
+		c.OpenKubernetes = func(bundle *talos.Bundle, servers []string) (gate.Kubernetes, error) {
 			api, err := open(bundle, servers)
 			return withoutKubeletPath{api.(model.Kubernetes)}, err
 		}
@@ -59,7 +61,7 @@ func TestPathTimes(t *testing.T) {
 	sizes := []int{8, 9, 10, 11, 12}
 	var on, off time.Duration
 	for n, workers := range sizes {
-		later := lengthenQuiet(reconcile.DefaultTiming().Busy * time.Duration(n) / time.Duration(len(sizes)))
+		later := lengthenQuiet(core.DefaultTiming().Busy * time.Duration(n) / time.Duration(len(sizes)))
 		on += rolloutTime(t, workers, true, live, later)
 		off += rolloutTime(t, workers, true, live, skipKubeletPath, later)
 	}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/test/model"
@@ -51,7 +51,7 @@ var pathMistakes = []pathMistake{
 var drivers = map[string]func(*scenario){"agent": func(*scenario) {}, "apply": withoutAgent}
 
 // outcome returns the status once the newest commit has succeeded or failed.
-func (s *scenario) outcome() *reconcile.ClusterStatus {
+func (s *scenario) outcome() *status.ClusterStatus {
 	s.t.Helper()
 	if s.noAgent {
 		return s.apply(nil)
@@ -60,7 +60,7 @@ func (s *scenario) outcome() *reconcile.ClusterStatus {
 	return s.read()
 }
 
-func (s *scenario) requireResult(result statefile.Result) *reconcile.ClusterStatus {
+func (s *scenario) requireResult(result statefile.Result) *status.ClusterStatus {
 	s.t.Helper()
 	c := s.outcome()
 	require.Equal(s.t, result, c.Sync.Result, "%s: %s", c.Sync.Reason, c.Sync.Message)

@@ -10,11 +10,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/test/support/cputime"
 )
 
-func withTiming(timing reconcile.Timing) func(*scenario) {
+func withTiming(timing core.Timing) func(*scenario) {
 	return func(s *scenario) {
 		s.w.unjudged = true
 		s.w.spoil = func(_ *process, c *reconcile.Config) { c.Timing = timing }
@@ -58,7 +59,7 @@ func TestPolling_IsSlowWhileOnlyAPersonHelps(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			timing := reconcile.DefaultTiming()
+			timing := core.DefaultTiming()
 			play(t, 1, 2, func(s *scenario) {
 				c.begin(s)
 				s.sleep(2 * time.Minute)
@@ -80,14 +81,14 @@ func cpuOfAnHour(t *testing.T, begin func(*scenario)) (used time.Duration) {
 		before := cputime.Used(t)
 		s.sleep(time.Hour)
 		used = cputime.Used(t) - before
-	}, withTiming(reconcile.DefaultTiming()))
+	}, withTiming(core.DefaultTiming()))
 	return used
 }
 
 // TestWaitTimes prints its results like a benchmark, which could not use virtual time. Without
 // -bench, it checks the rollout of a small cluster.
 func TestWaitTimes(t *testing.T) {
-	fast := reconcile.DefaultTiming()
+	fast := core.DefaultTiming()
 	fast.Steady = fast.Busy
 	rollouts := func(workers int) (usual, peer time.Duration) {
 		return rolloutTime(t, workers, true, changeWithReboot), rolloutTime(t, workers, true, changeWithReboot, withTiming(fast))

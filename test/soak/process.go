@@ -20,6 +20,8 @@ import (
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/problem/notice"
 	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -322,8 +324,8 @@ func (h *host) start() *process {
 }
 
 // agentTiming is an agent's own, but that it looks less often: what is in between shows no more, and thousands of histories are to be run.
-func agentTiming() reconcile.Timing {
-	timing := reconcile.DefaultTiming()
+func agentTiming() core.Timing {
+	timing := core.DefaultTiming()
 	timing.Busy, timing.Steady, timing.Held = 5*time.Second, 30*time.Second, 30*time.Second
 	return timing
 }
@@ -346,13 +348,13 @@ func (p *process) config() reconcile.Config {
 		TrustedNetworks: []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")}, Scrubber: scrubber, Log: slog.New(scrubber.Handler(slog.NewTextHandler(p.log, nil))),
 		Identities: func() (*sealed.Identities, error) { return w.keys.Identities, nil },
 		Signers:    func() (*operation.AllowedSigners, error) { return w.keys.Signers, nil },
-		OpenState: func(name string, bundle *talos.Bundle) (reconcile.StateStore, error) {
+		OpenState: func(name string, bundle *talos.Bundle) (gate.StateStore, error) {
 			return statefile.OpenCluster(store, statefile.Options{Name: name, Sealer: fleettest.Sealer(bundle), WriterID: p.id, Clock: wall})
 		},
-		OpenNodes: func(bundle *talos.Bundle) reconcile.Nodes {
-			return nodesOf[reconcile.Session](route{p: p, c: w.clusterOf(bundle), bundle: bundle})
+		OpenNodes: func(bundle *talos.Bundle) gate.Nodes {
+			return nodesOf[gate.Session](route{p: p, c: w.clusterOf(bundle), bundle: bundle})
 		},
-		OpenKubernetes: func(bundle *talos.Bundle, servers []string) (reconcile.Kubernetes, error) {
+		OpenKubernetes: func(bundle *talos.Bundle, servers []string) (gate.Kubernetes, error) {
 			return model.Kubernetes{Client: route{p: p, c: w.clusterOf(bundle), bundle: bundle}.client(), Servers: servers}, nil
 		},
 		Backups: p.backups(), NodeName: h.nodeName(),

@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
@@ -203,7 +203,7 @@ func TestReinstall_AdvisesNoRejoinAfterAnInterruptedRemoval(t *testing.T) {
 		s.allowDelete("cp-2")
 		s.requireApplied(statefile.ResultSuccess, "")
 		s.signAction("remove", "cp-2", thenReboot)
-		run := s.startApply(nil, new(*reconcile.ClusterStatus))
+		run := s.startApply(nil, new(*status.ClusterStatus))
 		for began := time.Now(); len(s.calls("remove-member")) == 0; s.sleep(time.Millisecond) {
 			require.Less(s.t, time.Since(began), 10*time.Minute)
 		}

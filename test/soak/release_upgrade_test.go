@@ -17,7 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/backup"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -223,7 +223,7 @@ func (p *checkpoint) loadCluster(t *testing.T, w *World, c *cluster) {
 		if s.Tried != nil {
 			tried, err := model.ParseConfig(s.Tried)
 			require.NoError(t, err)
-			m.ResumeTry(tried, p.At.Add(reconcile.DefaultTiming().TryTimeout))
+			m.ResumeTry(tried, p.At.Add(core.DefaultTiming().TryTimeout))
 		}
 		if s.Active != nil {
 			m.Active, err = model.ParseConfig(s.Active)

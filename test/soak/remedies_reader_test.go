@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 )
 
 // These types are the status as a stranger's program would declare it.
@@ -76,8 +76,8 @@ func (r *reader) mistake(commit func()) {
 }
 
 // look returns the status once the agent, or a run, has done all that it can.
-func (r *reader) look() (status jsonStatus, text string) {
-	var c *reconcile.ClusterStatus
+func (r *reader) look() (current jsonStatus, text string) {
+	var c *status.ClusterStatus
 	if r.noAgent {
 		c = r.apply(nil)
 	} else {
@@ -87,7 +87,7 @@ func (r *reader) look() (status jsonStatus, text string) {
 	return r.decode(c)
 }
 
-func (r *reader) decode(c *reconcile.ClusterStatus) (status jsonStatus, text string) {
+func (r *reader) decode(c *status.ClusterStatus) (status jsonStatus, text string) {
 	data, err := json.Marshal(c)
 	require.NoError(r.t, err)
 	require.NoError(r.t, json.Unmarshal(data, &status))

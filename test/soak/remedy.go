@@ -12,7 +12,7 @@ import (
 	"golang.org/x/mod/semver"
 
 	"ichor.maesh.dev/problem/spelling"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -53,7 +53,7 @@ var (
 
 // printedRemedies returns the remedies in a status, in the order in which it is printed.
 func printedRemedies(state *statefile.State) (remedies []remedy, err error) {
-	status := reconcile.StatusOf(state, nil)
+	status := status.StatusOf(state, nil)
 	text := status.Message
 	for _, m := range status.Machines {
 		text += "\n" + m.Message

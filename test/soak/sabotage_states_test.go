@@ -11,13 +11,14 @@ import (
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
 
 // spoiledState is a state of which other things are written than were meant, and read than are there.
 type spoiledState struct {
-	reconcile.StateStore
+	gate.StateStore
 	spoil func(*statefile.State)
 }
 
@@ -34,13 +35,13 @@ func (s spoiledState) Swap(ctx context.Context, change func(*statefile.State) er
 
 // writing is a sabotage of what is written into states.
 func writing(spoil func(*statefile.State)) sabotage {
-	return opening(func(store reconcile.StateStore) reconcile.StateStore { return spoiledState{store, spoil} })
+	return opening(func(store gate.StateStore) gate.StateStore { return spoiledState{store, spoil} })
 }
 
-func opening(wrap func(reconcile.StateStore) reconcile.StateStore) sabotage {
+func opening(wrap func(gate.StateStore) gate.StateStore) sabotage {
 	return sabotage{spoil: func(_ *process, c *reconcile.Config) {
 		open := c.OpenState
-		c.OpenState = func(name string, bundle *talos.Bundle) (reconcile.StateStore, error) {
+		c.OpenState = func(name string, bundle *talos.Bundle) (gate.StateStore, error) {
 			store, err := open(name, bundle)
 			if err != nil {
 				return nil, err
@@ -54,7 +55,7 @@ func opening(wrap func(reconcile.StateStore) reconcile.StateStore) sabotage {
 func writerOf(name func(*process) string, through func(statefile.Store) statefile.Store) func(*process, *reconcile.Config) {
 	return func(p *process, c *reconcile.Config) {
 		store := through(p.store())
-		c.OpenState = func(cluster string, bundle *talos.Bundle) (reconcile.StateStore, error) {
+		c.OpenState = func(cluster string, bundle *talos.Bundle) (gate.StateStore, error) {
 			return statefile.OpenCluster(store, statefile.Options{Name: cluster, Sealer: p.w.clusterOf(bundle).keys.Sealer, WriterID: name(p), Clock: hostClock{h: p.host}})
 		}
 	}
@@ -100,7 +101,7 @@ func (g *frozenGit) Poll(ctx context.Context) (*gitsource.Revision, error) {
 }
 
 // cordoning never uncordons.
-type cordoning struct{ reconcile.Kubernetes }
+type cordoning struct{ gate.Kubernetes }
 
 // Uncordon implements reconcile.Kubernetes.
 func (cordoning) Uncordon(context.Context, kube.Node, string) (bool, error) { return true, nil }
@@ -129,14 +130,14 @@ func brokenStates() []faulty {
 		}}, events: []event{saying((*run).signForged)}},
 		{name: "a secret is logged", reports: "the log of agent-1.1 holds a secret of", sabotage: sabotage{spoil: func(p *process, c *reconcile.Config) {
 			open := c.OpenNodes
-			c.OpenNodes = func(bundle *talos.Bundle) reconcile.Nodes {
+			c.OpenNodes = func(bundle *talos.Bundle) gate.Nodes {
 				slog.New(slog.NewTextHandler(p.log, nil)).Info("opened", "bundle", bundle.Scalars())
 				return open(bundle)
 			}
 		}}},
 		{name: "a private key is logged, in lines", reports: "the log of agent-1.1 holds a secret of", sabotage: sabotage{spoil: func(p *process, c *reconcile.Config) {
 			open := c.OpenNodes
-			c.OpenNodes = func(bundle *talos.Bundle) reconcile.Nodes {
+			c.OpenNodes = func(bundle *talos.Bundle) gate.Nodes {
 				key := slices.IndexFunc(bundle.Scalars(), func(secret string) bool { return strings.HasPrefix(secret, "-----BEGIN") })
 				slog.New(slog.NewTextHandler(p.log, nil)).Info("opened", "key", bundle.Scalars()[key])
 				return open(bundle)
@@ -151,7 +152,7 @@ func brokenStates() []faulty {
 			events: []event{saying((*run).pushLive)}, from: 101},
 		{name: "no cordon is lifted", stays: "is cordoned by", sabotage: sabotage{spoil: func(_ *process, c *reconcile.Config) {
 			open := c.OpenKubernetes
-			c.OpenKubernetes = func(bundle *talos.Bundle, endpoints []string) (reconcile.Kubernetes, error) {
+			c.OpenKubernetes = func(bundle *talos.Bundle, endpoints []string) (gate.Kubernetes, error) {
 				k, err := open(bundle, endpoints)
 				return cordoning{k}, err
 			}

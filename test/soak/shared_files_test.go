@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/test/model"
@@ -69,7 +69,7 @@ func TestSharedFile_FollowsStaging(t *testing.T) {
 	playWithStaging(t, func(s *scenario) {
 		s.share(2)
 		s.await("the change", func(*statefile.State) bool { return s.machine("cp-1").Active.Has(sharedKey(2)) })
-		staging := reconcile.StatusOf(s.stateOf(s.stagingCluster().c), nil)
+		staging := status.StatusOf(s.stateOf(s.stagingCluster().c), nil)
 		require.Equal(s.t, statefile.ResultSuccess, staging.OutcomeOf(s.w.git.Tip()).Result)
 
 		s.locked(func() { s.stagingCluster().c.Machine("cp-1").PowerOff() })

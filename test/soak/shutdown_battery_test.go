@@ -9,7 +9,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/reconcile/engine/ops"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -38,7 +39,7 @@ func (s *scenario) submitShutdown(life time.Duration) (name string, planned time
 }
 
 // planOfOperation describes an operation that is signed and not yet pushed.
-func (s *scenario) planOfOperation(name string) reconcile.OperationPlan {
+func (s *scenario) planOfOperation(name string) ops.OperationPlan {
 	tree := fstest.MapFS{}
 	s.locked(func() {
 		for path, text := range s.fleet.files() {
@@ -47,14 +48,14 @@ func (s *scenario) planOfOperation(name string) reconcile.OperationPlan {
 	})
 	fleet, problems := schema.Load(tree, []string{"."})
 	require.Empty(s.t, problems)
-	cluster := reconcile.Cluster{Object: fleet.Cluster("prod"), Machines: fleet.Machines, Backups: fleet.Backups}
+	cluster := core.Cluster{Object: fleet.Cluster("prod"), Machines: fleet.Machines, Backups: fleet.Backups}
 	for _, op := range fleet.Operations {
 		if op.Metadata.Name == name {
-			return reconcile.DescribeOperation(cluster, s.state(), op)
+			return ops.DescribeOperation(cluster, s.state(), op)
 		}
 	}
 	s.t.Fatal("no operation " + name)
-	return reconcile.OperationPlan{}
+	return ops.OperationPlan{}
 }
 
 // timeUntilOff returns how long it takes until only the named machines run.

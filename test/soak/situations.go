@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/test/model"
@@ -60,7 +60,7 @@ func (r *run) addSecondCluster() {
 
 // Reach brings a cluster of five machines into a situation, and calls show with its status at that time.
 // It must run inside of a bubble of testing/synctest.
-func Reach(situation Situation, keys *Keys, show func(*reconcile.Status)) error {
+func Reach(situation Situation, keys *Keys, show func(*status.Status)) error {
 	r, cluster := newScriptedRun(keys, 3, 2)
 	cluster.dedicated = true
 	if situation == SharedFleet {
@@ -90,7 +90,7 @@ func Reach(situation Situation, keys *Keys, show func(*reconcile.Status)) error 
 type stage struct {
 	*run
 	cluster *wantedCluster
-	status  *reconcile.Status
+	status  *status.Status
 	err     error
 }
 
@@ -110,11 +110,11 @@ func (s *stage) enter(situation Situation) {
 	case DeadMachine:
 		s.locked(func() { s.cluster.c.Machine("w-2").PowerOff() })
 		s.sleep(15 * time.Minute)
-		s.await("the dead machine", func(c reconcile.ClusterStatus) bool { return !c.Ready })
+		s.await("the dead machine", func(c status.ClusterStatus) bool { return !c.Ready })
 	case FrozenUpgrade:
 		s.cluster.frozen = true
 		s.upgrade()
-		s.await("the wait", func(c reconcile.ClusterStatus) bool { return !c.Verdict.NotBefore.IsZero() })
+		s.await("the wait", func(c status.ClusterStatus) bool { return !c.Verdict.NotBefore.IsZero() })
 	case RevertedHold:
 		s.hold()
 		s.patchAll("", `Revert "tune the workers"`)
@@ -145,7 +145,7 @@ func (s *stage) changeBothClusters() {
 // hold pushes a setting with which the pods of the first worker fail.
 func (s *stage) hold() {
 	s.patchAll("machine: {sysctls: {"+model.SettingRejectsPods+": '1'}}", "tune the workers")
-	s.await("the hold", func(c reconcile.ClusterStatus) bool { return len(c.Problems) > 0 })
+	s.await("the hold", func(c status.ClusterStatus) bool { return len(c.Problems) > 0 })
 }
 
 func (s *stage) patchAll(patch, subject string) {
@@ -166,14 +166,14 @@ func (s *stage) upgrade() {
 func (s *stage) awaitSuccess() { s.awaitResult(statefile.ResultSuccess) }
 
 func (s *stage) awaitResult(want statefile.Result) {
-	s.await(string(want), func(c reconcile.ClusterStatus) bool { return c.OutcomeOf(s.w.git.Tip()).Result == want })
+	s.await(string(want), func(c status.ClusterStatus) bool { return c.OutcomeOf(s.w.git.Tip()).Result == want })
 }
 
 func (s *stage) awaitProblem(reason string) {
-	s.await(reason, func(c reconcile.ClusterStatus) bool { return len(c.Problems) > 0 && c.Problems[0].Reason == reason })
+	s.await(reason, func(c status.ClusterStatus) bool { return len(c.Problems) > 0 && c.Problems[0].Reason == reason })
 }
 
-func (s *stage) await(what string, reached func(reconcile.ClusterStatus) bool) {
+func (s *stage) await(what string, reached func(status.ClusterStatus) bool) {
 	if s.err != nil {
 		return
 	}
@@ -181,7 +181,7 @@ func (s *stage) await(what string, reached func(reconcile.ClusterStatus) bool) {
 	sealer := func(name string) (*statefile.Sealer, error) {
 		return s.fleet.clusters[slices.Index(names, name)].c.keys.Sealer, nil
 	}
-	reader := reconcile.StatusReader{Store: s.w.store, History: true, Sealer: sealer}
+	reader := status.StatusReader{Store: s.w.store, History: true, Sealer: sealer}
 	done := s.until(2*time.Hour, func() bool {
 		s.status, s.err = reader.Read(context.Background(), names)
 		return s.err == nil && reached(s.status.Clusters[0])

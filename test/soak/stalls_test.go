@@ -8,12 +8,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/internal/helper/xslices"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
 )
 
-func stallOf(c *reconcile.ClusterStatus) *reconcile.Problem {
-	return xslices.Find(c.Problems, func(p reconcile.Problem) bool { return p.Reason == "Stalled" })
+func stallOf(c *status.ClusterStatus) *status.Problem {
+	return xslices.Find(c.Problems, func(p status.Problem) bool { return p.Reason == "Stalled" })
 }
 
 // hideKubeProxy makes every read of the kube-proxy DaemonSet fail, and asks for its removal.
@@ -148,7 +148,7 @@ func TestStall_NotOfALongRollout(t *testing.T) {
 		start := time.Now()
 		upgradeTalos(s)
 		s.await("the upgrade", func(state *statefile.State) bool {
-			require.Nil(s.t, stallOf(new(reconcile.StatusOf(state, nil))))
+			require.Nil(s.t, stallOf(new(status.StatusOf(state, nil))))
 			return state.Ready.Status && state.Upgrade == nil
 		})
 		require.Greater(s.t, time.Since(start), 15*time.Minute)
@@ -168,12 +168,12 @@ func TestReports_SilentWait(t *testing.T) {
 		wait()
 		f.expect("without a problem")
 		for _, kind := range []string{"UpgradePending", "Ahead", "NotInEffect"} {
-			f.status.Machines = []reconcile.MachineStatus{{Conditions: []statefile.Condition{{Type: kind, Reason: kind, Status: true}}}}
+			f.status.Machines = []status.MachineStatus{{Conditions: []statefile.Condition{{Type: kind, Reason: kind, Status: true}}}}
 			f.status.Reason = "Transitioning"
 			wait()
 			f.expect("without a problem")
 		}
-		f.status.Problems = []reconcile.Problem{{}}
+		f.status.Problems = []status.Problem{{}}
 		wait()
 		f.expect()
 	})
@@ -226,7 +226,7 @@ func TestStall_OfAnUnfinishedChangeOutlastsOtherCommits(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 1, func(s *scenario) {
 		s.locked(func() { s.machine("w-1").Version = "v1.13.7" })
-		commit := func() *reconcile.Problem {
+		commit := func() *status.Problem {
 			s.pushLive()
 			s.sleep(12 * time.Minute)
 			return stallOf(s.read())

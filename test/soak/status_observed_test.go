@@ -13,6 +13,9 @@ import (
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/reconcile/gate"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -22,7 +25,7 @@ import (
 
 // observingNodes are the machines as a command that only reads reaches them.
 type observingNodes struct {
-	model.Nodes[reconcile.Session]
+	model.Nodes[gate.Session]
 }
 
 func (n observingNodes) Recovery() recovery.Nodes {
@@ -30,27 +33,27 @@ func (n observingNodes) Recovery() recovery.Nodes {
 }
 
 // readObserving returns the status as 'ichor status' shows it when no agent runs.
-func (s *scenario) readObserving() (reconcile.ClusterStatus, *statefile.State) {
+func (s *scenario) readObserving() (status.ClusterStatus, *statefile.State) {
 	s.t.Helper()
-	return s.readObservingWith(reconcile.DefaultTiming())
+	return s.readObservingWith(core.DefaultTiming())
 }
 
-func (s *scenario) readObservingWith(timing reconcile.Timing) (reconcile.ClusterStatus, *statefile.State) {
+func (s *scenario) readObservingWith(timing core.Timing) (status.ClusterStatus, *statefile.State) {
 	s.t.Helper()
 	c := s.cluster.c
 	state, _, err := reconcile.ObserveState(s.t.Context(), reconcile.Config{
 		Identities: func() (*sealed.Identities, error) { return s.keys.Identities, nil }, Mark: s.w.planAccess(c).Mark,
 		CacheDir: s.hosts[0].cache, Timing: timing, Clock: clock.RealClock{}, Clocks: hostClocks{s.hosts[0]}, Log: slog.New(slog.DiscardHandler), Scrubber: scrub.New(),
-		OpenNodes: func(bundle *talos.Bundle) reconcile.Nodes {
-			return observingNodes{model.Nodes[reconcile.Session]{Client: s.w.reader(c, bundle)}}
+		OpenNodes: func(bundle *talos.Bundle) gate.Nodes {
+			return observingNodes{model.Nodes[gate.Session]{Client: s.w.reader(c, bundle)}}
 		},
 		OpenKubernetes: s.w.planAccess(c).Kubernetes,
-		OpenState: func(name string, _ *talos.Bundle) (reconcile.StateStore, error) {
+		OpenState: func(name string, _ *talos.Bundle) (gate.StateStore, error) {
 			return statefile.OpenCluster(s.w.store, statefile.Options{Name: name, Sealer: c.keys.Sealer})
 		},
 	}, wholeCheckout{s.w.git.At}, s.state())
 	require.NoError(s.t, err)
-	return reconcile.StatusOf(state, nil), state
+	return status.StatusOf(state, nil), state
 }
 
 func TestStatus_ReaderReportsNoDecisionOfItsOwn(t *testing.T) {
@@ -145,7 +148,7 @@ func TestStatus_MachinesAreWatchedDuringAnInstall(t *testing.T) {
 		return intent != nil && intent.Action == "install" && intent.Outcome == ""
 	}
 	// watch cuts the power of a worker during the first install, and returns the health before that has ended.
-	watch := func(s *scenario) (health reconcile.Health) {
+	watch := func(s *scenario) (health status.Health) {
 		s.until(time.Hour, func() bool { return installing(s) })
 		s.w.befell("a power cut")
 		s.power(false, "w-1")
@@ -160,7 +163,7 @@ func TestStatus_MachinesAreWatchedDuringAnInstall(t *testing.T) {
 		s.locked(func() { s.machine("cp-1").Delays[model.DelayInstaller] = 8 * time.Minute })
 		upgradeTalos(s)
 	}
-	requireWatched := func(s *scenario, health reconcile.Health) {
+	requireWatched := func(s *scenario, health status.Health) {
 		require.Equal(s.t, "Degraded", health.Status)
 		require.Contains(s.t, health.Message, "w-1 (Unreachable)")
 		require.Equal(s.t, []string{"cp-1", "w-1"}, s.calls("install"))
@@ -177,7 +180,7 @@ func TestStatus_MachinesAreWatchedDuringAnInstall(t *testing.T) {
 		play(t, 1, 1, func(s *scenario) {
 			s.requireApplied(statefile.ResultSuccess, "")
 			slowInstall(s)
-			health := make(chan reconcile.Health, 1)
+			health := make(chan status.Health, 1)
 			s.apply(func(*process) { go func() { health <- watch(s) }() })
 			requireWatched(s, <-health)
 		}, withoutAgent)
@@ -216,7 +219,7 @@ func TestStatus_ReaderKeepsAStoredHold(t *testing.T) {
 	play(t, 1, 2, func(s *scenario) {
 		s.commitToWorkers(sysctl(model.SettingCrashesPods))
 		s.awaitProblem("WorkloadsWorse", 10*time.Minute)
-		slower := reconcile.DefaultTiming()
+		slower := core.DefaultTiming()
 		slower.Patience *= 10
 		c, _ := s.readObservingWith(slower)
 		require.Equal(t, "Degraded", c.Health.Status, c.Health.Message)

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/test/model"
 )
@@ -28,7 +29,7 @@ func (s *scenario) awaitPassed(names ...string) {
 // withHiddenFault keeps [model.SettingFailsLate] from showing until showFault.
 func withHiddenFault(s *scenario) {
 	s.cluster.c.LateAfter = 24 * time.Hour
-	s.w.spoil = func(_ *process, c *reconcile.Config) { c.Timing = reconcile.DefaultTiming() }
+	s.w.spoil = func(_ *process, c *reconcile.Config) { c.Timing = core.DefaultTiming() }
 }
 
 func (s *scenario) showFault() { s.locked(func() { s.cluster.c.LateAfter = 0 }) }

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/test/model"
 )
@@ -175,7 +176,7 @@ func failLate(t *testing.T, after time.Duration, machines ...string) {
 		require.Contains(s.t, s.requireRegressed(), "shop/web")
 	}, func(s *scenario) {
 		s.cluster.c.LateAfter = after
-		s.w.spoil = func(_ *process, c *reconcile.Config) { c.Timing = reconcile.DefaultTiming() }
+		s.w.spoil = func(_ *process, c *reconcile.Config) { c.Timing = core.DefaultTiming() }
 	})
 }
 

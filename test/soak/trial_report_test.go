@@ -9,7 +9,7 @@ import (
 
 	"ichor.maesh.dev/internal/helper/xslices"
 	remedytext "ichor.maesh.dev/problem/remedy"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/test/model"
 )
@@ -104,7 +104,7 @@ func TestHold_WithADeadMachine(t *testing.T) {
 		for range 24 {
 			s.sleep(15 * time.Second)
 			c := s.read()
-			hold := xslices.Find(c.Problems, func(p reconcile.Problem) bool { return strings.HasPrefix(p.Reason, "Workloads") })
+			hold := xslices.Find(c.Problems, func(p status.Problem) bool { return strings.HasPrefix(p.Reason, "Workloads") })
 			require.NotNil(s.t, hold)
 			if c.Sync.Result == statefile.ResultFailure {
 				require.Empty(s.t, hold.Deadline, "the commit has already failed")

@@ -9,17 +9,17 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/internal/helper/xslices"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/test/model"
 )
 
 // awaitProblem returns the problem with a reason, once the status has it.
-func (s *scenario) awaitProblem(reason string, limit time.Duration) reconcile.Problem {
+func (s *scenario) awaitProblem(reason string, limit time.Duration) status.Problem {
 	s.t.Helper()
-	var found *reconcile.Problem
+	var found *status.Problem
 	require.True(s.t, s.until(limit, func() bool {
-		found = xslices.Find(s.read().Problems, func(p reconcile.Problem) bool { return p.Reason == reason })
+		found = xslices.Find(s.read().Problems, func(p status.Problem) bool { return p.Reason == reason })
 		return found != nil
 	}), "the status has no problem %s: %v", reason, s.read().Problems)
 	return *found
@@ -72,7 +72,7 @@ func TestTrial_UnrelatedCommitsDoNotRestartTheTimer(t *testing.T) {
 				held := s.w.git.Tip()
 				began := s.awaitHarm()
 				timedOut := func() bool {
-					return slices.ContainsFunc(s.read().Problems, func(p reconcile.Problem) bool { return p.Reason == "WorkloadsRegressed" })
+					return slices.ContainsFunc(s.read().Problems, func(p status.Problem) bool { return p.Reason == "WorkloadsRegressed" })
 				}
 				for !s.until(interval, timedOut) && time.Since(began) < time.Hour {
 					s.pushLive()

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 )
 
 func (s *scenario) allowRetirement() {
@@ -25,16 +25,16 @@ func TestVerdict_RefusedReturnOfARetiredClusterIsAFault(t *testing.T) {
 	tryChange(t, 0, func(s *scenario) {
 		s.allowRetirement()
 		s.pushRetirement()
-		s.requireVerdictOf(reconcile.VerdictOK, "")
+		s.requireVerdictOf(status.VerdictOK, "")
 		require.Equal(s.t, "NoCluster", s.read().Reason)
 
 		s.commit("machine: {sysctl: {vm.swappiness: '1'}}")
-		s.requireVerdictOf(reconcile.VerdictFault, "RevisionRefused")
+		s.requireVerdictOf(status.VerdictFault, "RevisionRefused")
 		s.pushRetirement()
-		s.requireVerdictOf(reconcile.VerdictOK, "")
+		s.requireVerdictOf(status.VerdictOK, "")
 
 		s.commit("")
-		s.requireVerdictOf(reconcile.VerdictOK, "")
+		s.requireVerdictOf(status.VerdictOK, "")
 		require.True(s.t, s.read().Ready)
 	}, unreported)
 }

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -21,13 +21,13 @@ func TestVerdict_FollowerOutlastsALaterRefusalInStaging(t *testing.T) {
 		require.Contains(s.t, s.fleet.files(), file)
 		s.fleet.bad[file] = s.fleet.files()[file] + "  mistake: true\n"
 		s.push("a mistake in staging")
-		var needsPerson []reconcile.Verdict
+		var needsPerson []status.Verdict
 		require.True(s.t, s.until(time.Hour, func() bool {
 			v := s.read().Verdict
 			if v.NeedsPerson {
 				needsPerson = append(needsPerson, v)
 			}
-			return v.Status == reconcile.VerdictOK
+			return v.Status == status.VerdictOK
 		}))
 		require.Empty(s.t, needsPerson)
 	}, unreported)

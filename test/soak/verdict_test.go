@@ -7,19 +7,19 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
 
 // verdictAfter returns the verdict that a command reads after a while.
-func (s *scenario) verdictAfter(wait time.Duration) reconcile.Verdict {
+func (s *scenario) verdictAfter(wait time.Duration) status.Verdict {
 	s.sleep(wait)
 	return s.read().Verdict
 }
 
-func (s *scenario) requireVerdictOf(status reconcile.VerdictStatus, reason string) reconcile.Verdict {
+func (s *scenario) requireVerdictOf(status status.VerdictStatus, reason string) status.Verdict {
 	s.t.Helper()
 	v := s.verdictAfter(3 * time.Minute)
 	require.Equal(s.t, []any{status, reason}, []any{v.Status, v.Reason}, "%+v", v)
@@ -27,8 +27,8 @@ func (s *scenario) requireVerdictOf(status reconcile.VerdictStatus, reason strin
 }
 
 // observedVerdict returns the verdict that a command shows while no agent runs.
-func (s *scenario) observedVerdict() reconcile.Verdict {
-	reader := reconcile.StatusReader{
+func (s *scenario) observedVerdict() status.Verdict {
+	reader := status.StatusReader{
 		Store:  s.w.store,
 		Sealer: func(string) (*statefile.Sealer, error) { return s.cluster.c.keys.Sealer, nil },
 		Observe: func(context.Context, *statefile.State) (*statefile.State, *statefile.Details, error) {
@@ -45,28 +45,28 @@ func TestVerdict_EndpointThatStopsBetweenRunsIsAFault(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
 		s.hosts[0].cache = s.t.TempDir()
-		require.Equal(s.t, reconcile.VerdictOK, s.apply(nil).Verdict.Status)
+		require.Equal(s.t, status.VerdictOK, s.apply(nil).Verdict.Status)
 		s.locked(func() { s.cluster.c.DeadEndpoint = s.cluster.endpoint })
 		require.Equal(s.t, "EndpointDown", s.observedVerdict().Reason)
 		require.Equal(s.t, "EndpointDown", s.apply(nil).Verdict.Reason)
 
 		s.locked(func() { s.cluster.c.DeadEndpoint = "" })
-		require.Equal(s.t, reconcile.VerdictOK, s.observedVerdict().Status)
-		require.Equal(s.t, reconcile.VerdictOK, s.apply(nil).Verdict.Status)
+		require.Equal(s.t, status.VerdictOK, s.observedVerdict().Status)
+		require.Equal(s.t, status.VerdictOK, s.apply(nil).Verdict.Status)
 
 		// Another computer may only lack a route.
 		s.hosts[0].cache = s.t.TempDir()
 		s.locked(func() { s.cluster.c.DeadEndpoint = s.cluster.endpoint })
-		require.Equal(s.t, reconcile.VerdictOK, s.apply(nil).Verdict.Status)
+		require.Equal(s.t, status.VerdictOK, s.apply(nil).Verdict.Status)
 	}, withoutAgent)
 }
 
 func TestVerdict_RefusedCommitIsAFault(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
-		s.requireVerdictOf(reconcile.VerdictOK, "")
+		s.requireVerdictOf(status.VerdictOK, "")
 		s.commit("machine: {sysctl: {vm.swappiness: '1'}}")
-		require.True(s.t, s.requireVerdictOf(reconcile.VerdictFault, "RevisionRefused").NeedsPerson)
+		require.True(s.t, s.requireVerdictOf(status.VerdictFault, "RevisionRefused").NeedsPerson)
 		require.True(s.t, s.read().Ready)
 	})
 }
@@ -80,9 +80,9 @@ func TestVerdict_RolloutIsPendingAndNeedsNobody(t *testing.T) {
 		s.await("the commit", func(state *statefile.State) bool { return state.Revision.Applied == s.w.git.Tip() })
 		require.True(s.t, s.until(3*time.Hour, func() bool {
 			v := s.read().Verdict
-			require.NotEqual(s.t, reconcile.VerdictFault, v.Status, "%+v", v)
+			require.NotEqual(s.t, status.VerdictFault, v.Status, "%+v", v)
 			require.False(s.t, v.NeedsPerson || !v.NotBefore.IsZero(), "%+v", v)
-			return v.Status == reconcile.VerdictOK
+			return v.Status == status.VerdictOK
 		}))
 		require.Empty(s.t, s.unsettled())
 	})
@@ -92,11 +92,11 @@ func TestVerdict_FailingBackupIsAFault(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
 		s.awaitFirstSnapshot()
-		s.requireVerdictOf(reconcile.VerdictOK, "")
+		s.requireVerdictOf(status.VerdictOK, "")
 		s.locked(func() { s.w.bucketDown = true })
-		require.Equal(s.t, reconcile.VerdictFault, s.verdictAfter(15*time.Minute).Status)
+		require.Equal(s.t, status.VerdictFault, s.verdictAfter(15*time.Minute).Status)
 		s.locked(func() { s.w.bucketDown = false })
-		require.Equal(s.t, reconcile.VerdictOK, s.verdictAfter(15*time.Minute).Status)
+		require.Equal(s.t, status.VerdictOK, s.verdictAfter(15*time.Minute).Status)
 	}, withBackups)
 }
 
@@ -104,11 +104,11 @@ func TestVerdict_MissingBackupIsAWarning(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
 		require.Equal(s.t, "Healthy NoBackup", s.problems())
-		s.requireVerdictOf(reconcile.VerdictOK, "")
+		s.requireVerdictOf(status.VerdictOK, "")
 		s.cluster.suspendedBackup = true
 		s.push("the cluster needs no backup")
 		require.Equal(s.t, "Healthy", s.problems())
-		s.requireVerdictOf(reconcile.VerdictOK, "")
+		s.requireVerdictOf(status.VerdictOK, "")
 	}, withBackups, withoutAnyBackup)
 }
 
@@ -118,14 +118,14 @@ func TestVerdict_MissingMemberIsAFault(t *testing.T) {
 		s.die("cp-3")
 		s.sleep(10 * time.Minute)
 		s.awaitOperation(s.follow("node remove cp-3 --gone"), statefile.OperationCompleted)
-		require.True(s.t, s.requireVerdictOf(reconcile.VerdictFault, "EtcdMembersMissing").NeedsPerson)
+		require.True(s.t, s.requireVerdictOf(status.VerdictFault, "EtcdMembersMissing").NeedsPerson)
 		c := s.read()
 		require.Equal(s.t, "Degraded", c.Health.Status)
 		require.Equal(s.t, "etcd has 2 members, and spec.controlPlane.count is 3", c.Problems[0].Cause)
 
 		s.locked(func() { s.want(s.cluster, "cp-4", schema.RoleControlPlane, true) })
 		s.push("a replacement")
-		require.True(s.t, s.until(time.Hour, func() bool { return s.read().Verdict.Status == reconcile.VerdictOK }))
+		require.True(s.t, s.until(time.Hour, func() bool { return s.read().Verdict.Status == status.VerdictOK }))
 		s.requireMembers(3)
 	})
 }
@@ -156,7 +156,7 @@ func TestVerdict_SaysWhatEndsAWait(t *testing.T) {
 				c.change(s)
 				s.push(name)
 				v := s.verdictAfter(10 * time.Minute)
-				require.Equal(s.t, reconcile.VerdictPending, v.Status, "%+v", v)
+				require.Equal(s.t, status.VerdictPending, v.Status, "%+v", v)
 				require.Equal(s.t, c.needsPerson, v.NeedsPerson, "%+v", v)
 				require.Equal(s.t, !c.needsPerson, v.NotBefore.After(time.Now()), "%+v", v)
 			})
@@ -216,7 +216,7 @@ func TestVerdict_SlowReadIsNoLostQuorum(t *testing.T) {
 		require.Equal(s.t, "Degraded machine/cp-1", s.problems())
 		require.NotContains(s.t, s.shownRemedies(), "restore")
 		s.locked(func() { slow = false })
-		s.requireVerdictOf(reconcile.VerdictOK, "")
+		s.requireVerdictOf(status.VerdictOK, "")
 	})
 }
 
@@ -225,16 +225,16 @@ func TestVerdict_InterruptedOperationIsAFault(t *testing.T) {
 	play(t, 1, 2, func(s *scenario) {
 		s.apply(nil)
 		s.signAction("reboot", "w-1", "")
-		run := s.startApply(nil, new(*reconcile.ClusterStatus))
+		run := s.startApply(nil, new(*status.ClusterStatus))
 		s.awaitCall("reboot", "w-1")
-		require.Equal(s.t, reconcile.VerdictPending, s.read().Verdict.Status)
+		require.Equal(s.t, status.VerdictPending, s.read().Verdict.Status)
 		run.terminate("because the user presses Ctrl-C")
 		s.awaitEnd(run)
 		v := s.observedVerdict()
-		require.Equal(s.t, reconcile.VerdictFault, v.Status)
+		require.Equal(s.t, status.VerdictFault, v.Status)
 		require.Equal(s.t, "OperationInterrupted", v.Reason)
 
-		require.Equal(s.t, reconcile.VerdictOK, s.apply(nil).Verdict.Status)
+		require.Equal(s.t, status.VerdictOK, s.apply(nil).Verdict.Status)
 		require.Equal(s.t, []string{"w-1"}, s.calls("reboot"))
 	}, withoutAgent)
 }
@@ -272,7 +272,7 @@ func TestVerdict_FollowerSharesTheWaitOfStaging(t *testing.T) {
 		require.True(s.t, s.until(time.Hour, func() bool {
 			v := s.read().Verdict
 			require.False(s.t, v.NeedsPerson, "%+v", v)
-			return v.Status == reconcile.VerdictOK
+			return v.Status == status.VerdictOK
 		}))
 	})
 }

@@ -12,6 +12,7 @@ import (
 
 	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -20,7 +21,7 @@ import (
 
 // requireEndsOnTime waits until the status shows a deadline that is over a minute away, and requires that
 // the status has ended at that time and not before.
-func (s *scenario) requireEndsOnTime(deadline func(*reconcile.ClusterStatus) time.Time, ended func(*reconcile.ClusterStatus) bool) {
+func (s *scenario) requireEndsOnTime(deadline func(*status.ClusterStatus) time.Time, ended func(*status.ClusterStatus) bool) {
 	s.t.Helper()
 	const margin = 20 * time.Second
 	var at time.Time
@@ -36,18 +37,18 @@ func (s *scenario) requireEndsOnTime(deadline func(*reconcile.ClusterStatus) tim
 	require.True(s.t, ended(s.read()), "it has not ended: %s", s.read().Message)
 }
 
-func machineIn(c *reconcile.ClusterStatus, name string) reconcile.MachineStatus {
-	return c.Machines[slices.IndexFunc(c.Machines, func(m reconcile.MachineStatus) bool { return m.Name == name })]
+func machineIn(c *status.ClusterStatus, name string) status.MachineStatus {
+	return c.Machines[slices.IndexFunc(c.Machines, func(m status.MachineStatus) bool { return m.Name == name })]
 }
 
 // requireStepEndsOnTime is requireEndsOnTime for one step or reason of w-1.
 func (s *scenario) requireStepEndsOnTime(step string) {
 	s.t.Helper()
-	ended := func(c *reconcile.ClusterStatus) bool {
+	ended := func(c *status.ClusterStatus) bool {
 		m := machineIn(c, "w-1")
 		return !strings.HasPrefix(m.Work.Step, step) && m.Reason != step
 	}
-	s.requireEndsOnTime(func(c *reconcile.ClusterStatus) time.Time {
+	s.requireEndsOnTime(func(c *status.ClusterStatus) time.Time {
 		if ended(c) {
 			return time.Time{}
 		}
@@ -108,12 +109,12 @@ func TestDeadline_OfTheSettlingTime(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 1, func(s *scenario) {
 		s.pushLive()
-		s.requireEndsOnTime(func(c *reconcile.ClusterStatus) time.Time {
+		s.requireEndsOnTime(func(c *status.ClusterStatus) time.Time {
 			if !c.SettlesAt().IsZero() {
-				require.False(t, slices.ContainsFunc(c.Machines, func(m reconcile.MachineStatus) bool { return !m.Ready }), "a machine is left")
+				require.False(t, slices.ContainsFunc(c.Machines, func(m status.MachineStatus) bool { return !m.Ready }), "a machine is left")
 			}
 			return c.SettlesAt()
-		}, func(c *reconcile.ClusterStatus) bool { return c.Sync.Result == statefile.ResultSuccess })
+		}, func(c *status.ClusterStatus) bool { return c.Sync.Result == statefile.ResultSuccess })
 	}, onTrial)
 }
 
@@ -123,7 +124,7 @@ func TestDeadline_OfAGate(t *testing.T) {
 		s.setDatabase("ready: false")
 		s.declare(databaseGate)
 		s.bump("v1.13.7", "v1.36.2")
-		s.requireEndsOnTime((*reconcile.ClusterStatus).GateDeadline, func(c *reconcile.ClusterStatus) bool { return c.Reason == "GateBlocked" })
+		s.requireEndsOnTime((*status.ClusterStatus).GateDeadline, func(c *status.ClusterStatus) bool { return c.Reason == "GateBlocked" })
 	}, unreported)
 }
 
@@ -133,8 +134,8 @@ func TestDeadline_OfAnOperation(t *testing.T) {
 		s.holdDrain("w-1")
 		s.signAction("reboot", "w-1", "")
 		s.awaitStatus("w-1", "^Rebooting")
-		s.requireEndsOnTime(func(c *reconcile.ClusterStatus) time.Time { return c.OperationDeadline(c.Operations[0]) },
-			func(c *reconcile.ClusterStatus) bool { return c.Operations[0].Step != "evacuate" })
+		s.requireEndsOnTime(func(c *status.ClusterStatus) time.Time { return c.OperationDeadline(c.Operations[0]) },
+			func(c *status.ClusterStatus) bool { return c.Operations[0].Step != "evacuate" })
 	}, unreported)
 }
 
@@ -302,7 +303,7 @@ func TestLateReturn_ContinuesWithTheNextApply(t *testing.T) {
 				change(s)
 				s.applyWithLateReturn("w-1")
 				c, _ := s.readObserving()
-				stopped := c.Problems[slices.IndexFunc(c.Problems, func(p reconcile.Problem) bool { return p.Reason == c.Sync.Reason })]
+				stopped := c.Problems[slices.IndexFunc(c.Problems, func(p status.Problem) bool { return p.Reason == c.Sync.Reason })]
 				require.Contains(t, stopped.Cause, "w-1 is back now")
 				require.NotContains(t, stopped.Remedy, "--gone")
 				s.requireApplied(statefile.ResultSuccess, "")

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/cputime"
@@ -46,7 +47,7 @@ func upgradeWorkers(t *testing.T, workers, parallel int, before ...func(*scenari
 		require.Equal(t, 3+workers, strings.Count(s.each(talosOf), "v1.13.7"))
 	}, inWavesOf(parallel), func(s *scenario) {
 		s.w.unjudged = true
-		s.w.spoil = func(_ *process, c *reconcile.Config) { c.Timing = reconcile.DefaultTiming() }
+		s.w.spoil = func(_ *process, c *reconcile.Config) { c.Timing = core.DefaultTiming() }
 	})
 	return took, cpu
 }

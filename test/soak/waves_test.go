@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/test/model"
 )
@@ -60,7 +60,7 @@ func (s *scenario) awaitConverged() {
 func (s *scenario) awaitWave(names ...string) {
 	s.t.Helper()
 	s.await(fmt.Sprint("the wave of ", names), func(state *statefile.State) bool {
-		return slices.Equal(reconcile.StatusOf(state, nil).InFlight, names)
+		return slices.Equal(status.StatusOf(state, nil).InFlight, names)
 	})
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -35,7 +36,7 @@ func rolloutTime(t *testing.T, workers int, checked bool, change func(*scenario)
 		s.cluster.dedicated, s.cluster.c.Plugins, s.cluster.rollout = true, true, fmt.Sprintf("workloads: {enabled: %t}", checked)
 		s.cluster.c.Deploy(model.Workload{Name: "web"}, 2*workers)
 		s.w.unjudged = true
-		s.w.spoil = func(_ *process, c *reconcile.Config) { c.Timing = reconcile.DefaultTiming() }
+		s.w.spoil = func(_ *process, c *reconcile.Config) { c.Timing = core.DefaultTiming() }
 		for _, f := range setup {
 			f(s)
 		}

@@ -11,7 +11,7 @@ import (
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/problem/remedy"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/schema"
 )
 
@@ -76,8 +76,8 @@ var actions = []action{
 	{id: "etcd-restore", kind: schema.OperationEtcdRestore, on: schema.TargetCluster, label: "Restore from backup", title: "Restore %s from backup",
 		help: "Replace the data in etcd with a snapshot. Everything written to Kubernetes since then is lost", danger: true,
 		applies: func(s subject) bool {
-			return slices.ContainsFunc(s.cluster.Backups, func(b reconcile.BackupStatus) bool {
-				return slices.ContainsFunc(b.Snapshots, func(s reconcile.SnapshotStatus) bool { return !s.Unavailable })
+			return slices.ContainsFunc(s.cluster.Backups, func(b status.BackupStatus) bool {
+				return slices.ContainsFunc(b.Snapshots, func(s status.SnapshotStatus) bool { return !s.Unavailable })
 			})
 		}},
 	{id: "ca-rotation", kind: schema.OperationCARotation, on: schema.TargetCluster, label: "Rotate the CA", title: "Rotate the CA of %s",
@@ -86,7 +86,7 @@ var actions = []action{
 	{id: "cluster-shutdown", kind: schema.OperationShutdown, on: schema.TargetCluster, label: "Shut down the cluster", title: "Shut down cluster %s",
 		help: "Take a snapshot and power off every machine. You must power them on yourself", danger: true,
 		applies: func(s subject) bool {
-			return slices.ContainsFunc(s.cluster.Machines, func(m reconcile.MachineStatus) bool { return m.Managed })
+			return slices.ContainsFunc(s.cluster.Machines, func(m status.MachineStatus) bool { return m.Managed })
 		}},
 
 	{id: "pause", kind: schema.OperationPause, on: schema.TargetOperation, label: "Pause", title: "Pause %s",
@@ -106,7 +106,7 @@ func operable(s subject) bool {
 // mayRetry follows the remedies, which name the retry only while there is something to retry.
 func mayRetry(s subject) bool {
 	retries := func(r remedy.Remedy) bool { return r.Runs("ichor", "node", schema.ActionRetry, s.machine.Name) }
-	return slices.ContainsFunc(s.cluster.Problems, func(p reconcile.Problem) bool { return slices.ContainsFunc(p.Remedies, retries) })
+	return slices.ContainsFunc(s.cluster.Problems, func(p status.Problem) bool { return slices.ContainsFunc(p.Remedies, retries) })
 }
 
 // mayGoDown reports whether the machine can be rebooted or shut down.
@@ -118,12 +118,12 @@ func mayBackUp(s subject) bool {
 	return !s.backup.Suspended && !shutDown(s.cluster) && (restore == nil || restore.Target != s.backup.Name)
 }
 
-func shutDown(c *reconcile.ClusterStatus) bool {
+func shutDown(c *status.ClusterStatus) bool {
 	return c.Reason == "ShuttingDown" || c.Reason == "ShutDown"
 }
 
 // heldBy returns the activity that holds all operations on a cluster and its machines, or "".
-func heldBy(c *reconcile.ClusterStatus) string {
+func heldBy(c *status.ClusterStatus) string {
 	switch {
 	case activeRestore(c) != nil:
 		return "restore"
@@ -134,7 +134,7 @@ func heldBy(c *reconcile.ClusterStatus) string {
 }
 
 // withheld explains why a machine, which may be nil, lacks its usual actions.
-func withheld(c *reconcile.ClusterStatus, m *reconcile.MachineStatus) string {
+func withheld(c *status.ClusterStatus, m *status.MachineStatus) string {
 	switch {
 	case heldBy(c) != "":
 		return "No other operation can run until the " + heldBy(c) + " has ended."
@@ -144,13 +144,13 @@ func withheld(c *reconcile.ClusterStatus, m *reconcile.MachineStatus) string {
 	return ""
 }
 
-func awaitsApproval(m reconcile.MachineStatus) bool {
+func awaitsApproval(m status.MachineStatus) bool {
 	return m.Reason == "NotApproved" && !m.Managed || reason.Status.Of(m.Reason).Is(reason.Approvable)
 }
 
 // MayApproveAgain reports whether a machine that Git has approved may need a new approval.
-func MayApproveAgain(c *reconcile.ClusterStatus, machine string) bool {
-	return slices.ContainsFunc(c.Machines, func(m reconcile.MachineStatus) bool {
+func MayApproveAgain(c *status.ClusterStatus, machine string) bool {
+	return slices.ContainsFunc(c.Machines, func(m status.MachineStatus) bool {
 		return m.Name == machine && (m.Removed || reason.Status.Of(m.Reason).Is(reason.Approvable))
 	})
 }
@@ -162,7 +162,7 @@ func actionByID(id string) *action {
 func (a *action) operationType() schema.OperationType { return a.kind.Type(a.id) }
 
 // titleFor describes the action. One on another operation quotes that operation's title, if the status has it.
-func (a *action) titleFor(c *reconcile.ClusterStatus, target string) string {
+func (a *action) titleFor(c *status.ClusterStatus, target string) string {
 	switch a.on {
 	case schema.TargetCluster:
 		target = c.Name
@@ -176,10 +176,10 @@ func (a *action) titleFor(c *reconcile.ClusterStatus, target string) string {
 
 // subject is what an action is done to. At most one field besides cluster is set.
 type subject struct {
-	cluster   *reconcile.ClusterStatus
-	machine   *reconcile.MachineStatus
-	backup    *reconcile.BackupStatus
-	operation *reconcile.OperationStatus
+	cluster   *status.ClusterStatus
+	machine   *status.MachineStatus
+	backup    *status.BackupStatus
+	operation *status.OperationStatus
 }
 
 // target returns the subject's name, or "" for a cluster.
@@ -216,13 +216,13 @@ func (s subject) query() url.Values {
 }
 
 // findSubject is the inverse of query. ok is false if the subject does not exist.
-func findSubject(c *reconcile.ClusterStatus, on schema.TargetType, query url.Values) (s subject, ok bool) {
+func findSubject(c *status.ClusterStatus, on schema.TargetType, query url.Values) (s subject, ok bool) {
 	s.cluster = c
 	switch name := query.Get("target"); on {
 	case schema.TargetMachine:
-		s.machine = xslices.Find(c.Machines, func(m reconcile.MachineStatus) bool { return m.Name == name })
+		s.machine = xslices.Find(c.Machines, func(m status.MachineStatus) bool { return m.Name == name })
 	case schema.TargetBackup:
-		s.backup = xslices.Find(c.Backups, func(b reconcile.BackupStatus) bool { return b.Name == name })
+		s.backup = xslices.Find(c.Backups, func(b status.BackupStatus) bool { return b.Name == name })
 	case schema.TargetOperation:
 		s.operation = findOperation(c, name, query.Get("digest"))
 	case schema.TargetCluster:

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/problem/remedy"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/schema"
 )
 
@@ -67,10 +67,10 @@ func TestActions_MatchOperationTypes(t *testing.T) {
 }
 
 func TestActions_RetryFollowsTheRemedies(t *testing.T) {
-	failed := reconcile.Problem{Remedies: []remedy.Remedy{remedy.Do("let its pods be evicted").Then(remedy.Run("ichor node retry w-1"))}}
-	c := &reconcile.ClusterStatus{Name: "prod", Problems: []reconcile.Problem{failed}}
+	failed := status.Problem{Remedies: []remedy.Remedy{remedy.Do("let its pods be evicted").Then(remedy.Run("ichor node retry w-1"))}}
+	c := &status.ClusterStatus{Name: "prod", Problems: []status.Problem{failed}}
 	for name, offered := range map[string]int{"w-1": 1, "w-2": 0} {
-		require.Len(t, offeredByID(subject{cluster: c, machine: &reconcile.MachineStatus{Name: name}}, schema.ActionRetry), offered, name)
+		require.Len(t, offeredByID(subject{cluster: c, machine: &status.MachineStatus{Name: name}}, schema.ActionRetry), offered, name)
 	}
 }
 

@@ -1,15 +1,15 @@
 package ui
 
-import "ichor.maesh.dev/reconcile"
+import "ichor.maesh.dev/reconcile/report/status"
 
 // starting reports whether a run has taken the lease, and has not reported yet.
-func starting(c *reconcile.ClusterStatus) bool {
+func starting(c *status.ClusterStatus) bool {
 	f := c.Freshness
 	return f != nil && f.Stale && f.ByApply && f.Running
 }
 
 // unattended says that no process advances a cluster's work, and what would. It is "" if one does.
-func unattended(c *reconcile.ClusterStatus) string {
+func unattended(c *status.ClusterStatus) string {
 	switch f := c.Freshness; {
 	case f == nil || f.Running:
 		return ""
@@ -22,7 +22,7 @@ func unattended(c *reconcile.ClusterStatus) string {
 }
 
 // whyNoSnapshot returns why nothing will follow the schedule of a backup, or "".
-func whyNoSnapshot(c *reconcile.ClusterStatus, b *reconcile.BackupStatus) string {
+func whyNoSnapshot(c *status.ClusterStatus, b *status.BackupStatus) string {
 	f := c.Freshness
 	switch {
 	case c.Reason == "NoCluster":

@@ -7,12 +7,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 )
 
 func TestOperation_Interrupted(t *testing.T) {
 	c := upgrading("prod")
-	c.Freshness = &reconcile.Freshness{ConfirmedAt: ago(time.Hour), AgeSeconds: 3600, ByApply: true, Agentless: true, Observed: true}
+	c.Freshness = &status.Freshness{ConfirmedAt: ago(time.Hour), AgeSeconds: 3600, ByApply: true, Agentless: true, Observed: true}
 	c.Machines[4].Cordoned = true
 	f := newFixture(c)
 	page := f.get(t, "/clusters/prod/operations/backup-2")
@@ -33,15 +33,15 @@ func TestCluster_RunHasNotReportedYet(t *testing.T) {
 }
 
 func TestBackups_PromiseNoSnapshotThatNothingTakes(t *testing.T) {
-	observed := func(f reconcile.Freshness) reconcile.ClusterStatus {
+	observed := func(f status.Freshness) status.ClusterStatus {
 		c := healthy("prod", 1)
 		f.Observed = true
 		c.Freshness = &f
 		return c
 	}
-	for want, c := range map[string]reconcile.ClusterStatus{
-		"Only during a run":                 observed(reconcile.Freshness{ByApply: true, Agentless: true}),
-		"None until an agent is running":    observed(reconcile.Freshness{AgentStopped: true}),
+	for want, c := range map[string]status.ClusterStatus{
+		"Only during a run":                 observed(status.Freshness{ByApply: true, Agentless: true}),
+		"None until an agent is running":    observed(status.Freshness{AgentStopped: true}),
 		"None until an agent is running Re": stale("prod"),
 		"None until the restore has ended":  restoring("prod"),
 	} {

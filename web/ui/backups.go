@@ -12,7 +12,7 @@ import (
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/problem/remedy"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
@@ -47,18 +47,18 @@ type requestView struct {
 }
 
 type snapshotRow struct {
-	reconcile.SnapshotStatus
+	status.SnapshotStatus
 	Backup  string
 	Taken   instant
 	Restore []actionLink
 }
 
-func (s *Site) backupsPage(p *page, r *http.Request, c *reconcile.ClusterStatus) {
+func (s *Site) backupsPage(p *page, r *http.Request, c *status.ClusterStatus) {
 	var views []backupView
 	for n := range c.Backups {
 		b := &c.Backups[n]
 		v := newBackupView(c, b, p.now)
-		var shown []reconcile.SnapshotStatus
+		var shown []status.SnapshotStatus
 		shown, v.Pager = paginate(b.Snapshots, snapshotsPerPage, r.URL.Query(), "page"+strconv.Itoa(n+1))
 		for _, snapshot := range shown {
 			row := snapshotRow{SnapshotStatus: snapshot, Taken: parseInstant(snapshot.Time, p.now)}
@@ -76,7 +76,7 @@ func (s *Site) backupsPage(p *page, r *http.Request, c *reconcile.ClusterStatus)
 	p.show("backups", "Backups · "+c.Name, views)
 }
 
-func newBackupView(c *reconcile.ClusterStatus, b *reconcile.BackupStatus, now time.Time) backupView {
+func newBackupView(c *status.ClusterStatus, b *status.BackupStatus, now time.Time) backupView {
 	v := backupView{
 		Name: b.Name, Message: b.Message, Destination: b.Destination, LastError: b.LastError, Status: badgeOf(reason.Backup, b.Ready, b.Reason),
 		Suspended: b.Suspended, Cron: b.Schedule, Schedule: describeCron(b.Schedule), DrillCron: b.DrillSchedule,
@@ -95,7 +95,7 @@ func newBackupView(c *reconcile.ClusterStatus, b *reconcile.BackupStatus, now ti
 	return v
 }
 
-func newRequestView(c *reconcile.ClusterStatus, r *reconcile.BackupRequestStatus, now time.Time) *requestView {
+func newRequestView(c *status.ClusterStatus, r *status.BackupRequestStatus, now time.Time) *requestView {
 	if r == nil {
 		return nil
 	}

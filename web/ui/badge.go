@@ -4,7 +4,7 @@ import (
 	"cmp"
 
 	"ichor.maesh.dev/problem/reason"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -45,23 +45,23 @@ func badgeOf(kind reason.Kind, ready bool, name string) badge {
 }
 
 // problemBadge returns the badge of a problem.
-func problemBadge(p reconcile.Problem) badge { return badge{p.Reason, severityTones[p.Severity]} }
+func problemBadge(p status.Problem) badge { return badge{p.Reason, severityTones[p.Severity]} }
 
 // verdictBadge has the word of the status's JSON. Its tone also tells whether a person has something to do.
-func verdictBadge(c *reconcile.ClusterStatus) badge {
+func verdictBadge(c *status.ClusterStatus) badge {
 	b := badge{string(c.Verdict.Status), toneOK}
 	switch {
-	case c.Verdict.Status == reconcile.VerdictFault:
+	case c.Verdict.Status == status.VerdictFault:
 		b.Tone = toneBad
 	case c.NeedsAttention():
 		b.Tone = toneWarn
-	case c.Verdict.Status == reconcile.VerdictPending:
+	case c.Verdict.Status == status.VerdictPending:
 		b.Tone = toneBusy
 	}
 	return b
 }
 
-func healthBadge(c *reconcile.ClusterStatus) badge {
+func healthBadge(c *status.ClusterStatus) badge {
 	tones := map[string]tone{reason.HealthHealthy: toneOK, reason.HealthProgressing: toneBusy, reason.HealthSuspended: toneWarn, reason.HealthDegraded: toneBad}
 	if t, known := tones[c.Health.Status]; known {
 		return badge{c.Health.Status, t}
@@ -69,7 +69,7 @@ func healthBadge(c *reconcile.ClusterStatus) badge {
 	return badge{"Unknown", toneWarn}
 }
 
-func syncBadge(c *reconcile.ClusterStatus) badge {
+func syncBadge(c *status.ClusterStatus) badge {
 	if c.Checkout != nil && c.Sync.Result != statefile.ResultFailure {
 		return badge{"OutOfSync", toneWarn}
 	}
@@ -102,6 +102,6 @@ func phaseBadge(phase string) badge {
 	return b
 }
 
-func ended(op reconcile.OperationStatus) bool { return statefile.OperationPhase(op.Phase).Over() }
+func ended(op status.OperationStatus) bool { return statefile.OperationPhase(op.Phase).Over() }
 
-func paused(op reconcile.OperationStatus) bool { return op.Phase == string(statefile.OperationPaused) }
+func paused(op status.OperationStatus) bool { return op.Phase == string(statefile.OperationPaused) }

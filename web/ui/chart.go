@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/internal/text/bytesize"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 )
 
 // maxChartPoints is the most snapshots that get a marker. Beyond it, markers would overlap.
@@ -28,12 +28,12 @@ type chartPoint struct {
 }
 
 // newChart returns nil if there are no snapshots.
-func newChart(snapshots []reconcile.SnapshotStatus) *chart {
+func newChart(snapshots []status.SnapshotStatus) *chart {
 	if len(snapshots) == 0 {
 		return nil
 	}
 	snapshots = slices.Clone(snapshots)
-	slices.SortStableFunc(snapshots, func(a, b reconcile.SnapshotStatus) int { return parseTime(a.Time).Compare(parseTime(b.Time)) })
+	slices.SortStableFunc(snapshots, func(a, b status.SnapshotStatus) int { return parseTime(a.Time).Compare(parseTime(b.Time)) })
 	oldest, newest := snapshots[0], snapshots[len(snapshots)-1]
 	start := parseTime(oldest.Time)
 	span := parseTime(newest.Time).Sub(start)

@@ -11,7 +11,7 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/problem/spelling"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/schema"
 )
@@ -141,7 +141,7 @@ func ParseChoice(cluster, id string, form url.Values) (Choice, error) {
 func (c Choice) IsApproval() bool { return c.action.id == approveID }
 
 // Title describes the choice, as in "Reboot w-1".
-func (c Choice) Title(cluster *reconcile.ClusterStatus) string {
+func (c Choice) Title(cluster *status.ClusterStatus) string {
 	return c.action.titleFor(cluster, c.Request.Target)
 }
 

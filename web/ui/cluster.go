@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/problem/reason"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
@@ -27,11 +27,11 @@ type clusterView struct {
 	Problems               []problemRow
 	MoreProblems           int
 	Talos, Kubernetes      string
-	Revision               reconcile.RevisionStatus
+	Revision               status.RevisionStatus
 	Applied, Refused       statefile.Commit
 	Findings, Ignored      excerpt
-	Health                 reconcile.Health
-	Sync                   reconcile.Sync
+	Health                 status.Health
+	Sync                   status.Sync
 	Freeze                 *statefile.Freeze
 	HealthBadge, SyncBadge badge
 	// Held explains why approved control planes are not installed.
@@ -49,7 +49,7 @@ type clusterView struct {
 	CAs     []caRow
 	// Lock and Waiting are nil unless the cluster lock is held or a call is unresolved.
 	Lock                    *statefile.Lock
-	Waiting                 *reconcile.IntentStatus
+	Waiting                 *status.IntentStatus
 	LockSince, WaitingSince instant
 	// Call is the action of Waiting in words.
 	Call string
@@ -86,7 +86,7 @@ type caRow struct {
 	Soon bool
 }
 
-func (s *Site) clusterPage(p *page, r *http.Request, c *reconcile.ClusterStatus) {
+func (s *Site) clusterPage(p *page, r *http.Request, c *status.ClusterStatus) {
 	v := clusterView{
 		ID: c.ID, Seal: c.Seal, Holder: c.Lease.Holder, Revision: c.Revision,
 		Health: c.Health, Sync: c.Sync, Freeze: c.Freeze, HealthBadge: healthBadge(c), SyncBadge: syncBadge(c),
@@ -147,12 +147,12 @@ func (s *Site) clusterPage(p *page, r *http.Request, c *reconcile.ClusterStatus)
 	p.show("cluster", c.Name, v)
 }
 
-func recent(c *reconcile.ClusterStatus, operations []reconcile.OperationStatus, now time.Time) []operationRow {
+func recent(c *status.ClusterStatus, operations []status.OperationStatus, now time.Time) []operationRow {
 	operations = byRelevance(operations)
 	return operationRows(c, operations[:min(len(operations), recentOperations)], now)
 }
 
-func newMachineRow(c *reconcile.ClusterStatus, m *reconcile.MachineStatus) machineRow {
+func newMachineRow(c *status.ClusterStatus, m *status.MachineStatus) machineRow {
 	row := machineRow{
 		Name: m.Name, URL: MachineURL(c.Name, m.Name), Role: m.Role, Address: m.Address,
 		Status: badgeOf(reason.Status, m.Ready, m.Reason), Leader: leader(c) == m.Name, Cordoned: m.Cordoned,
@@ -176,11 +176,11 @@ func newMachineRow(c *reconcile.ClusterStatus, m *reconcile.MachineStatus) machi
 	return row
 }
 
-func awaitsUpgrade(m *reconcile.MachineStatus) bool {
+func awaitsUpgrade(m *status.MachineStatus) bool {
 	return slices.ContainsFunc(m.Conditions, func(c statefile.Condition) bool { return c.Status && c.Type == "UpgradePending" })
 }
 
-func differs(m *reconcile.MachineStatus) bool {
+func differs(m *status.MachineStatus) bool {
 	for _, condition := range m.Conditions {
 		if condition.Status && (condition.Type == "Drifted" || condition.Type == "DiffersFromGit") {
 			return true

@@ -9,7 +9,8 @@ import (
 
 	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/helper/xslices"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/engine/ops"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/schema"
 )
 
@@ -45,7 +46,7 @@ type Review struct {
 
 // Plan is what the user approves. If any of it changes, it must be reviewed again.
 type Plan struct {
-	reconcile.OperationPlan
+	ops.OperationPlan
 	// Facts describe a machine that is being approved.
 	Facts []Fact
 	// File is the path of the file to commit, and Lines are its content.
@@ -112,7 +113,7 @@ func (s *Site) WriteError(w http.ResponseWriter, code int, err error) {
 	s.write(w, code, "dialog", "error", view)
 }
 
-func (s *Site) actionPage(p *page, r *http.Request, c *reconcile.ClusterStatus) {
+func (s *Site) actionPage(p *page, r *http.Request, c *status.ClusterStatus) {
 	p.Live = false
 	query := r.URL.Query()
 	a := actionByID(r.PathValue("action"))
@@ -148,7 +149,7 @@ const maxChoices = 50
 
 // addSnapshots lists the restorable snapshots, newest first. It selects the wanted one, or else the
 // newest that is not a pre-restore snapshot.
-func (v *dialogView) addSnapshots(c *reconcile.ClusterStatus, wanted string, now time.Time) {
+func (v *dialogView) addSnapshots(c *status.ClusterStatus, wanted string, now time.Time) {
 	for _, b := range c.Backups {
 		for n, s := range b.Snapshots {
 			if !s.Unavailable && (n < maxChoices || b.Name+"/"+s.Name == wanted) {

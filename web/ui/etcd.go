@@ -3,7 +3,7 @@ package ui
 import (
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/text/bytesize"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -25,7 +25,7 @@ type memberRow struct {
 	Database         string
 }
 
-func newEtcdView(c *reconcile.ClusterStatus) etcdView {
+func newEtcdView(c *status.ClusterStatus) etcdView {
 	if c.Etcd == nil {
 		var v etcdView
 		for _, m := range c.Machines {
@@ -68,7 +68,7 @@ func databaseSize(m statefile.EtcdMemberSummary) string {
 	return text + ", " + bytesize.Text(m.DBSizeInUse) + " in use"
 }
 
-func memberOf(c *reconcile.ClusterStatus, machine string) *statefile.EtcdMemberSummary {
+func memberOf(c *status.ClusterStatus, machine string) *statefile.EtcdMemberSummary {
 	if c.Etcd == nil {
 		return nil
 	}
@@ -77,13 +77,13 @@ func memberOf(c *reconcile.ClusterStatus, machine string) *statefile.EtcdMemberS
 
 // holdsQuorum reports whether etcd has a quorum that it would lose without the machine. A sole
 // member may go down.
-func holdsQuorum(c *reconcile.ClusterStatus, machine string) bool {
+func holdsQuorum(c *status.ClusterStatus, machine string) bool {
 	v, m := newEtcdView(c), memberOf(c, machine)
 	return m != nil && m.Healthy && !m.Learner && v.Voters > 1 && v.Healthy == v.Quorum
 }
 
 // leader returns the machine that leads etcd, or "" if that is not known.
-func leader(c *reconcile.ClusterStatus) string {
+func leader(c *status.ClusterStatus) string {
 	if c.Etcd != nil {
 		for _, m := range c.Etcd.Members {
 			if m.Leader {

@@ -15,7 +15,7 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/internal/secret/scrub"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -40,7 +40,7 @@ type fixture struct {
 	history []statefile.HistoryEntry
 }
 
-func newFixture(clusters ...reconcile.ClusterStatus) *fixture {
+func newFixture(clusters ...status.ClusterStatus) *fixture {
 	f := &fixture{mux: http.NewServeMux(), data: Data{Clusters: clusters}}
 	f.Site = &Site{Now: func() time.Time { return noon }, Scrubber: scrub.New(), Version: "v1.0.0", CommitURL: "https://git.example.com/o/fleet/commit/", Read: func(context.Context, string) Data {
 		f.mu.Lock()
@@ -57,7 +57,7 @@ func newFixture(clusters ...reconcile.ClusterStatus) *fixture {
 	return f
 }
 
-func (f *fixture) set(clusters ...reconcile.ClusterStatus) {
+func (f *fixture) set(clusters ...status.ClusterStatus) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.data.Clusters = clusters
@@ -107,8 +107,8 @@ func (d document) text() string {
 	return strings.Join(words, " ")
 }
 
-func machine(name string, n int) reconcile.MachineStatus {
-	m := reconcile.MachineStatus{
+func machine(name string, n int) status.MachineStatus {
+	m := status.MachineStatus{
 		Name: name, Role: "worker", Address: fmt.Sprintf("10.0.%d.%d", n/240, 11+n%240), Hostname: name, Managed: true,
 		UUID: fmt.Sprintf("4c4c4544-0039-3510-8052-b4c04f4e%04d", n), BootID: "9b1deb4d-3b7d-4bad-9bdd-2b0d7b3dcb6d",
 		TalosVersion: "v1.13.6", KubernetesVersion: "v1.36.2",
@@ -121,7 +121,7 @@ func machine(name string, n int) reconcile.MachineStatus {
 }
 
 // drifted has a machine that differs from Git, and a long commit subject.
-func drifted(name string) reconcile.ClusterStatus {
+func drifted(name string) status.ClusterStatus {
 	c := healthy(name, 1)
 	m := &c.Machines[len(c.Machines)-1]
 	m.Conditions = append(m.Conditions, statefile.Condition{Type: "DiffersFromGit", Status: true, Message: "machine.sysctls differs", Since: noon.Add(-time.Hour)})
@@ -129,34 +129,34 @@ func drifted(name string) reconcile.ClusterStatus {
 	return c
 }
 
-func setStatus(m *reconcile.MachineStatus, reason, message string) {
+func setStatus(m *status.MachineStatus, reason, message string) {
 	m.Ready, m.Healthy, m.Reason, m.Message = reason == "Ready", reason == "Ready", reason, message
 	m.Conditions = []statefile.Condition{{Type: "Ready", Status: m.Ready, Reason: reason, Message: message, Since: noon.Add(-3 * time.Hour)}}
 }
 
 // finished returns a completed operation.
-func finished(name, kind, action, target string, age time.Duration, steps ...string) reconcile.OperationStatus {
-	op := reconcile.OperationStatus{
+func finished(name, kind, action, target string, age time.Duration, steps ...string) status.OperationStatus {
+	op := status.OperationStatus{
 		Name: name, Digest: strings.Repeat(fmt.Sprintf("%x", name), 32)[:64], Kind: kind, Action: action, Target: target, Phase: "Completed",
 		Signer:  "ops@example.com (SHA256:uNiVztksCsDhcc0u9e8BujQXVUpKZIDTMczCvj3tD2s, line 1 of the allowed signers)",
 		Message: target + " is Ready", Source: "git", File: "operations/" + name + ".yaml", FirstSeen: ago(age), StartedAt: ago(age),
 	}
 	for n, step := range steps {
 		age -= time.Duration(n) * 37 * time.Second
-		op.Steps = append(op.Steps, reconcile.OperationStepStatus{Name: step, At: ago(age)})
+		op.Steps = append(op.Steps, status.OperationStepStatus{Name: step, At: ago(age)})
 	}
 	op.FinishedAt = ago(age - 9*time.Second)
 	return op
 }
 
 // healthy returns a Ready cluster of three control planes, led by cp-2.
-func healthy(name string, workers int) reconcile.ClusterStatus {
-	c := reconcile.ClusterStatus{
+func healthy(name string, workers int) status.ClusterStatus {
+	c := status.ClusterStatus{
 		Name: name, ID: "1f3a9c0d2b4e6f78", Ready: true, Reason: "Ready", Message: "all machines are in sync with Git", Seal: "checked",
-		Freshness: &reconcile.Freshness{ConfirmedAt: ago(2 * time.Second), AgeSeconds: 2}, Lease: reconcile.LeaseStatus{Holder: "9b1deb4d3b7d4bad"},
-		Revision: reconcile.RevisionStatus{Observed: "7d1e5ca0c0ffee11", Applied: "7d1e5ca0c0ffee11"}, Etcd: &statefile.EtcdSummary{},
+		Freshness: &status.Freshness{ConfirmedAt: ago(2 * time.Second), AgeSeconds: 2}, Lease: status.LeaseStatus{Holder: "9b1deb4d3b7d4bad"},
+		Revision: status.RevisionStatus{Observed: "7d1e5ca0c0ffee11", Applied: "7d1e5ca0c0ffee11"}, Etcd: &statefile.EtcdSummary{},
 		Branch: &statefile.Branch{Commits: []statefile.Commit{refusedCommit, appliedCommit}},
-		CAs:    []reconcile.CAStatus{{Name: "os", ExpiresAt: "2036-03-02T09:00:00Z"}},
+		CAs:    []status.CAStatus{{Name: "os", ExpiresAt: "2036-03-02T09:00:00Z"}},
 	}
 	for n := range 3 {
 		m := machine(fmt.Sprintf("cp-%d", n+1), n)
@@ -171,32 +171,32 @@ func healthy(name string, workers int) reconcile.ClusterStatus {
 	restore.Snapshot, restore.SnapshotTime = backup.ObjectName(noon.Add(-74*time.Hour)), ago(74*time.Hour)
 	restore.Message = "restored etcd from " + restore.Snapshot
 	request := finished("backup-1", "etcd-backup", "", "hourly", 5*time.Hour, "snapshot")
-	c.Operations = []reconcile.OperationStatus{restore, request, finished("reboot-1", "node", "reboot", "cp-3", 3*time.Hour, "evacuate", "reboot", "lift the cordon")}
+	c.Operations = []status.OperationStatus{restore, request, finished("reboot-1", "node", "reboot", "cp-3", 3*time.Hour, "evacuate", "reboot", "lift the cordon")}
 	c.Operations[2].Reason = "Replace a fan"
-	b := reconcile.BackupStatus{
+	b := status.BackupStatus{
 		Name: "hourly", Ready: true, Reason: "Succeeded", LastSuccess: ago(20 * time.Minute), Destination: "s3://talos-backups/" + name + " (on s3.example.com)",
 		Schedule: "0 * * * *", Retention: &statefile.BackupRetention{KeepLast: 24, KeepDaily: 7}, Drill: &statefile.BackupDrill{At: noon.Add(-2 * time.Hour), Passed: true, Keys: 4182},
-		LastRequest: &reconcile.BackupRequestStatus{Operation: request.Name, Digest: request.Digest, Phase: request.Phase, Signer: request.Signer, RequestedAt: request.FirstSeen},
+		LastRequest: &status.BackupRequestStatus{Operation: request.Name, Digest: request.Digest, Phase: request.Phase, Signer: request.Signer, RequestedAt: request.FirstSeen},
 	}
 	for n := range 24 {
 		at := noon.Add(-20*time.Minute - time.Duration(n)*time.Hour)
-		b.Snapshots = append(b.Snapshots, reconcile.SnapshotStatus{
+		b.Snapshots = append(b.Snapshots, status.SnapshotStatus{
 			Name: backup.ObjectName(at), Time: at.Format(time.RFC3339), Size: int64(52<<20 - n*600<<10 - n*n%7*400<<10), Revision: int64(9021044 - n*18211),
 			TalosVersion: "v1.13.6", KubernetesVersion: "v1.36.2", PreUpgrade: n == 1,
 		})
 	}
 	b.Snapshots[2].Drill, b.Snapshots[2].Requested = "passed", true
-	c.Backups = []reconcile.BackupStatus{b}
+	c.Backups = []status.BackupStatus{b}
 	c.Assess()
 	return c
 }
 
 // failing returns a cluster with most things that can go wrong.
-func failing(name string) reconcile.ClusterStatus {
+func failing(name string) status.ClusterStatus {
 	c := healthy(name, 3)
 	c.Ready, c.Reason, c.Message = false, "Transitioning", "4 control planes are approved and count is 3; remove one to finish the replacement"
 	c.Revision.Observed = "b4dc0de5a1b2c3d4"
-	c.Revision.Refused = &reconcile.RefusedRevision{Commit: c.Revision.Observed, Findings: []string{
+	c.Revision.Refused = &status.RefusedRevision{Commit: c.Revision.Observed, Findings: []string{
 		"clusters/" + name + "/cluster.yaml:9: controlPlane.count must be odd (count-odd)",
 	}}
 	setStatus(&c.Machines[2], "Unreachable", "cp-3 is unreachable at 10.0.0.13:50000: connection refused")
@@ -209,11 +209,11 @@ func failing(name string) reconcile.ClusterStatus {
 	held, pending := machine("cp-5", 4), machine("w-9", 19)
 	setStatus(&held, "ControlPlaneOverCap", "cp-5 is held: count is 3, so at most 4 control planes may be approved")
 	setStatus(&pending, "NotApproved", "w-9 is not approved")
-	for _, m := range []reconcile.MachineStatus{held, pending} {
+	for _, m := range []status.MachineStatus{held, pending} {
 		m.Managed, m.EtcdMember, m.TalosVersion, m.KubernetesVersion = false, "", "", ""
 		c.Machines = append(c.Machines, m)
 	}
-	c.Rollout = &reconcile.RolloutStatus{Machine: "w-2", Phase: "draining", Stopped: "w-2 did not become Ready within 10m"}
+	c.Rollout = &status.RolloutStatus{Machine: "w-2", Phase: "draining", Stopped: "w-2 did not become Ready within 10m"}
 	drain := finished("reboot-2", "node", "reboot", "w-1", 14*time.Minute, "gates", "evacuate")
 	drain.Phase, drain.FinishedAt, drain.Cancellable = "Paused", "", true
 	drain.FailureReason = "cannot drain w-1: the PodDisruptionBudget db/postgres allows no evictions"
@@ -223,17 +223,17 @@ func failing(name string) reconcile.ClusterStatus {
 	b := &c.Backups[0]
 	b.Ready, b.Reason, b.Message, b.LastError = false, "StoreFailed", "cannot write to the bucket: access denied", "access denied"
 	b.Failures, b.LastAttempt = 3, ago(4*time.Minute)
-	b.PendingRequest = &reconcile.BackupRequestStatus{Operation: "backup-2", Phase: "Running", RequestedAt: ago(time.Minute)}
+	b.PendingRequest = &status.BackupRequestStatus{Operation: "backup-2", Phase: "Running", RequestedAt: ago(time.Minute)}
 	b.Snapshots[0].PreRestore, b.Snapshots[3].Drill, b.Snapshots[4].Unavailable = true, "failed", true
 	c.Assess()
 	return c
 }
 
 // upgrading returns a cluster in the middle of a Talos upgrade.
-func upgrading(name string) reconcile.ClusterStatus {
+func upgrading(name string) status.ClusterStatus {
 	c := healthy(name, 4)
 	c.Ready, c.Reason, c.Message = false, "Upgrading", "upgrading Talos to v1.13.7: 4 of 7 machines are done"
-	c.Upgrade = &reconcile.UpgradeStatus{Stage: "Talos", Done: 4, Left: 3, Reason: "Upgrading", Machine: "w-2", Target: "v1.13.7"}
+	c.Upgrade = &status.UpgradeStatus{Stage: "Talos", Done: 4, Left: 3, Reason: "Upgrading", Machine: "w-2", Target: "v1.13.7"}
 	for n := range 4 {
 		c.Machines[n].TalosVersion = "v1.13.7"
 	}
@@ -253,16 +253,16 @@ func upgrading(name string) reconcile.ClusterStatus {
 }
 
 // rotating returns a cluster whose CA rotation was cancelled or lost halfway.
-func rotating(name string) reconcile.ClusterStatus {
+func rotating(name string) status.ClusterStatus {
 	c := healthy(name, 1)
 	c.Ready, c.Reason, c.NextCA = false, "RotationUnfinished", "talos"
-	c.Rotation = &reconcile.RotationStatus{Authority: "talos", Phase: "issue", Done: 1, Machine: "cp-2"}
+	c.Rotation = &status.RotationStatus{Authority: "talos", Phase: "issue", Done: 1, Machine: "cp-2"}
 	c.Assess()
 	return c
 }
 
 // restoring returns a cluster in the middle of a live restore.
-func restoring(name string) reconcile.ClusterStatus {
+func restoring(name string) status.ClusterStatus {
 	c := healthy(name, 1)
 	c.Ready, c.Reason, c.Message, c.Etcd = false, "Restoring", "restore-2 is restoring etcd; all other changes are suspended", nil
 	for n := range 3 {
@@ -276,8 +276,8 @@ func restoring(name string) reconcile.ClusterStatus {
 }
 
 // stale returns a cluster whose agent has stopped.
-func stale(name string) reconcile.ClusterStatus {
+func stale(name string) status.ClusterStatus {
 	c := healthy(name, 1)
-	c.Freshness = &reconcile.Freshness{ConfirmedAt: ago(time.Hour), AgeSeconds: 3600, Problem: "no agent is running"}
+	c.Freshness = &status.Freshness{ConfirmedAt: ago(time.Hour), AgeSeconds: 3600, Problem: "no agent is running"}
 	return c.Expire(0)
 }

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/problem/reason"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 )
 
 const clustersPerPage = 50
@@ -19,7 +19,7 @@ type fleetView struct {
 	Clusters, Machines, Backups count
 	Attention, Active, Stale    int
 	// Verdict is the worst of all clusters.
-	Verdict  reconcile.VerdictStatus
+	Verdict  status.VerdictStatus
 	Filter   filter
 	Rows     []clusterRow
 	Pager    pager
@@ -64,7 +64,7 @@ type flag struct {
 func (s *Site) fleetPage(w http.ResponseWriter, r *http.Request) {
 	data := s.Read(r.Context(), "")
 	p := s.newPage(r, data)
-	v := fleetView{Filter: filter{"Filter clusters", r.URL.Query().Get("q")}, Agent: data.Agent, Verdict: reconcile.VerdictOK}
+	v := fleetView{Filter: filter{"Filter clusters", r.URL.Query().Get("q")}, Agent: data.Agent, Verdict: status.VerdictOK}
 	if data.Agent != nil {
 		v.LastPoll = parseInstant(data.Agent.LastPoll, p.now)
 	}
@@ -93,7 +93,7 @@ func (s *Site) fleetPage(w http.ResponseWriter, r *http.Request) {
 }
 
 // tally adds a cluster to the totals.
-func (v *fleetView) tally(c *reconcile.ClusterStatus, row clusterRow) {
+func (v *fleetView) tally(c *status.ClusterStatus, row clusterRow) {
 	v.Clusters.add(c.Health.Status == reason.HealthHealthy)
 	v.Machines.Ready += row.Machines.Ready
 	v.Machines.Total += row.Machines.Total
@@ -117,7 +117,7 @@ func (v *fleetView) tally(c *reconcile.ClusterStatus, row clusterRow) {
 	}
 }
 
-func newClusterRow(c *reconcile.ClusterStatus, now time.Time) clusterRow {
+func newClusterRow(c *status.ClusterStatus, now time.Time) clusterRow {
 	row := clusterRow{
 		Name: c.Name, URL: ClusterURL(c.Name), Verdict: verdictBadge(c), Health: healthBadge(c), Sync: syncBadge(c), Machines: countMachines(c),
 		HasBackup: len(c.Backups) > 0, Heartbeat: heartbeat(c, now), Stale: c.Freshness != nil && c.Freshness.Stale,
@@ -135,7 +135,7 @@ func newClusterRow(c *reconcile.ClusterStatus, now time.Time) clusterRow {
 		row.Message = c.Checkout.Message
 	}
 	row.Agentless = c.Freshness != nil && c.Freshness.Agentless
-	pages := map[reconcile.ProblemKind]string{"operation": "/operations", "backup": "/backups"}
+	pages := map[status.ProblemKind]string{"operation": "/operations", "backup": "/backups"}
 	for _, p := range c.Problems {
 		if f := (flag{problemBadge(p), row.URL + pages[p.Kind]}); len(row.Flags) < maxFlags && !slices.Contains(row.Flags, f) {
 			row.Flags = append(row.Flags, f)
@@ -152,7 +152,7 @@ func newClusterRow(c *reconcile.ClusterStatus, now time.Time) clusterRow {
 }
 
 // countMachines leaves out machines that are not part of the cluster yet, or any more.
-func countMachines(c *reconcile.ClusterStatus) (machines count) {
+func countMachines(c *status.ClusterStatus) (machines count) {
 	for _, m := range c.Machines {
 		if m.Reason != "NotApproved" && !m.Removed {
 			machines.add(m.Healthy)

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/internal/text/duration"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -37,7 +37,7 @@ var verdictBadges = map[string]badge{
 	"superseded": {"Superseded", toneIdle}, "reverted": {"Reverted", toneIdle}, "observed": {"Observed", toneIdle},
 }
 
-func (s *Site) historyPage(p *page, r *http.Request, c *reconcile.ClusterStatus) {
+func (s *Site) historyPage(p *page, r *http.Request, c *status.ClusterStatus) {
 	v := historyView{Filter: filter{"Filter history", r.URL.Query().Get("q")}}
 	entries, err := s.History(r.Context(), c.Name)
 	if err != nil {

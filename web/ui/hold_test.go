@@ -9,12 +9,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/test/support/holdfixture"
 )
 
 // holding returns a cluster whose rollout is held, and whose branch is protected.
-func holding(name string) reconcile.ClusterStatus {
+func holding(name string) status.ClusterStatus {
 	heartbeat := holdfixture.Heartbeat(noon)
 	heartbeat.Branch.Protected = true
 	state := holdfixture.State(noon)

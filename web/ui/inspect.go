@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/internal/helper/xslices"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 )
 
 // The views of a machine that `ichor ui` reads from its Talos API. A Site serves only their frames.
@@ -166,9 +166,9 @@ type inspectView struct {
 	Tails []int
 }
 
-func (s *Site) inspectPage(p *page, r *http.Request, c *reconcile.ClusterStatus) {
+func (s *Site) inspectPage(p *page, r *http.Request, c *status.ClusterStatus) {
 	name, view := r.PathValue("machine"), r.PathValue("view")
-	m := xslices.Find(c.Machines, func(m reconcile.MachineStatus) bool { return m.Name == name })
+	m := xslices.Find(c.Machines, func(m status.MachineStatus) bool { return m.Name == name })
 	query, err := ParseLogQuery(r.URL.Query())
 	switch p.Live = false; {
 	case m == nil:

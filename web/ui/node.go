@@ -7,7 +7,7 @@ import (
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/problem/remedy"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
@@ -21,7 +21,7 @@ type nodeHeader struct {
 	View    string
 }
 
-func (s *Site) newNodeHeader(c *reconcile.ClusterStatus, m *reconcile.MachineStatus, view string) nodeHeader {
+func (s *Site) newNodeHeader(c *status.ClusterStatus, m *status.MachineStatus, view string) nodeHeader {
 	h := nodeHeader{machineRow: newMachineRow(c, m), Inspect: s.Inspect && ValidName(m.Name), View: view}
 	if s.Signer == nil {
 		h.Approve = nil
@@ -37,7 +37,7 @@ type nodeView struct {
 	// Withheld explains why usual actions are missing.
 	Withheld   string
 	Database   string
-	Machine    reconcile.MachineStatus
+	Machine    status.MachineStatus
 	Cause      string
 	Remedies   []remedy.Remedy
 	Conditions []conditionRow
@@ -67,9 +67,9 @@ func newVolumeRow(v statefile.VolumeSummary) volumeRow {
 	return volumeRow{v, badge{"Waiting", toneBusy}}
 }
 
-func (s *Site) nodePage(p *page, r *http.Request, c *reconcile.ClusterStatus) {
+func (s *Site) nodePage(p *page, r *http.Request, c *status.ClusterStatus) {
 	name := r.PathValue("machine")
-	m := xslices.Find(c.Machines, func(m reconcile.MachineStatus) bool { return m.Name == name })
+	m := xslices.Find(c.Machines, func(m status.MachineStatus) bool { return m.Name == name })
 	if m == nil {
 		p.notFound("Machine", name)
 		return
@@ -111,7 +111,7 @@ func (s *Site) nodePage(p *page, r *http.Request, c *reconcile.ClusterStatus) {
 	for _, volume := range m.Volumes {
 		v.Volumes = append(v.Volumes, newVolumeRow(volume))
 	}
-	v.Operations = recent(c, slices.DeleteFunc(slices.Clone(c.Operations), func(op reconcile.OperationStatus) bool {
+	v.Operations = recent(c, slices.DeleteFunc(slices.Clone(c.Operations), func(op status.OperationStatus) bool {
 		return op.Target != name || typeOf(op).Target != schema.TargetMachine
 	}), p.now)
 	p.Crumbs = append(p.Crumbs, Link{name, v.URL})

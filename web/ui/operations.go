@@ -12,7 +12,7 @@ import (
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/problem/remedy"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
@@ -39,7 +39,7 @@ type operationRow struct {
 
 type operationView struct {
 	operationRow
-	Operation reconcile.OperationStatus
+	Operation status.OperationStatus
 	// Failure is why the operation paused or was refused.
 	Failure  string
 	Remedies []remedy.Remedy
@@ -52,9 +52,9 @@ type operationView struct {
 	Actions                          []actionLink
 }
 
-func (s *Site) operationsPage(p *page, r *http.Request, c *reconcile.ClusterStatus) {
+func (s *Site) operationsPage(p *page, r *http.Request, c *status.ClusterStatus) {
 	v := operationsView{Filter: filter{"Filter operations", r.URL.Query().Get("q")}, RefusedMore: c.OperationsRefusedMore}
-	operations := slices.DeleteFunc(byRelevance(c.Operations), func(op reconcile.OperationStatus) bool {
+	operations := slices.DeleteFunc(byRelevance(c.Operations), func(op status.OperationStatus) bool {
 		return !v.Filter.matches(op.Name, operationTitle(c, op), op.Phase, op.Signer, op.Reason)
 	})
 	operations, v.Pager = paginate(operations, operationsPerPage, r.URL.Query(), "page")
@@ -63,7 +63,7 @@ func (s *Site) operationsPage(p *page, r *http.Request, c *reconcile.ClusterStat
 	p.show("operations", "Operations · "+c.Name, v)
 }
 
-func (s *Site) operationPage(p *page, r *http.Request, c *reconcile.ClusterStatus) {
+func (s *Site) operationPage(p *page, r *http.Request, c *status.ClusterStatus) {
 	name := r.PathValue("operation")
 	p.Crumbs = append(p.Crumbs, Link{"Operations", p.Cluster.URL + "/operations"})
 	op := findOperation(c, name, r.URL.Query().Get("digest"))
@@ -98,7 +98,7 @@ func (s *Site) operationPage(p *page, r *http.Request, c *reconcile.ClusterStatu
 }
 
 // findOperation prefers an accepted operation to a refused one of the same name.
-func findOperation(c *reconcile.ClusterStatus, name, digestPrefix string) (found *reconcile.OperationStatus) {
+func findOperation(c *status.ClusterStatus, name, digestPrefix string) (found *status.OperationStatus) {
 	for n, op := range c.Operations {
 		if op.Name == name && strings.HasPrefix(op.Digest, digestPrefix) && (found == nil || op.Phase != string(statefile.OperationRefused)) {
 			found = &c.Operations[n]
@@ -108,8 +108,8 @@ func findOperation(c *reconcile.ClusterStatus, name, digestPrefix string) (found
 }
 
 // byRelevance returns the unfinished operations and then the others, each newest first.
-func byRelevance(operations []reconcile.OperationStatus) []reconcile.OperationStatus {
-	var active, past []reconcile.OperationStatus
+func byRelevance(operations []status.OperationStatus) []status.OperationStatus {
+	var active, past []status.OperationStatus
 	for _, op := range slices.Backward(operations) {
 		if ended(op) {
 			past = append(past, op)
@@ -120,14 +120,14 @@ func byRelevance(operations []reconcile.OperationStatus) []reconcile.OperationSt
 	return append(active, past...)
 }
 
-func operationRows(c *reconcile.ClusterStatus, operations []reconcile.OperationStatus, now time.Time) (rows []operationRow) {
+func operationRows(c *status.ClusterStatus, operations []status.OperationStatus, now time.Time) (rows []operationRow) {
 	for _, op := range operations {
 		rows = append(rows, newOperationRow(c, op, now))
 	}
 	return rows
 }
 
-func newOperationRow(c *reconcile.ClusterStatus, op reconcile.OperationStatus, now time.Time) operationRow {
+func newOperationRow(c *status.ClusterStatus, op status.OperationStatus, now time.Time) operationRow {
 	row := operationRow{
 		Title: operationTitle(c, op), Name: op.Name, URL: OperationURL(c.Name, op.Name, op.Digest), Signer: principal(op.Signer),
 		Status: phaseBadge(op.Phase), At: parseInstant(cmp.Or(op.StartedAt, op.FirstSeen), now),
@@ -149,11 +149,11 @@ func newOperationRow(c *reconcile.ClusterStatus, op reconcile.OperationStatus, n
 	return row
 }
 
-func typeOf(op reconcile.OperationStatus) schema.OperationType {
+func typeOf(op status.OperationStatus) schema.OperationType {
 	return schema.OperationKind(op.Kind).Type(op.Action)
 }
 
-func operationTitle(c *reconcile.ClusterStatus, op reconcile.OperationStatus) string {
+func operationTitle(c *status.ClusterStatus, op status.OperationStatus) string {
 	a := xslices.Find(actions, func(a action) bool {
 		return op.Kind != "" && string(a.kind) == op.Kind && a.operationType().Action == op.Action
 	})
@@ -169,7 +169,7 @@ func principal(signer string) string {
 	return name
 }
 
-func interrupted(c *reconcile.ClusterStatus, op reconcile.OperationStatus) bool {
+func interrupted(c *status.ClusterStatus, op status.OperationStatus) bool {
 	return op.Phase == string(statefile.OperationRunning) && unattended(c) != ""
 }
 

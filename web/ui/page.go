@@ -6,7 +6,7 @@ import (
 	"regexp"
 	"time"
 
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -63,7 +63,7 @@ type clusterHeader struct {
 	// Unattended says that nothing advances the cluster's work, or is empty.
 	Unattended string
 	// Checkout is the local commit that has not reached the cluster, or nil.
-	Checkout *reconcile.CheckoutStatus
+	Checkout *status.CheckoutStatus
 }
 
 // message is the content of a page that only explains something.
@@ -102,7 +102,7 @@ func (p *page) Link(c statefile.Commit) commitLink {
 }
 
 // enter makes p a page of a cluster.
-func (p *page) enter(c *reconcile.ClusterStatus) {
+func (p *page) enter(c *status.ClusterStatus) {
 	p.Cluster = &clusterHeader{Name: c.Name, URL: ClusterURL(c.Name), Verdict: verdictBadge(c), Health: healthBadge(c), Sync: syncBadge(c), Confirmed: heartbeat(c, p.now)}
 	p.Cluster.Summary = c.Detail()
 	p.Cluster.Checkout = c.Checkout
@@ -151,7 +151,7 @@ func (s *Site) Explain(w http.ResponseWriter, r *http.Request, code int, title, 
 }
 
 // heartbeat returns when an agent or a run last confirmed the status, corrected for clock skew.
-func heartbeat(c *reconcile.ClusterStatus, now time.Time) instant {
+func heartbeat(c *status.ClusterStatus, now time.Time) instant {
 	if f := c.Freshness; f != nil && f.ConfirmedAt != "" {
 		return instantOf(now.Add(-time.Duration(f.AgeSeconds)*time.Second), now)
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/net/html"
 
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -130,7 +130,7 @@ func TestPages_SizeWithThousandMachines(t *testing.T) {
 		big.Revision.Refused.Findings = append(big.Revision.Refused.Findings, long)
 		big.Backups[0].Snapshots = append(big.Backups[0].Snapshots, big.Backups[0].Snapshots[1])
 	}
-	clusters := []reconcile.ClusterStatus{big}
+	clusters := []status.ClusterStatus{big}
 	for n := range 1000 {
 		clusters = append(clusters, failing(fmt.Sprint("c-", n)))
 	}
@@ -149,7 +149,7 @@ func TestPages_TextStaysText(t *testing.T) {
 	const hostile = `"'><script>alert(1)</script><img src=x onerror=alert(1)>{{.}}` + "\x1b[2J\u202e\x00" + secret
 	// Names and reasons stay valid in one cluster, so that every part of its pages is rendered.
 	keep := []string{"edge", "w-1", "cp-3", "hourly", "reboot-2", "node", "reboot", "Paused", "NotApproved", "controlplane"}
-	data := Data{Clusters: []reconcile.ClusterStatus{failing("edge"), failing("other")}, Problems: []string{"problem"}, Agent: &Agent{Commit: "c", Subject: "s", Author: "a"}}
+	data := Data{Clusters: []status.ClusterStatus{failing("edge"), failing("other")}, Problems: []string{"problem"}, Agent: &Agent{Commit: "c", Subject: "s", Author: "a"}}
 	cleanText(reflect.ValueOf(&data).Elem(), func(text string) string {
 		if slices.Contains(keep, text) || strings.HasPrefix(text, "etcd-2") || validDigest.MatchString(text) || !parseTime(text).IsZero() {
 			return text
@@ -197,10 +197,10 @@ func TestFormat(t *testing.T) {
 }
 
 func TestChart(t *testing.T) {
-	c := newChart([]reconcile.SnapshotStatus{{Time: ago(0), Size: 4 << 20}, {Time: ago(time.Hour), Size: 2 << 20}, {Time: ago(4 * time.Hour), Size: 1 << 20}})
+	c := newChart([]status.SnapshotStatus{{Time: ago(0), Size: 4 << 20}, {Time: ago(time.Hour), Size: 2 << 20}, {Time: ago(4 * time.Hour), Size: 1 << 20}})
 	require.Equal(t, "0.00,75.00 75.00,50.00 100.00,0.00", c.Line)
 	require.Equal(t, "4.0 MiB", c.Top)
-	require.Equal(t, "100.00,100.00", newChart([]reconcile.SnapshotStatus{{Time: ago(0)}}).Line)
+	require.Equal(t, "100.00,100.00", newChart([]status.SnapshotStatus{{Time: ago(0)}}).Line)
 }
 
 func TestCommits_LinkToTheForge(t *testing.T) {
@@ -218,8 +218,8 @@ func TestCommits_LinkToTheForge(t *testing.T) {
 func TestPages_UnappliedCommitWithoutAgent(t *testing.T) {
 	c := healthy("prod", 0)
 	c.Lease.Holder = ""
-	c.Freshness = &reconcile.Freshness{ConfirmedAt: ago(time.Hour), AgeSeconds: 3600, Once: true, Agentless: true, Observed: true}
-	c.Checkout = &reconcile.CheckoutStatus{Message: "HEAD (abc) is not applied to prod", Command: "ichor apply"}
+	c.Freshness = &status.Freshness{ConfirmedAt: ago(time.Hour), AgeSeconds: 3600, Once: true, Agentless: true, Observed: true}
+	c.Checkout = &status.CheckoutStatus{Message: "HEAD (abc) is not applied to prod", Command: "ichor apply"}
 	f := newFixture(c)
 	require.Regexp(t, "is not applied to prod.*Out of sync.*No agent", f.get(t, "/").text())
 	text := f.get(t, "/clusters/prod").text()

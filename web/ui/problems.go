@@ -9,14 +9,14 @@ import (
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/problem/remedy"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 )
 
 // problemsPerPage is how many problems a cluster's page shows. The API has all.
 const problemsPerPage = 20
 
 type problemRow struct {
-	reconcile.Problem
+	status.Problem
 	Tone  tone
 	Start instant
 	// Left is the time until its deadline, or zero.
@@ -26,7 +26,7 @@ type problemRow struct {
 }
 
 // hasOwnAlert reports whether the page has a more detailed alert for a problem.
-func hasOwnAlert(c *reconcile.ClusterStatus, p reconcile.Problem) bool {
+func hasOwnAlert(c *status.ClusterStatus, p status.Problem) bool {
 	switch p.Reason {
 	case "Unknown":
 		return c.Freshness != nil && c.Freshness.Stale
@@ -37,18 +37,18 @@ func hasOwnAlert(c *reconcile.ClusterStatus, p reconcile.Problem) bool {
 }
 
 // leadsWithHold reports whether the worst problem is that workloads fail. The health then says which.
-func leadsWithHold(c *reconcile.ClusterStatus) bool {
+func leadsWithHold(c *status.ClusterStatus) bool {
 	return len(c.Problems) > 0 && len(c.Problems[0].Workloads) > 0
 }
 
 // hasProblem reports whether a problem has a reason, and so already shows its remedies.
-func hasProblem(c *reconcile.ClusterStatus, name string) bool {
-	return slices.ContainsFunc(c.Problems, func(p reconcile.Problem) bool { return p.Reason == name })
+func hasProblem(c *status.ClusterStatus, name string) bool {
+	return slices.ContainsFunc(c.Problems, func(p status.Problem) bool { return p.Reason == name })
 }
 
 // machineRemedies returns what to do about a reason or condition of a machine. Those of its problem
 // come first, because only they name the commits to revert.
-func machineRemedies(c *reconcile.ClusterStatus, machine string, info reason.Info, message diag.Message) []remedy.Remedy {
+func machineRemedies(c *status.ClusterStatus, machine string, info reason.Info, message diag.Message) []remedy.Remedy {
 	for _, p := range c.Problems {
 		concerns := p.Subject.Name == machine || len(p.Workloads) > 0
 		if concerns && p.Reason == info.Name && ValidName(machine) {
@@ -66,7 +66,7 @@ func notAmong(shown, remedies []remedy.Remedy) []remedy.Remedy {
 }
 
 // problemRows returns the worst problems, and how many more there are.
-func problemRows(c *reconcile.ClusterStatus, now time.Time) (rows []problemRow, more int) {
+func problemRows(c *status.ClusterStatus, now time.Time) (rows []problemRow, more int) {
 	for _, p := range c.Roots() {
 		switch {
 		case hasOwnAlert(c, p):
@@ -77,7 +77,7 @@ func problemRows(c *reconcile.ClusterStatus, now time.Time) (rows []problemRow, 
 			if !ValidName(c.Name) || slices.ContainsFunc(p.Machines, func(name string) bool { return !ValidName(name) }) {
 				p.Remedies = nil
 			}
-			titles := xslices.Map(c.Consequences(p.ID), func(p reconcile.Problem) string { return p.Title })
+			titles := xslices.Map(c.Consequences(p.ID), func(p status.Problem) string { return p.Title })
 			rows = append(rows, problemRow{p, problemBadge(p).Tone, parseInstant(p.Since, now), p.TimeLeft(now), plural.Clauses(titles, listLimit)})
 		}
 	}
@@ -86,7 +86,7 @@ func problemRows(c *reconcile.ClusterStatus, now time.Time) (rows []problemRow, 
 
 // remediesFor returns what to do about the message of a machine or a backup. A name that Git could
 // not declare stays a placeholder.
-func remediesFor(c *reconcile.ClusterStatus, name string, info reason.Info, message diag.Message) []remedy.Remedy {
+func remediesFor(c *status.ClusterStatus, name string, info reason.Info, message diag.Message) []remedy.Remedy {
 	renderer := c.Renderer("")
 	renderer.Cluster = ""
 	if ValidName(c.Name) {
@@ -108,8 +108,8 @@ func onlyInspects(r remedy.Remedy) bool {
 }
 
 // unlessExplained returns why work has stopped, or a pointer to the problem that already says so.
-func unlessExplained(c *reconcile.ClusterStatus, stopped, machine string) string {
-	explains := func(p reconcile.Problem) bool { return p.Kind == "change" && slices.Contains(p.Machines, machine) }
+func unlessExplained(c *status.ClusterStatus, stopped, machine string) string {
+	explains := func(p status.Problem) bool { return p.Kind == "change" && slices.Contains(p.Machines, machine) }
 	if stopped != "" && slices.ContainsFunc(c.Problems, explains) {
 		return "see the problem of " + machine
 	}

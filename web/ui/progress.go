@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/internal/text/plural"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 )
 
 // progress is a restore, a rollout, an upgrade or a CA rotation. It has no bar if Total is 0.
@@ -20,7 +20,7 @@ type progress struct {
 	Unit        string
 }
 
-func progressOf(c *reconcile.ClusterStatus, now time.Time) (all []progress) {
+func progressOf(c *status.ClusterStatus, now time.Time) (all []progress) {
 	if op := activeRestore(c); op != nil {
 		all = append(all, restoreProgress(c, op))
 	}
@@ -40,7 +40,7 @@ func progressOf(c *reconcile.ClusterStatus, now time.Time) (all []progress) {
 	return all
 }
 
-func upgradeProgress(c *reconcile.ClusterStatus, now time.Time) progress {
+func upgradeProgress(c *status.ClusterStatus, now time.Time) progress {
 	u := c.Upgrade
 	p := progress{Title: cmp.Or(u.Stage, "Cluster") + " upgrade", Done: u.Done, Total: u.Done + u.Left, Unit: "machines",
 		Stopped: unlessExplained(c, u.Stopped, u.Machine), Waits: describeStep(c, u.Machine, now)}
@@ -59,7 +59,7 @@ func upgradeProgress(c *reconcile.ClusterStatus, now time.Time) progress {
 	return p
 }
 
-func rolloutProgress(c *reconcile.ClusterStatus, now time.Time) progress {
+func rolloutProgress(c *status.ClusterStatus, now time.Time) progress {
 	r := c.Rollout
 	if r.Stopped != "" {
 		return progress{Title: "Config rollout", Detail: "stopped at " + r.Machine, Stopped: unlessExplained(c, r.Stopped, r.Machine)}
@@ -76,7 +76,7 @@ func rolloutProgress(c *reconcile.ClusterStatus, now time.Time) progress {
 }
 
 // describeStep returns what happens on a machine and when that times out, or "".
-func describeStep(c *reconcile.ClusterStatus, machine string, now time.Time) string {
+func describeStep(c *status.ClusterStatus, machine string, now time.Time) string {
 	for _, m := range c.Machines {
 		if m.Name != machine || m.Work.Step == "" {
 			continue

@@ -9,14 +9,14 @@ import (
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/problem/remedy"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 )
 
 func TestPages_ShowRemedy(t *testing.T) {
 	rolledBack := healthy("prod", 1)
 	rolledBack.Ready, rolledBack.Reason = false, "StateRolledBack"
 	rolledBack.Backups[0].Ready, rolledBack.Backups[0].Reason = false, "DestinationUnusable"
-	setStatus(xslices.Find(rolledBack.Machines, func(m reconcile.MachineStatus) bool { return m.Name == "w-1" }), "NeedsApproval", "it was wiped")
+	setStatus(xslices.Find(rolledBack.Machines, func(m status.MachineStatus) bool { return m.Name == "w-1" }), "NeedsApproval", "it was wiped")
 	blocked := upgrading("staging")
 	blocked.Reason, blocked.Upgrade.Reason = "DrainFailed", "DrainFailed"
 	rolledBack.Assess()
@@ -36,7 +36,7 @@ func TestPages_ShowRemedy(t *testing.T) {
 }
 
 func TestRemedy_OmitsForgedNames(t *testing.T) {
-	remedies := remediesFor(&reconcile.ClusterStatus{Name: "a; reboot"}, "--all", reason.Status.Of("NeedsApproval"), diag.None)
+	remedies := remediesFor(&status.ClusterStatus{Name: "a; reboot"}, "--all", reason.Status.Of("NeedsApproval"), diag.None)
 	require.Contains(t, remedy.Sentence(remedies), "'ichor approve MACHINE --cluster CLUSTER --push'")
 }
 

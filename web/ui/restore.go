@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/internal/helper/xslices"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
@@ -15,13 +15,13 @@ var restoreSteps = []string{"preparing", "leaving", "configuring", "recovering",
 
 // activeRestore returns the restore that holds all other work, or nil. A paused one does so once it
 // has written its marker, and then has a manual recovery command.
-func activeRestore(c *reconcile.ClusterStatus) *reconcile.OperationStatus {
-	return xslices.Find(c.Operations, func(op reconcile.OperationStatus) bool {
+func activeRestore(c *status.ClusterStatus) *status.OperationStatus {
+	return xslices.Find(c.Operations, func(op status.OperationStatus) bool {
 		return op.Kind == string(schema.OperationEtcdRestore) && (op.Phase == string(statefile.OperationRunning) || paused(op) && op.WayOut != "")
 	})
 }
 
-func restoreProgress(c *reconcile.ClusterStatus, op *reconcile.OperationStatus) progress {
+func restoreProgress(c *status.ClusterStatus, op *status.OperationStatus) progress {
 	p := progress{
 		Title: "Restore", URL: OperationURL(c.Name, op.Name, op.Digest), Detail: stepName(cmp.Or(op.Step, restoreSteps[0])),
 		Total: len(restoreSteps), Unit: "steps",
@@ -36,7 +36,7 @@ func restoreProgress(c *reconcile.ClusterStatus, op *reconcile.OperationStatus) 
 }
 
 // duringRestore does not report machines as faulty because a running restore has stopped etcd.
-func duringRestore(c reconcile.ClusterStatus) reconcile.ClusterStatus {
+func duringRestore(c status.ClusterStatus) status.ClusterStatus {
 	if c.Reason != "Restoring" {
 		return c
 	}
@@ -53,7 +53,7 @@ func duringRestore(c reconcile.ClusterStatus) reconcile.ClusterStatus {
 }
 
 // downForRestore reports whether a restore explains a machine's status. It reboots only control planes.
-func downForRestore(m reconcile.MachineStatus) bool {
+func downForRestore(m status.MachineStatus) bool {
 	switch m.Reason {
 	case "NotReady", "EtcdUnhealthy":
 		return true

@@ -8,7 +8,7 @@ import (
 
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/secret/scrub"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -35,7 +35,7 @@ type Site struct {
 
 // Data is what the pages show. They do not modify it.
 type Data struct {
-	Clusters []reconcile.ClusterStatus
+	Clusters []status.ClusterStatus
 	// Problems explain why Clusters may be old or incomplete.
 	Problems []string
 	// Agent is set if an agent serves the site.
@@ -103,12 +103,12 @@ func SetHeaders(h http.Header) {
 }
 
 // inCluster adapts a function that fills in a page of one cluster.
-func (s *Site) inCluster(fill func(*page, *http.Request, *reconcile.ClusterStatus)) http.HandlerFunc {
+func (s *Site) inCluster(fill func(*page, *http.Request, *status.ClusterStatus)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		name := r.PathValue("cluster")
 		data := s.Read(r.Context(), name)
 		p := s.newPage(r, data)
-		if c := xslices.Find(data.Clusters, func(c reconcile.ClusterStatus) bool { return c.Name == name }); c != nil {
+		if c := xslices.Find(data.Clusters, func(c status.ClusterStatus) bool { return c.Name == name }); c != nil {
 			c = new(duringRestore(*c))
 			p.enter(c)
 			fill(p, r, c)

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/internal/text/duration"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/schema"
 )
 
@@ -50,7 +50,7 @@ var preparations = []string{"prepare", "gates", "held up"}
 
 // stepRows returns the steps that an operation has started. The last one has no duration while
 // nothing works on it.
-func stepRows(op reconcile.OperationStatus, interrupted bool, now time.Time) (rows []stepRow) {
+func stepRows(op status.OperationStatus, interrupted bool, now time.Time) (rows []stepRow) {
 	for n, step := range op.Steps {
 		at := parseTime(step.At)
 		row := stepRow{Name: stepName(step.Name), At: instantOf(at, now)}
@@ -80,7 +80,7 @@ func stepRows(op reconcile.OperationStatus, interrupted bool, now time.Time) (ro
 
 // pausedAt reports whether a pause ended a step that is not the last. The state records only the
 // start of each step, so this shows as a return to the preparations.
-func pausedAt(op reconcile.OperationStatus, step int) bool {
+func pausedAt(op status.OperationStatus, step int) bool {
 	if op.Pause == 0 || op.Kind != string(schema.OperationNode) {
 		return false
 	}

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/reconcile/engine/core"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/addressing"
 )
 
 // HeldBy returns a virtual IP that a machine holds, or "".
@@ -48,7 +48,7 @@ func vipsOf(seen core.Seen) (vips []string) {
 	if seen.Active == nil || seen.Active.Machine() == nil || !seen.Active.Machine().Type().IsControlPlane() {
 		return nil
 	}
-	for _, text := range talos.VirtualIPs(seen.Active) {
+	for _, text := range addressing.VirtualIPs(seen.Active) {
 		if vip, err := netip.ParseAddr(text); err == nil {
 			vips = append(vips, vip.String())
 		}

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 )
 
 const backupName = "hourly"
@@ -51,7 +51,7 @@ spec:
 		return err
 	}
 	began := time.Now()
-	var snapshot reconcile.SnapshotStatus
+	var snapshot status.SnapshotStatus
 	err := waitFor(ctx, changeLimit, "the first snapshot in the status", d.alive, func(ctx context.Context) error {
 		found, err := d.backupStatus(ctx)
 		switch {
@@ -70,21 +70,21 @@ spec:
 	return d.proveBackup(ctx, snapshot)
 }
 
-func (d *demo) backupStatus(ctx context.Context) (reconcile.BackupStatus, error) {
-	status, err := d.status(ctx)
+func (d *demo) backupStatus(ctx context.Context) (status.BackupStatus, error) {
+	current, err := d.status(ctx)
 	if err != nil {
-		return reconcile.BackupStatus{}, err
+		return status.BackupStatus{}, err
 	}
-	for _, b := range status.Backups {
+	for _, b := range current.Backups {
 		if b.Name == backupName {
 			return b, nil
 		}
 	}
-	return reconcile.BackupStatus{}, errors.New("the status has no backup yet")
+	return status.BackupStatus{}, errors.New("the status has no backup yet")
 }
 
 // proveBackup lists, verifies and drills with the bucket and the bundle alone.
-func (d *demo) proveBackup(ctx context.Context, snapshot reconcile.SnapshotStatus) error {
+func (d *demo) proveBackup(ctx context.Context, snapshot status.SnapshotStatus) error {
 	for _, command := range []string{"list", "verify", "drill"} {
 		out, err := d.ichor(ctx, "backup", command, "--fleet", d.path("fleet"), "--age-identity", d.path("age.key"))
 		if err != nil {

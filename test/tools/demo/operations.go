@@ -16,7 +16,7 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -155,13 +155,13 @@ func (d *demo) refuseForgery(ctx context.Context) error {
 	if completed {
 		return errors.New("a reboot signed by an unknown key was executed")
 	}
-	status, err := d.status(ctx)
+	current, err := d.status(ctx)
 	if err != nil {
 		return err
 	}
-	var refused *reconcile.OperationStatus
-	for i := range status.Operations {
-		if o := &status.Operations[i]; o.Target == d.nodes[0].Name && o.Phase == string(statefile.OperationRefused) {
+	var refused *status.OperationStatus
+	for i := range current.Operations {
+		if o := &current.Operations[i]; o.Target == d.nodes[0].Name && o.Phase == string(statefile.OperationRefused) {
 			refused = o
 		}
 	}

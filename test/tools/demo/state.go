@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 )
 
 // bucketAddress is where the demo's S3 server listens.
@@ -33,7 +33,7 @@ func dial(ctx context.Context, address string) error {
 }
 
 // status reads the cluster's status as a person would: with ichor status.
-func (d *demo) status(ctx context.Context) (reconcile.ClusterStatus, error) {
+func (d *demo) status(ctx context.Context) (status.ClusterStatus, error) {
 	args := append([]string{"status", "-o", "json", "--age-identity", d.path("age.key"), "--fleet", d.path("fleet")}, d.stateArguments()...)
 	data, err := exec.CommandContext(ctx, filepath.Join(d.opts.binaries, "ichor"), args...).Output()
 	var exit *exec.ExitError
@@ -41,21 +41,21 @@ func (d *demo) status(ctx context.Context) (reconcile.ClusterStatus, error) {
 		if exit != nil {
 			err = fmt.Errorf("ichor status: %w: %s", err, exit.Stderr)
 		}
-		return reconcile.ClusterStatus{}, err
+		return status.ClusterStatus{}, err
 	}
-	var status reconcile.Status
+	var current status.Status
 	if len(data) == 0 {
-		return reconcile.ClusterStatus{}, errors.New("the state contains no cluster yet")
+		return status.ClusterStatus{}, errors.New("the state contains no cluster yet")
 	}
-	if err := json.Unmarshal(data, &status); err != nil {
-		return reconcile.ClusterStatus{}, fmt.Errorf("ichor status: %w", err)
+	if err := json.Unmarshal(data, &current); err != nil {
+		return status.ClusterStatus{}, fmt.Errorf("ichor status: %w", err)
 	}
-	for _, c := range status.Clusters {
+	for _, c := range current.Clusters {
 		if c.Name == cluster {
 			return c, nil
 		}
 	}
-	return reconcile.ClusterStatus{}, errors.New("the state contains no cluster yet")
+	return status.ClusterStatus{}, errors.New("the state contains no cluster yet")
 }
 
 // awaitCommit waits for the outcome of the newest commit, as a pipeline would.

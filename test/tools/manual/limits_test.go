@@ -29,7 +29,7 @@ var limitConstants = map[string][]string{
 	"A file to seal; a keyring or list of signers; the factory's extension list; an S3 listing": {
 		"cmd/ichor/internal/author/rekey/rekey.go:MaxFileSize", "internal/git/signedcommit/keyring.go:maxKeyring", "operation/signers.go:maxSignersSize",
 		"cmd/ichor/internal/author/factory/extensions.go:maxList", "statefile/internal/s3http/answers.go:maxAnswer"},
-	"A decrypted input of `ichor import`; a Talos API message": {"internal/yaml/yamllimit/yamllimit.go:MaxSize", "talos/internal/connection/dial.go:maxReply"},
+	"A decrypted input of `ichor import`; a Talos API message": {"internal/yaml/yamllimit/yamllimit.go:MaxSize", "talos/connection/dial.go:maxReply"},
 	"A CA, TLS key, list of recipients, encrypted import, CI event or state object": {
 		"internal/file/boundedfile/boundedfile.go:MaxSize", "cmd/ichor/import.go:maxImportFile", "cmd/ichor/internal/checkout/change/ci.go:limit",
 		"statefile/store.go:MaxObject"},

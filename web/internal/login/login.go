@@ -25,9 +25,8 @@ import (
 
 // The paths that [Login.Register] serves.
 const (
-	PathLogin    = "/auth/login"
-	PathCallback = oidcconfig.CallbackPath
-	PathLogout   = "/auth/logout"
+	PathLogin  = "/auth/login"
+	PathLogout = "/auth/logout"
 )
 
 const (
@@ -105,7 +104,7 @@ func (l *Login) Redirect(w http.ResponseWriter, r *http.Request) {
 // Register adds the paths of the flow to a mux.
 func (l *Login) Register(mux *http.ServeMux) {
 	mux.HandleFunc(PathLogin, l.start)
-	mux.HandleFunc(PathCallback, l.finish)
+	mux.HandleFunc(oidcconfig.CallbackPath, l.finish)
 	mux.Handle(PathLogout, http.NewCrossOriginProtection().Handler(http.HandlerFunc(l.logout)))
 }
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/internal/helper/xslices"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/trial"
 	"ichor.maesh.dev/schema"
 )
@@ -70,7 +70,7 @@ func (w *warnings) workloads(was, is *schema.WorkloadsSpec) {
 	w.when(was.On() && !is.On(), "the workload check is off, so a change that breaks workloads continues to every machine, and so does a held commit")
 	ignored := onlyIn(is.Ignore, was.Ignore)
 	w.when(is.On() && len(ignored) > 0, "a change that breaks %s is not held, and a hold for that alone ends", strings.Join(ignored, ", "))
-	timing := reconcile.DefaultTiming()
+	timing := core.DefaultTiming()
 	before, after := trial.SettlingTime(was, timing), trial.SettlingTime(is, timing)
 	w.when(is.On() && after < before, "workloads are watched for only %s after the last change, so a later fault does not hold the commit", after)
 }

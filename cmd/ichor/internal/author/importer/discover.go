@@ -10,6 +10,7 @@ import (
 
 	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/addressing"
 )
 
 // discover adds the nodes at the given addresses and, unless only is set, the members that the
@@ -19,7 +20,7 @@ func (s *Source) discover(ctx context.Context, nodes Observer, seed string, give
 	if err := incomplete(first); err != nil {
 		return fmt.Errorf("%s: %w", seed, err)
 	}
-	members, shared := membersOf(first), talos.VirtualIPs(first.Active)
+	members, shared := membersOf(first), addressing.VirtualIPs(first.Active)
 	// Members come first, because a given address may be that of a load balancer.
 	var candidates [][]string
 	if !only {

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/gitsource"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/forecast"
 	"ichor.maesh.dev/reconcile/plan"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/validate"
@@ -102,7 +102,7 @@ func (h *commits) check(from, to int) validate.Stopped {
 	if _, done := h.stopped[key]; !done {
 		after := h.loaded[to]
 		findings := h.engine.Check(h.loaded[from].fleet, after.fleet, validate.WithProblems(after.problems))
-		h.stopped[key] = reconcile.StoppedBy(slices.Concat(validate.FromProblems(after.problems), findings))
+		h.stopped[key] = forecast.StoppedBy(slices.Concat(validate.FromProblems(after.problems), findings))
 	}
 	return h.stopped[key]
 }

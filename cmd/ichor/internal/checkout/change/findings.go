@@ -7,7 +7,9 @@ import (
 
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/forecast"
 	"ichor.maesh.dev/reconcile/plan"
+	"ichor.maesh.dev/reconcile/revisions"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/validate"
@@ -20,14 +22,14 @@ func PlanFindings(ctx context.Context, engine *validate.Engine, c *Change, bases
 	var running []validate.Option
 	removals := map[string]bool{}
 	for name, state := range states {
-		maps.Copy(removals, reconcile.RemovalOutcomes(state))
-		running = append(running, validate.WithRunning(name, reconcile.RunningVersions(state)))
+		maps.Copy(removals, revisions.RemovalOutcomes(state))
+		running = append(running, validate.WithRunning(name, revisions.RunningVersions(state)))
 	}
 	findings, err := judgeAsAgent(engine, c, bases, options, append(running, validate.WithRemovalOutcomes(removals)))
 	if err != nil {
 		return nil, err
 	}
-	stopped := reconcile.StoppedBy(findings)
+	stopped := forecast.StoppedBy(findings)
 	for name, state := range states {
 		if len(stopped.Of(name)) == 0 {
 			findings = append(findings, reuse.MembersOf(state).Check(name, c.Old, c.Proposal.Fleet)...)

@@ -7,6 +7,7 @@ import (
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/forecast"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/validate"
 )
@@ -72,7 +73,7 @@ func checkSteps(engine *validate.Engine, cluster string, accepted loadedCommit, 
 				return err
 			}
 		}
-		refusal = reconcile.StoppedBy(findings).Of(cluster)
+		refusal = forecast.StoppedBy(findings).Of(cluster)
 		if len(refusal) == 0 {
 			accepted = commit
 			refused = ""

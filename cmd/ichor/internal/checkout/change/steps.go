@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/gitsource"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/forecast"
 	"ichor.maesh.dev/reconcile/plan"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/validate"
@@ -44,7 +44,7 @@ func (c *Change) CheckRules(engine *validate.Engine, options []validate.Option) 
 		fleet, problems := earlier.Fleet, earlier.Problems
 		for cluster, from := range accepted {
 			step := slices.Concat(validate.FromProblems(problems), check(from, fleet, problems))
-			if len(reconcile.StoppedBy(step).Of(cluster)) == 0 {
+			if len(forecast.StoppedBy(step).Of(cluster)) == 0 {
 				accepted[cluster] = fleet
 			}
 		}
@@ -57,14 +57,14 @@ func (c *Change) CheckRules(engine *validate.Engine, options []validate.Option) 
 
 // replaceRefusals replaces the findings that stop a cluster with those of its last step.
 func replaceRefusals(findings []validate.Finding, cluster string, last []validate.Finding) []validate.Finding {
-	outdated := reconcile.StoppedBy(findings).Of(cluster)
+	outdated := forecast.StoppedBy(findings).Of(cluster)
 	var kept []validate.Finding
 	for _, f := range findings {
 		if f.Cluster != cluster || !slices.Contains(outdated, f) {
 			kept = append(kept, f)
 		}
 	}
-	for _, f := range reconcile.StoppedBy(last).Of(cluster) {
+	for _, f := range forecast.StoppedBy(last).Of(cluster) {
 		if f.Cluster == cluster {
 			kept = append(kept, f)
 		}

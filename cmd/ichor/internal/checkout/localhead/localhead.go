@@ -10,7 +10,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/access"
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/problem/remedy"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -50,12 +50,12 @@ func Read(options Options) *Head {
 }
 
 // Status returns what a status says about the checkout, or nil. h may be nil.
-func (h *Head) Status(c *reconcile.ClusterStatus) *reconcile.CheckoutStatus {
+func (h *Head) Status(c *status.ClusterStatus) *status.CheckoutStatus {
 	return cmp.Or(h.Compare(c), h.Behind(c))
 }
 
 // Compare returns nil unless HEAD is known not to have reached the cluster. h may be nil.
-func (h *Head) Compare(c *reconcile.ClusterStatus) *reconcile.CheckoutStatus {
+func (h *Head) Compare(c *status.ClusterStatus) *status.CheckoutStatus {
 	if h == nil {
 		return nil
 	}
@@ -100,7 +100,7 @@ func (h *Head) relationOfWatched(branch *statefile.Branch) relation {
 
 // Behind returns nil unless a remedy would revert a commit on top of a HEAD that lacks the cluster's
 // newest one. h may be nil.
-func (h *Head) Behind(c *reconcile.ClusterStatus) *reconcile.CheckoutStatus {
+func (h *Head) Behind(c *status.ClusterStatus) *status.CheckoutStatus {
 	if h == nil || c.Runner != remedy.Agent || !slices.ContainsFunc(c.Problems, revertsOnHead) {
 		return nil
 	}
@@ -113,12 +113,12 @@ func (h *Head) Behind(c *reconcile.ClusterStatus) *reconcile.CheckoutStatus {
 	return h.report("is behind the branch that the agent watches", h.options.Pull)
 }
 
-func revertsOnHead(p reconcile.Problem) bool {
+func revertsOnHead(p status.Problem) bool {
 	return slices.ContainsFunc(p.Remedies, func(r remedy.Remedy) bool { return r.Runs("git", "revert") && !r.Runs("git", "fetch") })
 }
 
 // compareWithBranch returns nil unless the branch that the agent watches is known to lack HEAD.
-func (h *Head) compareWithBranch(branch *statefile.Branch) *reconcile.CheckoutStatus {
+func (h *Head) compareWithBranch(branch *statefile.Branch) *status.CheckoutStatus {
 	if branch == nil || branch.Name == "" {
 		return nil
 	}
@@ -133,9 +133,9 @@ func (h *Head) compareWithBranch(branch *statefile.Branch) *reconcile.CheckoutSt
 	return status
 }
 
-func (h *Head) report(predicate, command string) *reconcile.CheckoutStatus {
+func (h *Head) report(predicate, command string) *status.CheckoutStatus {
 	r := h.revision
-	return &reconcile.CheckoutStatus{
+	return &status.CheckoutStatus{
 		Head:    statefile.Commit{Hash: r.Commit, Subject: r.Subject, Author: r.Author},
 		Message: fmt.Sprintf("HEAD (%.12s) %s", r.Commit, predicate),
 		Command: command,
@@ -143,7 +143,7 @@ func (h *Head) report(predicate, command string) *reconcile.CheckoutStatus {
 }
 
 // declares is false in the checkout of another fleet, even if that has a cluster of the same name.
-func (h *Head) declares(c *reconcile.ClusterStatus) bool {
+func (h *Head) declares(c *status.ClusterStatus) bool {
 	fleet, _ := h.checkout.FleetsAt(h.revision).Outline(c.Name)
 	if cluster := fleet.Cluster(c.Name); cluster != nil {
 		return cluster.Spec.ID == c.ID
@@ -153,7 +153,7 @@ func (h *Head) declares(c *reconcile.ClusterStatus) bool {
 }
 
 // deletes reports whether HEAD lacks a cluster, and has no broken file that may declare it.
-func (h *Head) deletes(c *reconcile.ClusterStatus) bool {
+func (h *Head) deletes(c *status.ClusterStatus) bool {
 	fleet, problems := h.checkout.FleetsAt(h.revision).Outline(c.Name)
 	return fleet.Cluster(c.Name) == nil && len(problems) == 0
 }

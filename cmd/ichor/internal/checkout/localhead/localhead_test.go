@@ -11,7 +11,7 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/access"
 	"ichor.maesh.dev/problem/remedy"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/test/support/fleettest"
 	"ichor.maesh.dev/test/support/tier"
@@ -36,7 +36,7 @@ func TestCompare(t *testing.T) {
 		return git("rev-parse", "HEAD")
 	}
 	push := func() { git("update-ref", "refs/remotes/origin/main", "HEAD") }
-	c := &reconcile.ClusterStatus{Name: "prod", ID: id, Freshness: &reconcile.Freshness{ByApply: true}, Branch: &statefile.Branch{Name: "main"}}
+	c := &status.ClusterStatus{Name: "prod", ID: id, Freshness: &status.Freshness{ByApply: true}, Branch: &statefile.Branch{Name: "main"}}
 	compare := func(attempted string) string {
 		c.Sync.Attempted.Hash = attempted
 		status := Read(options).Compare(c)
@@ -82,7 +82,7 @@ func TestCompare(t *testing.T) {
 	options.Pull = "git pull"
 	c.Runner = remedy.Agent
 	require.Nil(t, Read(options).Behind(c), "no remedy needs the commit")
-	c.Problems = []reconcile.Problem{{Remedies: []remedy.Remedy{remedy.Revert}}}
+	c.Problems = []status.Problem{{Remedies: []remedy.Remedy{remedy.Revert}}}
 	for _, attempted := range []string{later, unfetched} {
 		c.Sync.Attempted.Hash = attempted
 		require.Contains(t, Read(options).Behind(c).String(), "is behind the branch that the agent watches; run 'git pull'")

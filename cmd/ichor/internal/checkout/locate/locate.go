@@ -14,8 +14,8 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/localpath"
-	"ichor.maesh.dev/cmd/ichor/internal/checkout/userconfig"
 	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/schema/teamfile"
 )
 
 // Source says how a fleet was found.
@@ -156,7 +156,7 @@ func committedParts(checkout *gitsource.Checkout) (parts []string) {
 		if !isBelow || part == "clusters" {
 			part = "."
 		}
-		if path.Base(name) != userconfig.TeamFile && !slices.Contains(parts, part) {
+		if path.Base(name) != teamfile.Name && !slices.Contains(parts, part) {
 			parts = append(parts, part)
 		}
 	}

@@ -7,8 +7,8 @@ import (
 	"regexp"
 	"strings"
 
-	"ichor.maesh.dev/cmd/ichor/internal/checkout/userconfig"
 	"ichor.maesh.dev/internal/file/boundedfile"
+	"ichor.maesh.dev/schema/teamfile"
 )
 
 // MaxEntriesOutsideGit is far above the few thousand files of a fleet with 1,000 machines.
@@ -31,7 +31,7 @@ var (
 )
 
 func classify(tree fs.FS, name string) evidence {
-	if path.Base(name) == userconfig.TeamFile {
+	if path.Base(name) == teamfile.Name {
 		return otherFile
 	}
 	if extension := path.Ext(name); extension != ".yaml" && extension != ".yml" {
@@ -93,7 +93,7 @@ func (w walk) files(dir string) iter.Seq2[string, evidence] {
 			if w.limit > 0 && entries > w.limit {
 				return fs.SkipAll
 			}
-			hidden := name != dir && strings.HasPrefix(entry.Name(), ".") && entry.Name() != userconfig.TeamFile
+			hidden := name != dir && strings.HasPrefix(entry.Name(), ".") && entry.Name() != teamfile.Name
 			if entry.IsDir() && name != dir && (hidden || name == w.skip || w.isCheckout(name)) {
 				return fs.SkipDir
 			}

@@ -15,9 +15,6 @@ import (
 	"ichor.maesh.dev/schema/teamfile"
 )
 
-// TeamFile is the name of the file, at the root of a repository, that says where its shared state is.
-const TeamFile = teamfile.Name
-
 // Team is what a repository suggests as its users' settings. Anyone who can push can change it, and
 // the endpoint receives the user's credentials, so it is only ever shown for the user to save.
 type Team struct {
@@ -31,7 +28,7 @@ type Team struct {
 
 // ReadTeam reads the [TeamFile] of a checkout. It returns nil if there is none.
 func ReadTeam(checkout string) (*Team, error) {
-	f := &File{Path: filepath.Join(checkout, TeamFile), skipsUnknown: true}
+	f := &File{Path: filepath.Join(checkout, teamfile.Name), skipsUnknown: true}
 	info, err := os.Lstat(f.Path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil

@@ -8,7 +8,7 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/access"
 	"ichor.maesh.dev/gitsource"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -60,7 +60,7 @@ func (g *Goal) clustersIn(revision *gitsource.Revision) (names []string) {
 }
 
 // outcome returns the commit that counts for a cluster, and its outcome.
-func (g *Goal) outcome(c *reconcile.ClusterStatus) (string, statefile.CommitOutcome) {
+func (g *Goal) outcome(c *status.ClusterStatus) (string, statefile.CommitOutcome) {
 	if local := c.Checkout; local != nil && local.Unpushed && local.Head.Hash == g.commit {
 		return g.commit, statefile.CommitOutcome{Result: statefile.ResultPending, Message: local.String()}
 	}
@@ -85,7 +85,7 @@ func (g *Goal) outcome(c *reconcile.ClusterStatus) (string, statefile.CommitOutc
 
 // head returns the newest commit of the watched branch that the agent or the checkout knows of.
 // A push updates the checkout's view before the agent's.
-func (g *Goal) head(c *reconcile.ClusterStatus) string {
+func (g *Goal) head(c *status.ClusterStatus) string {
 	if c.Branch == nil || len(c.Branch.Commits) == 0 {
 		return c.Sync.Attempted.Hash
 	}

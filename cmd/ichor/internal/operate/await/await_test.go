@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/access"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/test/support/fleettest"
 	"ichor.maesh.dev/test/support/gittest"
@@ -18,23 +18,23 @@ import (
 )
 
 // readyAt returns the status of a Ready cluster that has applied the first of the commits.
-func readyAt(commits ...string) *reconcile.Status {
-	c := reconcile.ClusterStatus{Name: "prod", Ready: true, Reason: "Ready", Branch: &statefile.Branch{Name: "main"},
-		Revision: reconcile.RevisionStatus{Applied: commits[0], Observed: commits[0]}}
+func readyAt(commits ...string) *status.Status {
+	c := status.ClusterStatus{Name: "prod", Ready: true, Reason: "Ready", Branch: &statefile.Branch{Name: "main"},
+		Revision: status.RevisionStatus{Applied: commits[0], Observed: commits[0]}}
 	for _, hash := range commits {
 		c.Branch.Commits = append(c.Branch.Commits, statefile.Commit{Hash: hash})
 	}
 	c.Assess()
-	return &reconcile.Status{Clusters: []reconcile.ClusterStatus{c}}
+	return &status.Status{Clusters: []status.ClusterStatus{c}}
 }
 
 // refusing returns the status of a cluster that has refused the first commit and applied the last.
-func refusing(commits ...string) *reconcile.Status {
-	status := readyAt(commits...)
-	r := &status.Clusters[0].Revision
-	r.Applied, r.Refused = commits[len(commits)-1], &reconcile.RefusedRevision{Commit: commits[0], Findings: []string{"a typo"}}
-	status.Clusters[0].Assess()
-	return status
+func refusing(commits ...string) *status.Status {
+	current := readyAt(commits...)
+	r := &current.Clusters[0].Revision
+	r.Applied, r.Refused = commits[len(commits)-1], &status.RefusedRevision{Commit: commits[0], Findings: []string{"a typo"}}
+	current.Clusters[0].Assess()
+	return current
 }
 
 func TestCheck_Commit(t *testing.T) {
@@ -47,10 +47,10 @@ func TestCheck_Commit(t *testing.T) {
 		{Commit: statefile.Commit{Hash: "c"}, CommitOutcome: statefile.CommitOutcome{Result: statefile.ResultPending}, Files: "1"},
 	}
 	stale := readyAt("b", "a")
-	stale.Clusters[0].Freshness = &reconcile.Freshness{}
+	stale.Clusters[0].Freshness = &status.Freshness{}
 	stale.Clusters[0] = stale.Clusters[0].Expire(0)
 	for name, c := range map[string]struct {
-		status *reconcile.Status
+		status *status.Status
 		want   string
 	}{
 		"not seen":   {readyAt("a"), "pending: cluster prod: the agent has not applied it yet, and is at commit a"},
@@ -72,7 +72,7 @@ func TestCheck_Commit(t *testing.T) {
 var timeout = time.Date(2026, 12, 1, 0, 0, 0, 0, time.UTC)
 
 // check describes the progress on one line.
-func check(g *Goal, status *reconcile.Status) string {
+func check(g *Goal, status *status.Status) string {
 	p := g.Check(status, timeout)
 	text := string(p.Verdict)
 	if p.Final {
@@ -89,24 +89,24 @@ func check(g *Goal, status *reconcile.Status) string {
 
 func TestCheck_EndsAWaitThatCannotSucceed(t *testing.T) {
 	for name, c := range map[string]struct {
-		verdict reconcile.Verdict
+		verdict status.Verdict
 		commit  string
 		final   bool
 	}{
-		"work":                     {reconcile.Verdict{}, "b", false},
-		"a person":                 {reconcile.Verdict{NeedsPerson: true}, "b", true},
-		"a person, without commit": {reconcile.Verdict{NeedsPerson: true}, "", true},
-		"a person who has pushed":  {reconcile.Verdict{NeedsPerson: true}, "c", false},
-		"a short freeze":           {reconcile.Verdict{NotBefore: timeout.Add(-time.Minute)}, "b", false},
-		"a long freeze":            {reconcile.Verdict{NotBefore: timeout.Add(time.Minute)}, "b", true},
+		"work":                     {status.Verdict{}, "b", false},
+		"a person":                 {status.Verdict{NeedsPerson: true}, "b", true},
+		"a person, without commit": {status.Verdict{NeedsPerson: true}, "", true},
+		"a person who has pushed":  {status.Verdict{NeedsPerson: true}, "c", false},
+		"a short freeze":           {status.Verdict{NotBefore: timeout.Add(-time.Minute)}, "b", false},
+		"a long freeze":            {status.Verdict{NotBefore: timeout.Add(time.Minute)}, "b", true},
 	} {
-		status := readyAt("b", "a")
-		status.Clusters[0].Ready = false
-		status.Clusters[0].Sync.LastSuccessful = nil
-		status.Clusters[0].Verdict = c.verdict
-		status.Clusters[0].Verdict.Status = reconcile.VerdictPending
-		p := (&Goal{commit: c.commit}).Check(status, timeout)
-		require.Equal(t, reconcile.VerdictPending, p.Verdict, name)
+		current := readyAt("b", "a")
+		current.Clusters[0].Ready = false
+		current.Clusters[0].Sync.LastSuccessful = nil
+		current.Clusters[0].Verdict = c.verdict
+		current.Clusters[0].Verdict.Status = status.VerdictPending
+		p := (&Goal{commit: c.commit}).Check(current, timeout)
+		require.Equal(t, status.VerdictPending, p.Verdict, name)
 		require.Equal(t, c.final, p.Final, name)
 	}
 }

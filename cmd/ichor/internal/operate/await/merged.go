@@ -4,12 +4,12 @@ import (
 	"cmp"
 	"slices"
 
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
 )
 
 // onBranch returns the goal's commit, or the merge that has brought it to the branch. A cluster is never at a merged commit.
-func (g *Goal) onBranch(c *reconcile.ClusterStatus) string {
+func (g *Goal) onBranch(c *status.ClusterStatus) string {
 	if g.checkout == nil || c.Branch == nil || len(c.Branch.Commits) == 0 {
 		return g.commit
 	}
@@ -29,12 +29,12 @@ func (g *Goal) onBranch(c *reconcile.ClusterStatus) string {
 	return cmp.Or(g.merges[head], g.commit)
 }
 
-func (g *Goal) isRecorded(c *reconcile.ClusterStatus) bool {
+func (g *Goal) isRecorded(c *status.ClusterStatus) bool {
 	return slices.ContainsFunc(c.History, func(e statefile.HistoryEntry) bool { return e.Hash == g.commit || e.Tip == g.commit })
 }
 
 // predatesHistory reports whether the history may have dropped the goal's commit, which may have failed.
-func (g *Goal) predatesHistory(c *reconcile.ClusterStatus) bool {
+func (g *Goal) predatesHistory(c *status.ClusterStatus) bool {
 	if g.checkout == nil || g.commit == "" {
 		return false
 	}

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 )
 
 const (
@@ -22,7 +22,7 @@ type Pace struct {
 }
 
 // Next returns the pause after a read. status is nil if the read has failed.
-func (p *Pace) Next(status *reconcile.Status, now time.Time) time.Duration {
+func (p *Pace) Next(status *status.Status, now time.Time) time.Duration {
 	if status == nil {
 		return busyPause
 	}
@@ -38,10 +38,10 @@ func (p *Pace) Next(status *reconcile.Status, now time.Time) time.Duration {
 }
 
 // Content encodes what a status reports, without what changes on every heartbeat.
-func Content(status *reconcile.Status) string {
-	clusters := slices.Clone(status.Clusters)
+func Content(current *status.Status) string {
+	clusters := slices.Clone(current.Clusters)
 	for n, c := range clusters {
-		clusters[n].Freshness = &reconcile.Freshness{Problem: c.Freshness.Problem, Observed: c.Freshness.Observed}
+		clusters[n].Freshness = &status.Freshness{Problem: c.Freshness.Problem, Observed: c.Freshness.Observed}
 	}
 	text, _ := json.Marshal(clusters) // A status always encodes.
 	return string(text)

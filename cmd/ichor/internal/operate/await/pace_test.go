@@ -6,14 +6,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 )
 
 func TestPace_SlowsDownOnlyWhileNothingHappens(t *testing.T) {
 	var pace Pace
 	start := time.Now()
 	next := func(seconds int, reason string) time.Duration {
-		status := &reconcile.Status{Clusters: []reconcile.ClusterStatus{{Reason: reason, Freshness: &reconcile.Freshness{Running: seconds%2 == 0}}}}
+		status := &status.Status{Clusters: []status.ClusterStatus{{Reason: reason, Freshness: &status.Freshness{Running: seconds%2 == 0}}}}
 		return pace.Next(status, start.Add(time.Duration(seconds)*time.Second))
 	}
 	require.Equal(t, time.Second, next(0, "Rebooting"))

@@ -6,38 +6,38 @@ import (
 	"slices"
 	"time"
 
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
 )
 
 // Progress is how far a fleet is from a goal.
 type Progress struct {
 	// Verdict is ok once the goal is reached. Otherwise Message says what has failed, or what is left.
-	Verdict reconcile.VerdictStatus
+	Verdict status.VerdictStatus
 	Message string
 	// Final is set if more waiting cannot reach the goal.
 	Final bool
 	// Failed is set if the commit has failed.
 	Failed bool
 	// Cluster is nil unless its own verdict or its newest commit explains the result.
-	Cluster *reconcile.ClusterStatus
+	Cluster *status.ClusterStatus
 	Notes   []string
 }
 
 // Reached reports whether the goal is reached.
-func (p Progress) Reached() bool { return p.Verdict == reconcile.VerdictOK }
+func (p Progress) Reached() bool { return p.Verdict == status.VerdictOK }
 
 // Check returns the progress of the cluster that decides the result. givesUp is when the wait ends at the latest.
-func (g *Goal) Check(status *reconcile.Status, givesUp time.Time) Progress {
-	all := []Progress{{Verdict: reconcile.VerdictOK}}
+func (g *Goal) Check(current *status.Status, givesUp time.Time) Progress {
+	all := []Progress{{Verdict: status.VerdictOK}}
 	for _, name := range g.clusters {
-		if !slices.ContainsFunc(status.Clusters, func(c reconcile.ClusterStatus) bool { return c.Name == name }) {
+		if !slices.ContainsFunc(current.Clusters, func(c status.ClusterStatus) bool { return c.Name == name }) {
 			message := fmt.Sprintf("cluster %s: it has no state yet; if it uses another state, name the clusters to wait for", name)
-			all = append(all, Progress{Verdict: reconcile.VerdictPending, Message: message})
+			all = append(all, Progress{Verdict: status.VerdictPending, Message: message})
 		}
 	}
-	for n := range status.Clusters {
-		all = append(all, g.checkCluster(&status.Clusters[n], givesUp))
+	for n := range current.Clusters {
+		all = append(all, g.checkCluster(&current.Clusters[n], givesUp))
 	}
 	result := slices.MaxFunc(all, func(a, b Progress) int { return cmp.Compare(a.weight(), b.weight()) })
 	result.Notes = nil
@@ -55,30 +55,30 @@ func (p Progress) weight() int {
 		return 4
 	case p.Final:
 		return 3
-	case p.Verdict == reconcile.VerdictFault:
+	case p.Verdict == status.VerdictFault:
 		return 2
-	case p.Verdict == reconcile.VerdictPending:
+	case p.Verdict == status.VerdictPending:
 		return 1
 	}
 	return 0
 }
 
 // Reached reports whether nothing is left to wait for in a cluster.
-func (g *Goal) Reached(c *reconcile.ClusterStatus) bool {
+func (g *Goal) Reached(c *status.ClusterStatus) bool {
 	return g.checkCluster(c, time.Time{}).Reached()
 }
 
-func (g *Goal) checkCluster(c *reconcile.ClusterStatus, givesUp time.Time) Progress {
-	if c.Reason == "NoCluster" && c.Verdict.Status != reconcile.VerdictFault && !slices.Contains(g.clusters, c.Name) {
-		return Progress{Verdict: reconcile.VerdictOK}
+func (g *Goal) checkCluster(c *status.ClusterStatus, givesUp time.Time) Progress {
+	if c.Reason == "NoCluster" && c.Verdict.Status != status.VerdictFault && !slices.Contains(g.clusters, c.Name) {
+		return Progress{Verdict: status.VerdictOK}
 	}
 	if g.predatesHistory(c) {
-		return Progress{Verdict: reconcile.VerdictFault, Final: true, Message: fmt.Sprintf(
+		return Progress{Verdict: status.VerdictFault, Final: true, Message: fmt.Sprintf(
 			"the outcome of commit %.12s is unknown, because it is older than the history of cluster %s; ask about a newer commit", g.commit, c.Name)}
 	}
 	commit, outcome := g.outcome(c)
 	if outcome.WasPassedOver() {
-		return Progress{Verdict: reconcile.VerdictFault, Final: true, Message: fmt.Sprintf(
+		return Progress{Verdict: status.VerdictFault, Final: true, Message: fmt.Sprintf(
 			"commit %.12s has no outcome of its own, because cluster %s passed over it to catch up; ask about commit %.12s", commit, c.Name, c.Revision.Applied)}
 	}
 	p := Progress{Verdict: c.Verdict.Status, Message: fmt.Sprintf("cluster %s: %s", c.Name, c.Verdict.Message)}
@@ -98,11 +98,11 @@ func (g *Goal) checkCluster(c *reconcile.ClusterStatus, givesUp time.Time) Progr
 		if outcome.Message != "" && outcome.Reason == "" {
 			p.Notes = append(p.Notes, fmt.Sprintf("cluster %s: %s", c.Name, outcome.Message))
 		}
-		if g.commit != "" && p.Verdict == reconcile.VerdictPending && !c.AwaitsSnapshot() {
-			p.Verdict = reconcile.VerdictOK // That work belongs to another commit, or to an operation.
+		if g.commit != "" && p.Verdict == status.VerdictPending && !c.AwaitsSnapshot() {
+			p.Verdict = status.VerdictOK // That work belongs to another commit, or to an operation.
 		}
 	default:
-		p.Verdict = p.Verdict.Worse(reconcile.VerdictPending)
+		p.Verdict = p.Verdict.Worse(status.VerdictPending)
 		if !c.HasReached(commit) { // The verdict predates the commit, which may be the remedy.
 			p.Message = fmt.Sprintf("cluster %s: %s", c.Name, outcome.Message)
 			return p
@@ -115,8 +115,8 @@ func (g *Goal) checkCluster(c *reconcile.ClusterStatus, givesUp time.Time) Progr
 	return p
 }
 
-func (p Progress) failed(c *reconcile.ClusterStatus, commit string, outcome statefile.CommitOutcome) Progress {
-	p.Verdict = reconcile.VerdictFault
+func (p Progress) failed(c *status.ClusterStatus, commit string, outcome statefile.CommitOutcome) Progress {
+	p.Verdict = status.VerdictFault
 	p.Message = fmt.Sprintf("commit %.12s failed on cluster %s: %s: %s", commit, c.Name, outcome.Reason, outcome.Message)
 	p.Final = true
 	p.Failed = true
@@ -127,16 +127,16 @@ func (p Progress) failed(c *reconcile.ClusterStatus, commit string, outcome stat
 }
 
 // Lacks reports whether a cluster has yet to begin with the goal's commit.
-func (g *Goal) Lacks(c *reconcile.ClusterStatus) bool {
+func (g *Goal) Lacks(c *status.ClusterStatus) bool {
 	commit, _ := g.outcome(c)
 	return !c.HasReached(commit)
 }
 
 // AwaitsOnlyHealth reports whether a cluster has had the goal's commit, and only has to become Ready again.
-func (g *Goal) AwaitsOnlyHealth(c *reconcile.ClusterStatus) bool {
+func (g *Goal) AwaitsOnlyHealth(c *status.ClusterStatus) bool {
 	commit, _ := g.outcome(c)
 	last := c.Sync.LastSuccessful
-	operates := slices.ContainsFunc(c.Operations, func(op reconcile.OperationStatus) bool { return op.Phase == string(statefile.OperationRunning) })
+	operates := slices.ContainsFunc(c.Operations, func(op status.OperationStatus) bool { return op.Phase == string(statefile.OperationRunning) })
 	delivered := last != nil && last.Hash == commit
 	if c.Observing { // No commit succeeds in observe mode.
 		delivered = c.Revision.Applied == commit
@@ -148,8 +148,8 @@ func (g *Goal) AwaitsOnlyHealth(c *reconcile.ClusterStatus) bool {
 }
 
 // HasWork reports whether the goal's commit has yet to get an outcome in any cluster.
-func (g *Goal) HasWork(status *reconcile.Status) bool {
-	return len(status.Clusters) < len(g.clusters) || slices.ContainsFunc(status.Clusters, func(c reconcile.ClusterStatus) bool {
+func (g *Goal) HasWork(current *status.Status) bool {
+	return len(current.Clusters) < len(g.clusters) || slices.ContainsFunc(current.Clusters, func(c status.ClusterStatus) bool {
 		_, outcome := g.outcome(&c)
 		return outcome.Result == statefile.ResultPending || c.AwaitsSnapshot()
 	})

@@ -5,11 +5,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 )
 
 func TestCheck_RetiredClusterCountsOnlyIfItRefusesTheHead(t *testing.T) {
-	retire := func(status *reconcile.Status) *reconcile.Status {
+	retire := func(status *status.Status) *status.Status {
 		c := &status.Clusters[0]
 		c.Ready = false
 		c.Reason = "NoCluster"

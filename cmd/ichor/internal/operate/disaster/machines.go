@@ -15,8 +15,8 @@ import (
 	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/problem/remedy"
-	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/compare"
+	"ichor.maesh.dev/reconcile/engine/converge"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/recovery/restorecheck"
 	"ichor.maesh.dev/schema"
@@ -164,7 +164,7 @@ func (r *Recovery) firstConfigs(cluster *schema.TalosCluster, comparer *compare.
 			return recovery.Config{}, fmt.Sprintf("cannot render a config for %s: it is in maintenance mode and not "+
 				"in the fleet checkout", name)
 		}
-		if why := reconcile.Untrusted(m, seen, r.Trusted); why != "" {
+		if why := converge.Untrusted(m, seen, r.Trusted).Text(remedy.Renderer{Cluster: m.Spec.ClusterRef.Name}); why != "" {
 			return recovery.Config{}, why
 		}
 		view := comparer.View(m, seen)

@@ -10,6 +10,7 @@ import (
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/recovery/restorecheck"
 	"ichor.maesh.dev/talos"
@@ -69,7 +70,7 @@ func (r *Recovery) stageOfSurvivors(ctx context.Context, nodes reconcile.Observe
 		for _, m := range machines {
 			targets = append(targets, talos.Target{Name: m.Name, Endpoint: m.Endpoint})
 		}
-		return bundles.ShownStage(rotation, reconcile.Observe(ctx, nodes, targets, reconcile.DefaultTiming()))
+		return bundles.ShownStage(rotation, reconcile.Observe(ctx, nodes, targets, core.DefaultTiming()))
 	}
 	if stage, shown := shownBy(slices.Concat(r.machines, r.others())); shown {
 		return stage, "the control planes that still run"

@@ -6,16 +6,16 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/problem/remedy"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
 
 func TestFailedAdoptionOffersNoRevert(t *testing.T) {
-	c := reconcile.ClusterStatus{Name: "prod", Runner: remedy.NoAgent, Operations: []reconcile.OperationStatus{{Kind: string(schema.OperationAdoptCluster)}}}
+	c := status.ClusterStatus{Name: "prod", Runner: remedy.NoAgent, Operations: []status.OperationStatus{{Kind: string(schema.OperationAdoptCluster)}}}
 	remedies := c.Renderer("").Complete([]remedy.Remedy{remedy.Revert, remedy.Correct})
 	c.Sync.Reason = "RolloutStopped"
-	c.Problems = []reconcile.Problem{{Reason: c.Sync.Reason, Remedies: remedies}}
+	c.Problems = []status.Problem{{Reason: c.Sync.Reason, Remedies: remedies}}
 	require.Equal(t, remedies[1:], FailedCommit(c).Problem.Remedies)
 
 	c.Sync.LastSuccessful = &statefile.Commit{}
@@ -24,7 +24,7 @@ func TestFailedAdoptionOffersNoRevert(t *testing.T) {
 
 func TestFailedCommit_ShowsTheConsoleStepOfItsMachine(t *testing.T) {
 	console := remedy.Do("check the console of w-1")
-	c := reconcile.ClusterStatus{Problems: []reconcile.Problem{
+	c := status.ClusterStatus{Problems: []status.Problem{
 		{Reason: "UpgradeStopped", Machines: []string{"w-1"}, Remedies: []remedy.Remedy{remedy.Correct}},
 		{Reason: "Unreachable", Remedies: []remedy.Remedy{console, remedy.Do("remove it")}},
 		{Reason: "Unreachable", Remedies: []remedy.Remedy{remedy.Do("check the power of w-2")}},

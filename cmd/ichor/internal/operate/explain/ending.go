@@ -9,6 +9,7 @@ import (
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -18,8 +19,8 @@ const shownLogLines = 8
 // Stop is why the work on one cluster failed, or waits.
 type Stop struct {
 	Headline string
-	Cluster  reconcile.ClusterStatus
-	Problem  reconcile.Problem
+	Cluster  status.ClusterStatus
+	Problem  status.Problem
 	Logs     []reconcile.ComponentLog
 }
 
@@ -50,7 +51,7 @@ func (p Printer) Ending(e *Ending) {
 		body := p
 		body.Indent += "  "
 		body.Cause(&s.Cluster, s.Problem)
-		body.titles("other problems", xslices.Filter(s.Cluster.Roots(), func(other reconcile.Problem) bool { return other.ID != s.Problem.ID }))
+		body.titles("other problems", xslices.Filter(s.Cluster.Roots(), func(other status.Problem) bool { return other.ID != s.Problem.ID }))
 		if works := stillWorks(s.Cluster); works != "" {
 			body.text("still works: %s", works)
 		}
@@ -76,14 +77,14 @@ func (p Printer) log(s Stop) {
 }
 
 // stillWorks names only what was observed to be healthy.
-func stillWorks(c reconcile.ClusterStatus) string {
-	machines := xslices.Filter(c.Machines, func(m reconcile.MachineStatus) bool { return (m.Managed || m.Healthy) && !m.Removed })
-	healthy := xslices.Filter(machines, func(m reconcile.MachineStatus) bool { return m.Healthy })
+func stillWorks(c status.ClusterStatus) string {
+	machines := xslices.Filter(c.Machines, func(m status.MachineStatus) bool { return (m.Managed || m.Healthy) && !m.Removed })
+	healthy := xslices.Filter(machines, func(m status.MachineStatus) bool { return m.Healthy })
 	var works []string
 	if len(healthy) > 0 {
 		works = append(works, fmt.Sprintf("%d of %s", len(healthy), plural.Count(len(machines), "machine")))
 	}
-	etcdFails := slices.ContainsFunc(c.Problems, func(p reconcile.Problem) bool { return p.Kind == "etcd" })
+	etcdFails := slices.ContainsFunc(c.Problems, func(p status.Problem) bool { return p.Kind == "etcd" })
 	if c.Etcd != nil && !etcdFails {
 		members := xslices.Filter(c.Etcd.Members, func(m statefile.EtcdMemberSummary) bool { return m.Healthy })
 		works = append(works, fmt.Sprintf("%d of %s", len(members), plural.Count(len(c.Etcd.Members), "etcd member")))

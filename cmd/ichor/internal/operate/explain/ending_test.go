@@ -9,17 +9,18 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/screen"
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 )
 
 func TestEnding(t *testing.T) {
-	root := reconcile.Problem{
+	root := status.Problem{
 		ID: "upgrade", Title: "the upgrade failed", Cause: "w-1 is not Ready after its upgrade to the new version", Machines: []string{"w-1"},
 		Remedies: []remedy.Remedy{remedy.Run("ichor node upgrade w-1 --allow-downgrade --cluster prod"), remedy.Do("repair it")},
 	}
-	stop := OfProblem(reconcile.ClusterStatus{
+	stop := OfProblem(status.ClusterStatus{
 		Name:     "prod",
-		Machines: []reconcile.MachineStatus{{Managed: true, Healthy: true}, {Managed: true}},
-		Problems: []reconcile.Problem{root, {ID: "w-1", Title: "w-1 is down", Cause: root.Cause, FollowsFrom: root.ID}},
+		Machines: []status.MachineStatus{{Managed: true, Healthy: true}, {Managed: true}},
+		Problems: []status.Problem{root, {ID: "w-1", Title: "w-1 is down", Cause: root.Cause, FollowsFrom: root.ID}},
 	}, root)
 	stop.Logs = []reconcile.ComponentLog{
 		{Machine: "cp-1", Component: "etcd", Lines: []string{"unrelated"}},

@@ -13,7 +13,7 @@ import (
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/problem/remedy"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 )
 
 // Printer writes indented lines without control characters.
@@ -42,7 +42,7 @@ func (p Printer) verbatim(line string) {
 }
 
 // Cause prints why a problem exists, and names the problems that follow from it.
-func (p Printer) Cause(c *reconcile.ClusterStatus, problem reconcile.Problem) {
+func (p Printer) Cause(c *status.ClusterStatus, problem status.Problem) {
 	causes := []string{problem.Cause}
 	if refused := c.Revision.Refused; refused != nil && problem.Reason == "RevisionRefused" {
 		p.text("the cluster stays on %.12s", cmp.Or(c.Revision.Applied, "(none)"))
@@ -71,13 +71,13 @@ func (p Printer) Cause(c *reconcile.ClusterStatus, problem reconcile.Problem) {
 	}
 }
 
-func (p Printer) titles(label string, problems []reconcile.Problem) {
+func (p Printer) titles(label string, problems []status.Problem) {
 	if len(problems) > 0 {
-		p.text("%s: %s", label, plural.Clauses(xslices.Map(problems, func(p reconcile.Problem) string { return p.Title }), mostTitles))
+		p.text("%s: %s", label, plural.Clauses(xslices.Map(problems, func(p status.Problem) string { return p.Title }), mostTitles))
 	}
 }
 
-func (p Printer) details(problem reconcile.Problem) {
+func (p Printer) details(problem status.Problem) {
 	for _, w := range problem.Workloads {
 		for _, pod := range w.Pods {
 			p.text("pod %s on %s: %s", pod.Name, cmp.Or(pod.Machine, "no machine"), cmp.Or(pod.Cause, "not ready"))

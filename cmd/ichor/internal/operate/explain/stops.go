@@ -9,12 +9,13 @@ import (
 	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
 
 // OfVerdict returns the stop of a cluster whose verdict is not ok.
-func OfVerdict(c reconcile.ClusterStatus) Stop {
+func OfVerdict(c status.ClusterStatus) Stop {
 	if c.Sync.Result == statefile.ResultFailure {
 		return FailedCommit(c)
 	}
@@ -40,12 +41,12 @@ func OfVerdict(c reconcile.ClusterStatus) Stop {
 	}
 	return Stop{
 		Cluster: c, Headline: fmt.Sprintf("%s waits (%s)", c.Name, c.Verdict.Reason),
-		Problem: reconcile.Problem{Cause: c.Verdict.Message, Remedies: thenApply(c, c.Renderer("").Complete(remedies))},
+		Problem: status.Problem{Cause: c.Verdict.Message, Remedies: thenApply(c, c.Renderer("").Complete(remedies))},
 	}
 }
 
 // waitExplains reports whether a commit's wait names a machine's fault, or the step that repairs it.
-func waitExplains(wait string, fault reconcile.Problem) bool {
+func waitExplains(wait string, fault status.Problem) bool {
 	if wait == "" || fault.Kind == "agent" {
 		return false
 	}
@@ -53,15 +54,15 @@ func waitExplains(wait string, fault reconcile.Problem) bool {
 }
 
 // FailedCommit returns the stop of a cluster whose newest commit has failed.
-func FailedCommit(c reconcile.ClusterStatus) Stop {
+func FailedCommit(c status.ClusterStatus) Stop {
 	stop := Stop{Cluster: c, Headline: fmt.Sprintf("commit %.12s failed on cluster %s: %s", c.Sync.Attempted.Hash, c.Name, c.Sync.Reason)}
 	if held := c.Sync.Held; held != nil && held.Hash != c.Sync.Attempted.Hash && c.Sync.Reason == "WorkloadsRegressed" {
 		stop.Headline = fmt.Sprintf("commit %.12s is held on cluster %s, so commit %.12s failed too: %s", held.Hash, c.Name, c.Sync.Attempted.Hash, c.Sync.Reason)
 	} else if failed := c.Sync.Failed; failed != nil {
 		stop.Headline = fmt.Sprintf("commit %.12s failed on cluster %s: %s", failed.Hash, c.Name, c.Sync.Reason)
 	}
-	stop.Problem = reconcile.Problem{Cause: c.Sync.Message}
-	if p := xslices.Find(c.Problems, func(p reconcile.Problem) bool { return p.Reason == c.Sync.Reason }); p != nil {
+	stop.Problem = status.Problem{Cause: c.Sync.Message}
+	if p := xslices.Find(c.Problems, func(p status.Problem) bool { return p.Reason == c.Sync.Reason }); p != nil {
 		stop.Problem = *p
 	}
 	if failedSinceAdoption(c) && len(stop.Problem.Remedies) > 1 {
@@ -75,7 +76,7 @@ func FailedCommit(c reconcile.ClusterStatus) Stop {
 
 // reachRemedies returns the likeliest remedy for each of the machines that is unreachable, such as
 // a step at its console. An ending shows only the titles of other problems, and no commit reaches such a machine.
-func reachRemedies(c reconcile.ClusterStatus, machines []string) (remedies []remedy.Remedy) {
+func reachRemedies(c status.ClusterStatus, machines []string) (remedies []remedy.Remedy) {
 	for _, p := range c.Problems {
 		if p.Reason == "Unreachable" && len(p.Remedies) > 0 && slices.Contains(machines, p.Subject.Name) {
 			remedies = append(remedies, p.Remedies[0])
@@ -86,8 +87,8 @@ func reachRemedies(c reconcile.ClusterStatus, machines []string) (remedies []rem
 
 // failedSinceAdoption reports whether an adopted cluster has no successful commit to return to.
 // Its newest commit may add only the adoption, so reverting that would change no setting.
-func failedSinceAdoption(c reconcile.ClusterStatus) bool {
-	adoption := xslices.Find(c.Operations, func(op reconcile.OperationStatus) bool {
+func failedSinceAdoption(c status.ClusterStatus) bool {
+	adoption := xslices.Find(c.Operations, func(op status.OperationStatus) bool {
 		return schema.OperationKind(op.Kind).IsAdoption()
 	})
 	hasSuspects := c.Suspects != nil && len(c.Suspects.Commits) > 0
@@ -95,9 +96,9 @@ func failedSinceAdoption(c reconcile.ClusterStatus) bool {
 }
 
 // pendingCommit returns the stop of a cluster whose newest commit waits.
-func pendingCommit(c reconcile.ClusterStatus) Stop {
+func pendingCommit(c status.ClusterStatus) Stop {
 	stop := Stop{Cluster: c, Headline: fmt.Sprintf("%s waits (%s)", c.Name, c.Sync.WaitingFor)}
-	stop.Problem = reconcile.Problem{Cause: c.Sync.Message}
+	stop.Problem = status.Problem{Cause: c.Sync.Message}
 	if c.WaitsOn != nil {
 		stop.Problem = *c.WaitsOn
 	}
@@ -107,28 +108,28 @@ func pendingCommit(c reconcile.ClusterStatus) Stop {
 
 // Blocked returns the stop of a run that could not reconcile a cluster.
 func Blocked(report reconcile.ClusterReport) Stop {
-	c := reconcile.ClusterStatus{Name: report.Name, Runner: remedy.NoAgent}
+	c := status.ClusterStatus{Name: report.Name, Runner: remedy.NoAgent}
 	remedies := c.Renderer("").Complete(reason.Status.Of(report.Ready.Reason).Remedies)
 	return Stop{
 		Headline: report.Name + ": " + report.Ready.Reason,
-		Problem:  reconcile.Problem{Cause: report.Ready.Diagnose().Cause(), Remedies: thenApply(c, remedies)},
+		Problem:  status.Problem{Cause: report.Ready.Diagnose().Cause(), Remedies: thenApply(c, remedies)},
 	}
 }
 
 // OfProblem returns the stop for one of a cluster's problems.
-func OfProblem(c reconcile.ClusterStatus, p reconcile.Problem) Stop {
+func OfProblem(c status.ClusterStatus, p status.Problem) Stop {
 	return Stop{Cluster: c, Headline: c.Name + ": " + p.Title, Problem: p}
 }
 
 // Operation returns the stop of an operation that has not succeeded.
-func Operation(c reconcile.ClusterStatus, op reconcile.OperationStatus) Stop {
+func Operation(c status.ClusterStatus, op status.OperationStatus) Stop {
 	for _, p := range c.Problems {
 		if p.Kind == "operation" && p.Subject.Name == op.Name {
 			return OfProblem(c, p)
 		}
 	}
 	message := op.Diagnose()
-	p := reconcile.Problem{Title: fmt.Sprintf("operation %s is %s", op.Name, strings.ToLower(op.Phase)), Cause: message.Cause()}
+	p := status.Problem{Title: fmt.Sprintf("operation %s is %s", op.Name, strings.ToLower(op.Phase)), Cause: message.Cause()}
 	switch statefile.OperationPhase(op.Phase) {
 	case statefile.OperationRefused:
 		p.Remedies = c.Renderer("").Complete(reason.Refusal.Of(op.FailureReason).Remedies)
@@ -144,7 +145,7 @@ func Operation(c reconcile.ClusterStatus, op reconcile.OperationStatus) Stop {
 }
 
 // thenApply continues the work after each remedy that does not, because without an agent nothing else would.
-func thenApply(c reconcile.ClusterStatus, remedies []remedy.Remedy) []remedy.Remedy {
+func thenApply(c status.ClusterStatus, remedies []remedy.Remedy) []remedy.Remedy {
 	if c.Runner != remedy.NoAgent {
 		return remedies
 	}

@@ -13,8 +13,8 @@ import (
 	"k8s.io/utils/clock"
 
 	"ichor.maesh.dev/internal/secret/scrub"
-	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/plan"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/test/support/fleettest"
 )
@@ -32,8 +32,8 @@ func (h *rebootingHost) OpenState(context.Context, *scrub.Scrubber) (statefile.S
 	return statefile.OpenFolder(h.state, statefile.FolderOptions{})
 }
 
-func (*rebootingHost) Status(context.Context, string) (reconcile.ClusterStatus, error) {
-	return reconcile.ClusterStatus{}, statefile.ErrNotFound
+func (*rebootingHost) Status(context.Context, string) (status.ClusterStatus, error) {
+	return status.ClusterStatus{}, statefile.ErrNotFound
 }
 
 func (h *rebootingHost) Plan(ctx context.Context, _ PlanRequest) (*plan.Report, error) {

@@ -8,7 +8,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/operate/submit"
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/internal/text/printable"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/forecast"
 	"ichor.maesh.dev/reconcile/plan"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -28,7 +28,7 @@ func (e *operationsFirstError) Error() string {
 // awaitedRemovals returns the unfinished removals of a cluster if nothing but the reuse of a
 // machine refuses the commit, and otherwise nil.
 func (r *Runner) awaitedRemovals(ctx context.Context, cluster string, report *plan.Report) *operationsFirstError {
-	refusals := reconcile.StoppedBy(report.Findings).Of(cluster)
+	refusals := forecast.StoppedBy(report.Findings).Of(cluster)
 	if r.operations != nil || len(refusals) == 0 {
 		return nil
 	}

@@ -10,16 +10,16 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/test/support/fleettest"
 )
 
 type storedStatus struct {
 	Host
-	status reconcile.ClusterStatus
+	status status.ClusterStatus
 }
 
-func (h storedStatus) Status(context.Context, string) (reconcile.ClusterStatus, error) {
+func (h storedStatus) Status(context.Context, string) (status.ClusterStatus, error) {
 	return h.status, nil
 }
 
@@ -38,7 +38,7 @@ func TestInterruptedRestore(t *testing.T) {
 		return git("rev-parse", "HEAD")
 	}
 	continues := func(applied, recovery string) bool {
-		status := reconcile.ClusterStatus{Operations: []reconcile.OperationStatus{{Phase: "Running", WayOut: recovery}}}
+		status := status.ClusterStatus{Operations: []status.OperationStatus{{Phase: "Running", WayOut: recovery}}}
 		status.Revision.Applied = applied
 		return (&Runner{Dir: dir, Host: storedStatus{status: status}}).interruptedRestore(t.Context(), "prod", "") != nil
 	}

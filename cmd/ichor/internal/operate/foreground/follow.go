@@ -10,7 +10,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/operate/progress"
 	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/text/printable"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/statefile"
 )
@@ -20,10 +20,10 @@ func (c Console) Follow(ctx context.Context, look runop.Look, cluster, name, dig
 	waiting, giveUp := context.WithCancelCause(ctx)
 	defer giveUp(nil)
 	start := c.Clock.Now()
-	last := reconcile.ClusterStatus{Name: cluster}
+	last := status.ClusterStatus{Name: cluster}
 	var absence AgentAbsence
 	warn := func(text string) { fmt.Fprintln(c.Err, printable.Text(text)) }
-	watch := func(ctx context.Context) (*reconcile.ClusterStatus, error) {
+	watch := func(ctx context.Context) (*status.ClusterStatus, error) {
 		status, err := look(ctx)
 		if err == nil {
 			last = *status
@@ -67,8 +67,8 @@ func (c Console) Follow(ctx context.Context, look runop.Look, cluster, name, dig
 // status lacks the operation.
 func following(d *progress.ClusterDisplay, look runop.Look, cluster, digest string) (runop.Look, func(time.Time, string)) {
 	unseen, failure := false, ""
-	observe := func(ctx context.Context) (*reconcile.ClusterStatus, error) {
-		status, err := look(ctx)
+	observe := func(ctx context.Context) (*status.ClusterStatus, error) {
+		current, err := look(ctx)
 		if unseen = false; err != nil {
 			if failure != err.Error() && ctx.Err() == nil {
 				d.Fail("cannot read the status, and will try again: " + err.Error())
@@ -77,10 +77,10 @@ func following(d *progress.ClusterDisplay, look runop.Look, cluster, digest stri
 			return nil, err
 		}
 		failure = ""
-		if unseen = !slices.ContainsFunc(status.Operations, func(op reconcile.OperationStatus) bool { return op.Digest == digest }); !unseen {
-			d.Observe(*status, time.Time{})
+		if unseen = !slices.ContainsFunc(current.Operations, func(op status.OperationStatus) bool { return op.Digest == digest }); !unseen {
+			d.Observe(*current, time.Time{})
 		}
-		return status, nil
+		return current, nil
 	}
 	return observe, func(_ time.Time, text string) {
 		if unseen {
@@ -90,8 +90,8 @@ func following(d *progress.ClusterDisplay, look runop.Look, cluster, digest stri
 }
 
 // unattended returns an error if an operation needs more work, and no process is left to do it.
-func unattended(c *reconcile.ClusterStatus, digest string, waited time.Duration) error {
-	if slices.ContainsFunc(c.Operations, func(op reconcile.OperationStatus) bool {
+func unattended(c *status.ClusterStatus, digest string, waited time.Duration) error {
+	if slices.ContainsFunc(c.Operations, func(op status.OperationStatus) bool {
 		return op.Digest == digest && op.Phase != string(statefile.OperationPending) && op.Phase != string(statefile.OperationRunning)
 	}) {
 		return nil
@@ -104,7 +104,7 @@ func unattended(c *reconcile.ClusterStatus, digest string, waited time.Duration)
 }
 
 // runsOnlyHere reports whether only a command on this computer can continue the work. f may be nil.
-func runsOnlyHere(f *reconcile.Freshness) bool { return f != nil && f.Agentless && !f.Shared }
+func runsOnlyHere(f *status.Freshness) bool { return f != nil && f.Agentless && !f.Shared }
 
 const (
 	// An agent counts as gone after this long without a heartbeat. One inside the cluster may be
@@ -120,7 +120,7 @@ const (
 var ErrAgentGone = errors.New("no agent is running")
 
 // AgentGone returns an [ErrAgentGone] if a command that has waited so long should stop waiting for an agent.
-func AgentGone(c *reconcile.ClusterStatus, waited time.Duration) error {
+func AgentGone(c *status.ClusterStatus, waited time.Duration) error {
 	f := c.Freshness
 	hasStopped := f != nil && !f.Running && f.ConfirmedAt != ""
 	if !hasStopped || c.Reason == "NoCluster" {
@@ -149,7 +149,7 @@ func AgentGone(c *reconcile.ClusterStatus, waited time.Duration) error {
 type AgentAbsence struct{ told map[string]bool }
 
 // Notice returns a message once each time that a cluster's agent stops, and otherwise "".
-func (a *AgentAbsence) Notice(c *reconcile.ClusterStatus) string {
+func (a *AgentAbsence) Notice(c *status.ClusterStatus) string {
 	f := c.Freshness
 	absent := f != nil && f.AgentStopped && c.Reason != "NoCluster"
 	if a.told == nil {

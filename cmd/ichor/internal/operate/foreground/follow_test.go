@@ -11,15 +11,15 @@ import (
 	"k8s.io/utils/clock"
 
 	"ichor.maesh.dev/cmd/ichor/internal/operate/progress"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 )
 
 func TestFollow_PrintsEachReadErrorAtOnce(t *testing.T) {
 	out := &bytes.Buffer{}
 	display := progress.Start(out, progress.Options{Clock: clock.RealClock{}})
 	var failure error
-	look, _ := following(progress.NewClusterDisplay(display, clock.RealClock{}, progress.Tracker{}), func(context.Context) (*reconcile.ClusterStatus, error) {
-		return &reconcile.ClusterStatus{}, failure
+	look, _ := following(progress.NewClusterDisplay(display, clock.RealClock{}, progress.Tracker{}), func(context.Context) (*status.ClusterStatus, error) {
+		return &status.ClusterStatus{}, failure
 	}, "prod", "digest")
 	refused := errors.New("status 401")
 	for _, failure = range []error{refused, refused, nil, refused} {
@@ -32,7 +32,7 @@ func TestFollow_PrintsEachReadErrorAtOnce(t *testing.T) {
 func TestAgentAbsence_NoticeOncePerStop(t *testing.T) {
 	var absence AgentAbsence
 	notice := func(stopped bool) string {
-		return absence.Notice(&reconcile.ClusterStatus{Name: "prod", Freshness: &reconcile.Freshness{AgentStopped: stopped}})
+		return absence.Notice(&status.ClusterStatus{Name: "prod", Freshness: &status.Freshness{AgentStopped: stopped}})
 	}
 	require.Empty(t, notice(false))
 	require.Contains(t, notice(true), "no agent is active for prod")

@@ -14,7 +14,9 @@ import (
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/plan"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
@@ -44,7 +46,7 @@ type Host interface {
 	// OpenState opens the state backend for reading, and adds its keys to the scrubber.
 	OpenState(context.Context, *scrub.Scrubber) (statefile.Store, error)
 	// Status returns a cluster's stored status and its queued operations, or [statefile.ErrNotFound].
-	Status(ctx context.Context, cluster string) (reconcile.ClusterStatus, error)
+	Status(ctx context.Context, cluster string) (status.ClusterStatus, error)
 	// Plan returns the live plan of one cluster. It changes nothing.
 	Plan(context.Context, PlanRequest) (*plan.Report, error)
 	WritePlan(*plan.Report, io.Writer) error
@@ -53,7 +55,7 @@ type Host interface {
 	// AwaitCommit waits for the outcome of a commit that an agent applies.
 	AwaitCommit(ctx context.Context, commit string, clusters []string) error
 	// PrintStatus prints the status with which a run ends.
-	PrintStatus(reconcile.ClusterStatus)
+	PrintStatus(status.ClusterStatus)
 	// NextCommand completes a command line, so that it works where the current one did.
 	NextCommand(line string) string
 }
@@ -97,7 +99,7 @@ type Runner struct {
 	Yes, DryRun, AllowRewind bool
 	// Timeout is zero for no limit.
 	Timeout time.Duration
-	Timing  reconcile.Timing
+	Timing  core.Timing
 	// Existing is as in [PlanRequest].
 	Existing []string
 	// LogDir keeps the log of each run. If it is empty, none is kept.

@@ -6,27 +6,27 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/internal/helper/xslices"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
 
 // openOperations returns the operations that the next run would continue without being asked again.
 // The first signed one is included even if the run ended before it had read it.
-func openOperations(known []reconcile.OperationStatus, signed []signedOperation) []reconcile.OperationStatus {
-	open := xslices.Filter(known, func(op reconcile.OperationStatus) bool {
+func openOperations(known []status.OperationStatus, signed []signedOperation) []status.OperationStatus {
+	open := xslices.Filter(known, func(op status.OperationStatus) bool {
 		unfinished := op.Phase == string(statefile.OperationPending) || op.Phase == string(statefile.OperationRunning)
 		return unfinished && schema.OperationKind(op.Kind).Type(op.Action).Target != schema.TargetOperation
 	})
 	// A second entry means that the first only resumes, pauses or cancels it.
-	if len(signed) == 1 && !slices.ContainsFunc(known, func(op reconcile.OperationStatus) bool { return op.Digest == signed[0].digest }) {
-		open = append(open, reconcile.OperationStatus{Name: signed[0].name, Cancellable: true})
+	if len(signed) == 1 && !slices.ContainsFunc(known, func(op status.OperationStatus) bool { return op.Digest == signed[0].digest }) {
+		open = append(open, status.OperationStatus{Name: signed[0].name, Cancellable: true})
 	}
 	return open
 }
 
 // interruptedOperations names each operation, with the commands that continue and cancel it.
-func interruptedOperations(cause string, open []reconcile.OperationStatus) error {
+func interruptedOperations(cause string, open []status.OperationStatus) error {
 	hints := []string{"to continue, run 'ichor apply'"}
 	var names []string
 	for _, op := range open {
@@ -36,7 +36,7 @@ func interruptedOperations(cause string, open []reconcile.OperationStatus) error
 	return &WaitError{Err: fmt.Errorf("%s, which cancels nothing; still to run: %s", cause, strings.Join(names, ", ")), Hint: strings.Join(hints, "; ")}
 }
 
-func describeOpen(op reconcile.OperationStatus) string {
+func describeOpen(op status.OperationStatus) string {
 	switch {
 	case op.Kind == string(schema.OperationEtcdRestore):
 		return fmt.Sprintf("operation %s (a restore, which replaces etcd's data)", op.Name)
@@ -46,7 +46,7 @@ func describeOpen(op reconcile.OperationStatus) string {
 	return "operation " + op.Name
 }
 
-func howToCancel(op reconcile.OperationStatus) string {
+func howToCancel(op status.OperationStatus) string {
 	if !op.Cancellable {
 		return op.Name + " cannot be cancelled at this step"
 	}

@@ -14,7 +14,7 @@ import (
 
 	"ichor.maesh.dev/internal/file/boundedfile"
 	"ichor.maesh.dev/internal/file/userfile"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/statefile"
 )
@@ -27,23 +27,23 @@ const (
 )
 
 // LookInState reads a cluster's status from a state.
-func LookInState(reader reconcile.StatusReader, cluster string, scrubbed func(error) error) runop.Look {
-	return func(ctx context.Context) (*reconcile.ClusterStatus, error) {
-		status, err := reader.Read(ctx, []string{cluster})
+func LookInState(reader status.StatusReader, cluster string, scrubbed func(error) error) runop.Look {
+	return func(ctx context.Context) (*status.ClusterStatus, error) {
+		current, err := reader.Read(ctx, []string{cluster})
 		if errors.Is(err, statefile.ErrNotFound) {
-			return &reconcile.ClusterStatus{Name: cluster}, nil
+			return &status.ClusterStatus{Name: cluster}, nil
 		}
 		if err != nil {
 			return nil, scrubbed(err)
 		}
-		return &status.Clusters[0], nil
+		return &current.Clusters[0], nil
 	}
 }
 
 // LookAtAgent reads a cluster's status from a running agent.
 func LookAtAgent(agent, tokenFile, cluster string) runop.Look {
 	client := &http.Client{Timeout: agentTimeout, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
-	return func(ctx context.Context) (*reconcile.ClusterStatus, error) {
+	return func(ctx context.Context) (*status.ClusterStatus, error) {
 		request, err := http.NewRequestWithContext(ctx, http.MethodGet, strings.TrimRight(agent, "/")+"/api/v1/clusters/"+url.PathEscape(cluster), nil)
 		if err != nil || request.URL.Host == "" {
 			return nil, fmt.Errorf("--agent must be a URL such as http://127.0.0.1:4246")
@@ -65,12 +65,12 @@ func LookAtAgent(agent, tokenFile, cluster string) runop.Look {
 		}
 		defer answer.Body.Close()
 		if answer.StatusCode == http.StatusNotFound {
-			return &reconcile.ClusterStatus{Name: cluster}, nil
+			return &status.ClusterStatus{Name: cluster}, nil
 		}
 		if answer.StatusCode != http.StatusOK {
 			return nil, fmt.Errorf("the agent at %s returned %s", request.URL.Host, answer.Status)
 		}
-		var status reconcile.ClusterStatus
+		var status status.ClusterStatus
 		if err := json.NewDecoder(io.LimitReader(answer.Body, maxAnswer)).Decode(&status); err != nil {
 			return nil, fmt.Errorf("cannot read the status from the agent at %s: %w", request.URL.Host, err)
 		}

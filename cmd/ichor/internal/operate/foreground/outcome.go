@@ -14,6 +14,7 @@ import (
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
@@ -63,13 +64,13 @@ func (r *Runner) outcome(ctx context.Context, run result) error {
 		c := cluster.Status(r.Clock.Now())
 		verdict, stop := endOfRun(c, started)
 		switch verdict {
-		case reconcile.VerdictFault:
+		case status.VerdictFault:
 			stop.Logs = cluster.Logs
 			failed = append(failed, stop)
-		case reconcile.VerdictPending:
+		case status.VerdictPending:
 			waiting = append(waiting, stop)
 		}
-		if r.Verbose || verdict == reconcile.VerdictOK {
+		if r.Verbose || verdict == status.VerdictOK {
 			r.printStatus(c)
 		}
 		if b := cluster.State.Bootstrap; b != nil && !b.Done.Before(started) {
@@ -89,7 +90,7 @@ func (r *Runner) outcome(ctx context.Context, run result) error {
 	return nil
 }
 
-func (r *Runner) printStatus(c reconcile.ClusterStatus) {
+func (r *Runner) printStatus(c status.ClusterStatus) {
 	c.Seal = "checked"
 	c.Freshness = nil
 	fmt.Fprintln(r.Out)
@@ -98,9 +99,9 @@ func (r *Runner) printStatus(c reconcile.ClusterStatus) {
 
 // interrupted ends a run after Ctrl-C or its timeout.
 func (r *Runner) interrupted(ctx context.Context, report reconcile.Report) error {
-	var known []reconcile.OperationStatus
+	var known []status.OperationStatus
 	settling := 0
-	var fault *reconcile.Problem
+	var fault *status.Problem
 	for _, cluster := range report.Clusters {
 		if cluster.Blocked || cluster.State == nil {
 			continue
@@ -153,16 +154,16 @@ func (r *Runner) unlisted(report reconcile.Report, agreed agreement) *unlistedEr
 }
 
 // endOfRun returns a cluster's verdict, and its cause unless it is ok. An operation that this run has refused is a fault too.
-func endOfRun(c reconcile.ClusterStatus, started time.Time) (reconcile.VerdictStatus, explain.Stop) {
+func endOfRun(c status.ClusterStatus, started time.Time) (status.VerdictStatus, explain.Stop) {
 	for _, op := range c.Operations {
 		ended, _ := time.Parse(time.RFC3339, op.FinishedAt)
 		refused := op.Phase == string(statefile.OperationRefused) && !ended.Before(started)
 		if refused && c.Sync.Result != statefile.ResultFailure {
-			return reconcile.VerdictFault, explain.Operation(c, op)
+			return status.VerdictFault, explain.Operation(c, op)
 		}
 	}
-	if c.Verdict.Status == reconcile.VerdictOK {
-		return reconcile.VerdictOK, explain.Stop{}
+	if c.Verdict.Status == status.VerdictOK {
+		return status.VerdictOK, explain.Stop{}
 	}
 	return c.Verdict.Status, explain.OfVerdict(c)
 }
@@ -179,7 +180,7 @@ func (r *Runner) operationOutcome(run result) error {
 	cluster := run.report.Clusters[0]
 	c := cluster.Status(r.Clock.Now())
 	for n, signed := range r.operations {
-		op := xslices.Find(c.Operations, func(op reconcile.OperationStatus) bool { return op.Digest == signed.digest })
+		op := xslices.Find(c.Operations, func(op status.OperationStatus) bool { return op.Digest == signed.digest })
 		if op == nil {
 			return &WaitError{Err: fmt.Errorf("%s has not started: %s", signed.name, c.Message), Hint: "resolve that, and run 'ichor apply'"}
 		}
@@ -191,7 +192,7 @@ func (r *Runner) operationOutcome(run result) error {
 }
 
 // endOfOperation returns nil if an operation has succeeded.
-func endOfOperation(c reconcile.ClusterStatus, op reconcile.OperationStatus, logs []reconcile.ComponentLog, logPath string) error {
+func endOfOperation(c status.ClusterStatus, op status.OperationStatus, logs []reconcile.ComponentLog, logPath string) error {
 	stop := explain.Operation(c, op)
 	stop.Logs = logs
 	ending := &explain.Ending{Stops: []explain.Stop{stop}, LogPath: logPath}

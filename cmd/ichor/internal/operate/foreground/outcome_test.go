@@ -8,6 +8,7 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/operate/progress"
 	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -22,32 +23,32 @@ func TestApply_ProgressOmitsAdvice(t *testing.T) {
 
 func TestApply_EndsWithTheVerdict(t *testing.T) {
 	started := time.Date(2026, 12, 1, 10, 0, 0, 0, time.UTC)
-	refusedAt := func(at string) func(*reconcile.ClusterStatus) {
-		return func(c *reconcile.ClusterStatus) {
-			c.Operations = []reconcile.OperationStatus{{Name: "op", Phase: "Refused", FinishedAt: at}}
+	refusedAt := func(at string) func(*status.ClusterStatus) {
+		return func(c *status.ClusterStatus) {
+			c.Operations = []status.OperationStatus{{Name: "op", Phase: "Refused", FinishedAt: at}}
 		}
 	}
 	for name, c := range map[string]struct {
-		change   func(*reconcile.ClusterStatus)
-		verdict  reconcile.VerdictStatus
+		change   func(*status.ClusterStatus)
+		verdict  status.VerdictStatus
 		headline string
 	}{
-		"refused now":     {refusedAt("2026-12-01T10:00:00Z"), reconcile.VerdictFault, "prod: operation op is refused"},
-		"refused earlier": {refusedAt("2026-12-01T09:00:00Z"), reconcile.VerdictOK, ""},
-		"backup": {func(c *reconcile.ClusterStatus) {
-			c.Backups = []reconcile.BackupStatus{{Name: "hourly", Reason: "Failed"}}
-		}, reconcile.VerdictFault, "prod: backup hourly is failing"},
-		"dead machine": {func(c *reconcile.ClusterStatus) {
+		"refused now":     {refusedAt("2026-12-01T10:00:00Z"), status.VerdictFault, "prod: operation op is refused"},
+		"refused earlier": {refusedAt("2026-12-01T09:00:00Z"), status.VerdictOK, ""},
+		"backup": {func(c *status.ClusterStatus) {
+			c.Backups = []status.BackupStatus{{Name: "hourly", Reason: "Failed"}}
+		}, status.VerdictFault, "prod: backup hourly is failing"},
+		"dead machine": {func(c *status.ClusterStatus) {
 			c.Ready = false
 			c.Reason = "MachinesNotReady"
-			c.Machines = []reconcile.MachineStatus{{Name: "cp-1", Managed: true, Reason: "Unreachable"}}
-		}, reconcile.VerdictFault, "prod: cp-1 is unreachable"},
-		"lock": {func(c *reconcile.ClusterStatus) {
+			c.Machines = []status.MachineStatus{{Name: "cp-1", Managed: true, Reason: "Unreachable"}}
+		}, status.VerdictFault, "prod: cp-1 is unreachable"},
+		"lock": {func(c *status.ClusterStatus) {
 			c.Ready = false
 			c.Reason = "Locked"
-		}, reconcile.VerdictPending, "prod waits (Locked)"},
+		}, status.VerdictPending, "prod waits (Locked)"},
 	} {
-		status := reconcile.ClusterStatus{Name: "prod", Ready: true, Reason: "Ready", Revision: reconcile.RevisionStatus{Applied: "a"}}
+		status := status.ClusterStatus{Name: "prod", Ready: true, Reason: "Ready", Revision: status.RevisionStatus{Applied: "a"}}
 		status.Assess() // The commit succeeds.
 		c.change(&status)
 		status.Assess()
@@ -69,6 +70,6 @@ func TestApply_FailsIfItsLastReportHasExpired(t *testing.T) {
 		Lease:    statefile.LeaseStatus{Held: true}, RenewedAt: now, Runner: statefile.RunnerApply,
 	}}
 	verdict, stop := endOfRun(report.Status(now), observed)
-	require.Equal(t, reconcile.VerdictFault, verdict)
+	require.Equal(t, status.VerdictFault, verdict)
 	require.Equal(t, "prod: the last reported status is too old to trust", stop.Headline)
 }

@@ -10,7 +10,7 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/operate/submit"
 	"ichor.maesh.dev/gitsource"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 )
 
 // serverTTL is how long the operations on the Git server are reused. A running agent finds a
@@ -21,7 +21,7 @@ const serverTTL = time.Minute
 type queue struct {
 	submit.Queue
 	config Config
-	server cached[[]reconcile.QueuedOperation]
+	server cached[[]status.QueuedOperation]
 
 	mu sync.Mutex
 	// messages say, by digest, what became of the operations that this process was to run.
@@ -38,7 +38,7 @@ func newQueue(config Config) *queue {
 	return q
 }
 
-func (q *queue) onServer(ctx context.Context) ([]reconcile.QueuedOperation, error) {
+func (q *queue) onServer(ctx context.Context) ([]status.QueuedOperation, error) {
 	ctx, cancel := context.WithTimeout(ctx, gitTimeout)
 	defer cancel()
 	signed, _, err := q.server.get(ctx, q.config.Clock, serverTTL, q.readServer)
@@ -48,7 +48,7 @@ func (q *queue) onServer(ctx context.Context) ([]reconcile.QueuedOperation, erro
 	return signed, nil
 }
 
-func (q *queue) readServer(ctx context.Context) ([]reconcile.QueuedOperation, error) {
+func (q *queue) readServer(ctx context.Context) ([]status.QueuedOperation, error) {
 	workspace, err := submit.OpenWorkspace(ctx, q.config.Workspace)
 	if errors.Is(err, gitsource.ErrNoCheckout) { // A read-only site needs no repository.
 		return nil, nil
@@ -74,7 +74,7 @@ func (q *queue) explain(digest, message string) {
 }
 
 // annotate returns the status with the messages of explain.
-func (q *queue) annotate(c reconcile.ClusterStatus) reconcile.ClusterStatus {
+func (q *queue) annotate(c status.ClusterStatus) status.ClusterStatus {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	c.Operations = slices.Clone(c.Operations)

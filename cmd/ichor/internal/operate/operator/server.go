@@ -63,7 +63,7 @@ type Config struct {
 	Version  string
 	// CommitURL is as in [ui.Site].
 	CommitURL string
-	// ProtectedBranch is as in [reconcile.StatusReader].
+	// ProtectedBranch is as in [status.StatusReader].
 	ProtectedBranch bool
 }
 

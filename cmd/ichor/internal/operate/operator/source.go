@@ -13,7 +13,7 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/localhead"
 	"ichor.maesh.dev/cmd/ichor/internal/operate/submit"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/web/ui"
 )
@@ -38,7 +38,7 @@ type source struct {
 	sealers *sealers
 	names   cached[[]string]
 	head    cached[*localhead.Head]
-	shards  reconcile.ShardCache
+	shards  status.ShardCache
 	queue   *queue
 	reads   *semaphore.Weighted
 
@@ -50,7 +50,7 @@ type source struct {
 // reading is the result of one read of a cluster.
 type reading struct {
 	// status is nil if the cluster has no state.
-	status *reconcile.ClusterStatus
+	status *status.ClusterStatus
 	// queueErr is why the status may lack operations that no agent has seen.
 	queueErr error
 }
@@ -70,13 +70,13 @@ func (s *source) read(ctx context.Context, cluster string) (data ui.Data) {
 	if cluster == "" {
 		var err error
 		names, _, err = s.names.get(ctx, s.config.Clock, listTTL, func(ctx context.Context) ([]string, error) {
-			return reconcile.StatusReader{Store: s.config.Store, Now: s.config.Clock.Now, Shards: &s.shards}.Clusters(ctx)
+			return status.StatusReader{Store: s.config.Store, Now: s.config.Clock.Now, Shards: &s.shards}.Clusters(ctx)
 		})
 		if err != nil {
 			data.Problems = append(data.Problems, "cannot read the state: "+err.Error())
 		}
 	}
-	statuses, errs := make([]*reconcile.ClusterStatus, len(names)), make([]error, len(names))
+	statuses, errs := make([]*status.ClusterStatus, len(names)), make([]error, len(names))
 	ttl := min(statusTTL+time.Duration(len(names)-1)*ttlPerCluster, listTTL)
 	var group sync.WaitGroup
 	for n, name := range names {
@@ -93,7 +93,7 @@ func (s *source) read(ctx context.Context, cluster string) (data ui.Data) {
 		}
 	}
 	if cluster == "" && len(data.Problems) == 0 {
-		data.Clusters = reconcile.WithDeclared(data.Clusters, s.localHead(ctx).Clusters())
+		data.Clusters = status.WithDeclared(data.Clusters, s.localHead(ctx).Clusters())
 	}
 	return data
 }
@@ -108,7 +108,7 @@ func (s *source) localHead(ctx context.Context) *localhead.Head {
 
 // cluster returns nil if the cluster has no state. After an error, it returns the last status that
 // it read, which expires as it ages.
-func (s *source) cluster(ctx context.Context, name string, ttl time.Duration) (*reconcile.ClusterStatus, error) {
+func (s *source) cluster(ctx context.Context, name string, ttl time.Duration) (*status.ClusterStatus, error) {
 	if !ui.ValidName(name) {
 		return nil, nil
 	}
@@ -116,7 +116,7 @@ func (s *source) cluster(ctx context.Context, name string, ttl time.Duration) (*
 	last := read.status
 	switch {
 	case last == nil && err != nil:
-		return new(reconcile.Unreadable(name, err)), fmt.Errorf("cannot read the state: %w", err)
+		return new(status.Unreadable(name, err)), fmt.Errorf("cannot read the state: %w", err)
 	case last == nil:
 		return nil, nil
 	}
@@ -146,11 +146,11 @@ func (s *source) entry(cluster string) *cached[reading] {
 }
 
 // shown returns the status that the pages have shown lately. It has only the name if there is none.
-func (s *source) shown(ctx context.Context, cluster string) *reconcile.ClusterStatus {
+func (s *source) shown(ctx context.Context, cluster string) *status.ClusterStatus {
 	ctx, cancel := context.WithTimeout(ctx, pageWait)
 	defer cancel()
-	status, _ := s.cluster(ctx, cluster, listTTL) // The pages report a failed read.
-	return cmp.Or(status, &reconcile.ClusterStatus{Name: cluster})
+	current, _ := s.cluster(ctx, cluster, listTTL) // The pages report a failed read.
+	return cmp.Or(current, &status.ClusterStatus{Name: cluster})
 }
 
 // expire makes the next page of a cluster show what was just submitted.
@@ -166,7 +166,7 @@ func (s *source) load(ctx context.Context, name string) (reading, error) {
 		return reading{}, errSlow
 	}
 	defer s.reads.Release(1)
-	reader := reconcile.StatusReader{Store: s.config.Store, Now: s.config.Clock.Now, Shards: &s.shards, Sealer: func(name string) (*statefile.Sealer, error) {
+	reader := status.StatusReader{Store: s.config.Store, Now: s.config.Clock.Now, Shards: &s.shards, Sealer: func(name string) (*statefile.Sealer, error) {
 		return s.sealers.get(ctx, name)
 	}}
 	reader.ProtectedBranch = s.config.ProtectedBranch

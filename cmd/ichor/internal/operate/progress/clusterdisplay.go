@@ -6,7 +6,7 @@ import (
 
 	"k8s.io/utils/clock"
 
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 )
 
 // ClusterDisplay shows the work in clusters. It is safe for concurrent use.
@@ -23,7 +23,7 @@ func NewClusterDisplay(d *Display, clock clock.PassiveClock, tracker Tracker) *C
 }
 
 // Observe shows a cluster's status. givesUp is when the command stops waiting, or zero.
-func (d *ClusterDisplay) Observe(c reconcile.ClusterStatus, givesUp time.Time) {
+func (d *ClusterDisplay) Observe(c status.ClusterStatus, givesUp time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	frame, events := d.tracker.Observe(c, d.clock.Now(), givesUp)

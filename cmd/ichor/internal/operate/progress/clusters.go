@@ -11,7 +11,7 @@ import (
 
 	"ichor.maesh.dev/internal/text/stepname"
 	"ichor.maesh.dev/problem/reason"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/statefile"
 )
@@ -23,7 +23,7 @@ type Tracker struct {
 	// Clusters is how many are followed. With several, each subject gets its cluster's name.
 	Clusters int
 	// Lacks, if set, reports whether a cluster has yet to begin with the awaited commit.
-	Lacks func(*reconcile.ClusterStatus) bool
+	Lacks func(*status.ClusterStatus) bool
 	// Foreground is set if this process does the work, which then stops with it.
 	Foreground bool
 
@@ -59,7 +59,7 @@ type change struct {
 }
 
 // outcome describes a machine that is Ready again. An upgrade may have been given up, so only the machine's own report counts.
-func (c change) outcome(m reconcile.MachineStatus, now time.Time) Event {
+func (c change) outcome(m status.MachineStatus, now time.Time) Event {
 	took := now.Sub(c.since).Truncate(time.Second)
 	if c.talos != "" && c.talos != m.TalosVersion {
 		return Event{fmt.Sprintf("%s was not upgraded to Talos %s; it is Ready with %s (%s)", m.Name, c.talos, m.TalosVersion, took), Started}
@@ -67,7 +67,7 @@ func (c change) outcome(m reconcile.MachineStatus, now time.Time) Event {
 	if c.doubtful && c.goal != "" {
 		return Event{fmt.Sprintf("%s is Ready again, and runs Talos %s (%s)", m.Name, m.TalosVersion, took), Started}
 	}
-	if c.goal == "" || c.goal == reconcile.GoalTalos {
+	if c.goal == "" || c.goal == status.GoalTalos {
 		c.goal = "Talos " + m.TalosVersion
 	}
 	return Event{Text: fmt.Sprintf("%s is Ready with %s (%s)", m.Name, c.goal, took)}
@@ -75,7 +75,7 @@ func (c change) outcome(m reconcile.MachineStatus, now time.Time) Event {
 
 // Observe returns the frame of all clusters, and what has happened in this one since its last status.
 // givesUp is when the command stops waiting, or zero.
-func (t *Tracker) Observe(c reconcile.ClusterStatus, now, givesUp time.Time) (Frame, []Event) {
+func (t *Tracker) Observe(c status.ClusterStatus, now, givesUp time.Time) (Frame, []Event) {
 	known, first := t.cluster(c.Name)
 	known.frame = Frame{}
 	events := known.followOperations(c, t.Only, first)
@@ -98,11 +98,11 @@ func (t *Tracker) Observe(c reconcile.ClusterStatus, now, givesUp time.Time) (Fr
 }
 
 // followSettling shows the time after the last machine, and says once that nobody has to watch it.
-func (t *Tracker) followSettling(c reconcile.ClusterStatus, k *cluster) []Event {
+func (t *Tracker) followSettling(c status.ClusterStatus, k *cluster) []Event {
 	end := c.SettlesAt()
 	settles := !end.IsZero() && len(k.frame.Rows) == 0
 	lacksCommit := t.Lacks != nil && t.Lacks(&c)
-	k.finishing = !lacksCommit && (settles || c.Verdict.Status == reconcile.VerdictOK)
+	k.finishing = !lacksCommit && (settles || c.Verdict.Status == status.VerdictOK)
 	if !k.finishing {
 		t.released = false
 	}
@@ -131,7 +131,7 @@ func (t *Tracker) allFinishing() bool {
 }
 
 // waitLimit returns whichever ends a cluster's wait first.
-func waitLimit(c reconcile.ClusterStatus, givesUp time.Time) Limit {
+func waitLimit(c status.ClusterStatus, givesUp time.Time) Limit {
 	gate := c.GateDeadline()
 	if !gate.IsZero() && (givesUp.IsZero() || gate.Before(givesUp)) {
 		return TimesOut(gate)
@@ -140,12 +140,12 @@ func waitLimit(c reconcile.ClusterStatus, givesUp time.Time) Limit {
 }
 
 // awaited says what a cluster waits for when no machine or operation has a row, or returns "".
-func (t *Tracker) awaited(c reconcile.ClusterStatus) string {
+func (t *Tracker) awaited(c status.ClusterStatus) string {
 	if !c.Ready {
 		return withoutCounts(c.Awaited())
 	}
 	for _, digest := range t.Only {
-		if !slices.ContainsFunc(c.Operations, func(op reconcile.OperationStatus) bool { return op.Digest == digest }) {
+		if !slices.ContainsFunc(c.Operations, func(op status.OperationStatus) bool { return op.Digest == digest }) {
 			return "the operation has not been accepted yet"
 		}
 	}
@@ -202,7 +202,7 @@ func (t *Tracker) Frame() (all Frame) {
 }
 
 // count leaves out the machines that have been Ready all along, because the work does not concern them.
-func (k *cluster) count(c reconcile.ClusterStatus) (label string, done, total int) {
+func (k *cluster) count(c status.ClusterStatus) (label string, done, total int) {
 	if u := c.Upgrade; u != nil && u.Left > 0 && u.Stage == "Talos" {
 		return "machines upgraded", u.Done, u.Done + u.Left
 	} else if u != nil && u.Left > 0 {
@@ -229,10 +229,10 @@ var startup = map[string]string{
 	"Joining": "joining etcd", "Mending": "repairing its etcd join", "Stabilizing": "proving that it stays healthy", "CheckingWorkloads": "checking its workloads",
 }
 
-func (k *cluster) followMachines(c reconcile.ClusterStatus, now time.Time) (events []Event) {
+func (k *cluster) followMachines(c status.ClusterStatus, now time.Time) (events []Event) {
 	for _, m := range c.Machines {
 		was, changing := k.changing[m.Name]
-		troubled := slices.ContainsFunc(c.Problems, func(p reconcile.Problem) bool {
+		troubled := slices.ContainsFunc(c.Problems, func(p status.Problem) bool {
 			return slices.Contains(p.Machines, m.Name) || len(p.Machines) == 0 && p.Reason == m.Reason // A problem of etcd names no machine.
 		})
 		if was.doubtful = was.doubtful || troubled && m.Work.Step == "" || c.Observing; changing {
@@ -260,7 +260,7 @@ func (k *cluster) followMachines(c reconcile.ClusterStatus, now time.Time) (even
 	return events
 }
 
-func (k *cluster) followOperations(c reconcile.ClusterStatus, only []string, first bool) (events []Event) {
+func (k *cluster) followOperations(c status.ClusterStatus, only []string, first bool) (events []Event) {
 	for _, op := range c.Operations {
 		phase, named := statefile.OperationPhase(op.Phase), slices.Contains(only, op.Digest)
 		active := phase == statefile.OperationRunning || phase == statefile.OperationPending
@@ -292,7 +292,7 @@ func (k *cluster) followOperations(c reconcile.ClusterStatus, only []string, fir
 		k.stopped[op.Digest] = op.Phase
 		end := Event{runop.Sentence(op), Failed}
 		if phase == statefile.OperationPaused { // Its problem has the cause.
-			end.Text = runop.Sentence(reconcile.OperationStatus{Phase: op.Phase, Step: op.Step})
+			end.Text = runop.Sentence(status.OperationStatus{Phase: op.Phase, Step: op.Step})
 		}
 		if len(only) != 1 {
 			end.Text = subject + ": " + end.Text
@@ -306,7 +306,7 @@ func (k *cluster) followOperations(c reconcile.ClusterStatus, only []string, fir
 }
 
 // followBackups does not say who stored a snapshot, because another computer may share the destination.
-func (k *cluster) followBackups(c reconcile.ClusterStatus, first bool) (events []Event) {
+func (k *cluster) followBackups(c status.ClusterStatus, first bool) (events []Event) {
 	for _, b := range c.Backups {
 		if !first && b.LastSuccess != "" && b.LastSuccess != k.snapshots[b.Name] {
 			events = append(events, Event{Text: fmt.Sprintf("backup %s has a new snapshot", b.Name)})
@@ -316,7 +316,7 @@ func (k *cluster) followBackups(c reconcile.ClusterStatus, first bool) (events [
 	return events
 }
 
-func faultyMachines(c reconcile.ClusterStatus) (names []string) {
+func faultyMachines(c status.ClusterStatus) (names []string) {
 	for _, p := range c.Problems {
 		names = append(names, p.Machines...)
 	}
@@ -325,14 +325,14 @@ func faultyMachines(c reconcile.ClusterStatus) (names []string) {
 
 // repairs reports whether a followed operation acts on a machine that was faulty before. Its faults change
 // as it reboots, and only the end of the operation says whether the repair has worked.
-func (t *Tracker) repairs(c reconcile.ClusterStatus, k *cluster) bool {
-	return slices.ContainsFunc(c.Operations, func(op reconcile.OperationStatus) bool {
+func (t *Tracker) repairs(c status.ClusterStatus, k *cluster) bool {
+	return slices.ContainsFunc(c.Operations, func(op status.OperationStatus) bool {
 		return slices.Contains(t.Only, op.Digest) && slices.Contains(k.faultyAtFirst, op.Target)
 	})
 }
 
 // followProblems reports each new fault once. quiet is set for those that the user knows, or that a final status shows.
-func (k *cluster) followProblems(c reconcile.ClusterStatus, now time.Time, quiet bool) (events []Event) {
+func (k *cluster) followProblems(c status.ClusterStatus, now time.Time, quiet bool) (events []Event) {
 	open := map[string]bool{}
 	for _, p := range c.Problems {
 		text := fmt.Sprintf("%s (%s)", p.Title, p.Reason)
@@ -356,7 +356,7 @@ func (k *cluster) followProblems(c reconcile.ClusterStatus, now time.Time, quiet
 }
 
 // waitNote describes a problem that the command will wait out, so that the user can act sooner.
-func waitNote(p reconcile.Problem, now time.Time) string {
+func waitNote(p status.Problem, now time.Time) string {
 	left := p.TimeLeft(now)
 	if left == 0 {
 		return ""

@@ -11,7 +11,7 @@ import (
 	clocktesting "k8s.io/utils/clock/testing"
 
 	"ichor.maesh.dev/problem/reason"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -79,42 +79,42 @@ func TestDisplay_RemindsAPipeLessAndLessOften(t *testing.T) {
 
 func TestTracker_ReportsOnlyWhatTheStatusShows(t *testing.T) {
 	var tracker Tracker
-	observe := func(after time.Duration, m reconcile.MachineStatus, problems ...reconcile.Problem) string {
+	observe := func(after time.Duration, m status.MachineStatus, problems ...status.Problem) string {
 		m.Name, m.Managed, m.TalosVersion, m.Ready = "w-1", true, "v1.13.6", m.Reason == "Ready"
-		frame, events := tracker.Observe(reconcile.ClusterStatus{Name: "prod", Ready: true, Machines: []reconcile.MachineStatus{m}, Problems: problems}, noon.Add(after), time.Time{})
+		frame, events := tracker.Observe(status.ClusterStatus{Name: "prod", Ready: true, Machines: []status.MachineStatus{m}, Problems: problems}, noon.Add(after), time.Time{})
 		rows := []string{}
 		for _, row := range frame.Rows {
 			rows = append(rows, "{"+row.Subject+" "+row.Step+" "+row.Detail+"}")
 		}
 		return fmt.Sprint(rows, events)
 	}
-	upgrading := reconcile.MachineStatus{Reason: "Upgrading"}
-	upgrading.Work.Step, upgrading.Work.Goal, upgrading.Work.Talos = "draining", reconcile.GoalTalos, "v1.13.6"
-	down := reconcile.MachineStatus{Reason: "Unreachable", Message: "w-1 is unreachable"}
-	fault := reconcile.Problem{ID: "a", Title: "w-1 is unreachable", Reason: "Unreachable", Severity: reason.Fault, Machines: []string{"w-1"}}
+	upgrading := status.MachineStatus{Reason: "Upgrading"}
+	upgrading.Work.Step, upgrading.Work.Goal, upgrading.Work.Talos = "draining", status.GoalTalos, "v1.13.6"
+	down := status.MachineStatus{Reason: "Unreachable", Message: "w-1 is unreachable"}
+	fault := status.Problem{ID: "a", Title: "w-1 is unreachable", Reason: "Unreachable", Severity: reason.Fault, Machines: []string{"w-1"}}
 
 	require.Equal(t, "[{w-1 draining }] []", observe(0, upgrading))
 	require.Equal(t, "[{w-1 starting w-1 does not respond yet}] []", observe(time.Second, down))
 	require.Equal(t, "[] [{w-1 is unreachable (Unreachable) 1}]", observe(2*time.Second, down, fault))
 	require.Equal(t, "[] []", observe(3*time.Second, down, fault))
-	require.Equal(t, "[] [{w-1 is Ready again, and runs Talos v1.13.6 (1m0s) 2}]", observe(time.Minute, reconcile.MachineStatus{Reason: "Ready"}))
-	require.Equal(t, "[] []", observe(time.Hour, reconcile.MachineStatus{Reason: "Ready"}))
+	require.Equal(t, "[] [{w-1 is Ready again, and runs Talos v1.13.6 (1m0s) 2}]", observe(time.Minute, status.MachineStatus{Reason: "Ready"}))
+	require.Equal(t, "[] []", observe(time.Hour, status.MachineStatus{Reason: "Ready"}))
 
 	observe(time.Hour, upgrading)
-	require.Equal(t, "[] [{w-1 is Ready with Talos v1.13.6 (0s) 0}]", observe(time.Hour, reconcile.MachineStatus{Reason: "Ready"}))
-	require.Equal(t, "[] [{etcd is full (EtcdNoSpace) 1}]", observe(time.Hour, reconcile.MachineStatus{Reason: "EtcdNoSpace"},
-		reconcile.Problem{Title: "etcd is full", Reason: "EtcdNoSpace", Severity: reason.Critical}), "the machine is not starting")
+	require.Equal(t, "[] [{w-1 is Ready with Talos v1.13.6 (0s) 0}]", observe(time.Hour, status.MachineStatus{Reason: "Ready"}))
+	require.Equal(t, "[] [{etcd is full (EtcdNoSpace) 1}]", observe(time.Hour, status.MachineStatus{Reason: "EtcdNoSpace"},
+		status.Problem{Title: "etcd is full", Reason: "EtcdNoSpace", Severity: reason.Critical}), "the machine is not starting")
 
 	upgrading.Work.Talos = "v1.14.1"
 	observe(time.Hour, upgrading)
-	require.Equal(t, "[] [{w-1 was not upgraded to Talos v1.14.1; it is Ready with v1.13.6 (1h0m0s) 2}]", observe(2*time.Hour, reconcile.MachineStatus{Reason: "Ready"}))
+	require.Equal(t, "[] [{w-1 was not upgraded to Talos v1.14.1; it is Ready with v1.13.6 (1h0m0s) 2}]", observe(2*time.Hour, status.MachineStatus{Reason: "Ready"}))
 }
 
 func TestTracker_NamesEachEndOfAnOperation(t *testing.T) {
 	var tracker Tracker
 	observe := func(phase string) string {
-		op := reconcile.OperationStatus{Name: "a", Digest: "d", Action: "reboot", Target: "w-1", Phase: phase}
-		_, events := tracker.Observe(reconcile.ClusterStatus{Name: "prod", Ready: true, Operations: []reconcile.OperationStatus{op}}, noon, time.Time{})
+		op := status.OperationStatus{Name: "a", Digest: "d", Action: "reboot", Target: "w-1", Phase: phase}
+		_, events := tracker.Observe(status.ClusterStatus{Name: "prod", Ready: true, Operations: []status.OperationStatus{op}}, noon, time.Time{})
 		return fmt.Sprint(events)
 	}
 	require.Equal(t, "[]", observe("Running"))
@@ -124,15 +124,15 @@ func TestTracker_NamesEachEndOfAnOperation(t *testing.T) {
 }
 
 func TestTracker_TellsAFollowerOfOlderFaults(t *testing.T) {
-	c := reconcile.ClusterStatus{Name: "prod", Problems: []reconcile.Problem{{Title: "cp-1 is down", Reason: "Down", Severity: reason.Fault}}}
+	c := status.ClusterStatus{Name: "prod", Problems: []status.Problem{{Title: "cp-1 is down", Reason: "Down", Severity: reason.Fault}}}
 	_, events := (&Tracker{Only: []string{"d"}}).Observe(c, noon, time.Time{})
 	require.Equal(t, []Event{{"cp-1 is down (Down)", Failed}}, events)
 }
 
 func TestTracker_SaysOnceThatNoAgentRuns(t *testing.T) {
 	tracker := Tracker{Only: []string{"d"}}
-	c := reconcile.ClusterStatus{Name: "prod", Operations: []reconcile.OperationStatus{{Digest: "d", Phase: "Running"}},
-		Freshness: &reconcile.Freshness{Problem: "no agent is running"}}
+	c := status.ClusterStatus{Name: "prod", Operations: []status.OperationStatus{{Digest: "d", Phase: "Running"}},
+		Freshness: &status.Freshness{Problem: "no agent is running"}}
 	_, events := tracker.Observe(c, noon, time.Time{})
 	require.Equal(t, []Event{{"no agent is running", Failed}}, events)
 	_, events = tracker.Observe(c, noon, time.Time{})
@@ -140,12 +140,12 @@ func TestTracker_SaysOnceThatNoAgentRuns(t *testing.T) {
 }
 
 func TestTracker_ShowsNoFullBarBeforeTheWork(t *testing.T) {
-	c := reconcile.ClusterStatus{Name: "prod", Ready: true, Machines: []reconcile.MachineStatus{{Name: "a", Reason: "Ready", Ready: true}, {Name: "b", Reason: "Ready", Ready: true}}}
+	c := status.ClusterStatus{Name: "prod", Ready: true, Machines: []status.MachineStatus{{Name: "a", Reason: "Ready", Ready: true}, {Name: "b", Reason: "Ready", Ready: true}}}
 	frame, _ := new(Tracker).Observe(c, noon, time.Time{})
 	require.Zero(t, frame.Total)
 
 	var tracker Tracker
-	c.Machines = append(c.Machines, reconcile.MachineStatus{Name: "c"})
+	c.Machines = append(c.Machines, status.MachineStatus{Name: "c"})
 	c.Machines[1].Ready = false
 	frame, _ = tracker.Observe(c, noon, time.Time{})
 	require.Equal(t, []int{0, 2}, []int{frame.Done, frame.Total}, "the change does not concern a")
@@ -155,7 +155,7 @@ func TestTracker_ShowsNoFullBarBeforeTheWork(t *testing.T) {
 }
 
 func TestDisplay_SoonTellsAPipeWhatARunWaitsFor(t *testing.T) {
-	pending := reconcile.ClusterStatus{Name: "prod", Ready: true}
+	pending := status.ClusterStatus{Name: "prod", Ready: true}
 	pending.Sync.Result = statefile.ResultPending
 	pending.Sync.Message = "the manifests are not synced"
 	for why, only := range map[string][]string{pending.Sync.Message: nil, "the operation has not been accepted yet": {"digest"}} {
@@ -205,11 +205,11 @@ func TestDisplay_FitsAnyScreen(t *testing.T) {
 }
 
 func TestTracker_NamesTheMachineThatHoldsTheCluster(t *testing.T) {
-	c := reconcile.ClusterStatus{Name: "prod", Reason: "MachinesNotReady", Message: "2 of 2 machines are waiting or unhealthy",
-		Machines: []reconcile.MachineStatus{
+	c := status.ClusterStatus{Name: "prod", Reason: "MachinesNotReady", Message: "2 of 2 machines are waiting or unhealthy",
+		Machines: []status.MachineStatus{
 			{Name: "cp-1", Managed: true, Reason: "ChangePending", Message: "the config of cp-1 differs from Git"},
 			{Name: "w-1", Managed: true, Reason: "Unreachable", Message: "cannot reach w-1"}},
-		Problems: []reconcile.Problem{{Reason: "Unreachable", Severity: reason.Fault, Machines: []string{"w-1"}}}}
+		Problems: []status.Problem{{Reason: "Unreachable", Severity: reason.Fault, Machines: []string{"w-1"}}}}
 	frame, _ := new(Tracker).Observe(c, noon, noon.Add(time.Minute))
 	require.Equal(t, []Row{{"prod", stepWaiting, "cannot reach w-1", GivesUp(noon.Add(time.Minute))}}, frame.Rows)
 }

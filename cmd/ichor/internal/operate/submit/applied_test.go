@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -21,7 +21,7 @@ func TestNeedsNewest(t *testing.T) {
 		cluster.Spec.Secrets.File = "secrets.age"
 		cluster.Spec.TalosVersion = version
 		fleet := &schema.Fleet{Tree: fstest.MapFS{file: {Data: []byte("content")}}}
-		return declaration{fleet, &runop.Target{Cluster: reconcile.Cluster{Object: cluster}, Machine: &schema.TalosMachine{}}}
+		return declaration{fleet, &runop.Target{Cluster: core.Cluster{Object: cluster}, Machine: &schema.TalosMachine{}}}
 	}
 	applied := declare("v1.13.7", "README.md")
 	later := map[string]declaration{
@@ -55,7 +55,7 @@ spec: {id: 1f3a9c0d2b4e6f78, endpoint: "https://10.0.0.10:6443", talosVersion: v
 `, metadata, spec)
 		fleet, problems := schema.Load(fstest.MapFS{"cluster.yaml": {Data: []byte(text)}}, []string{"."})
 		require.Len(t, fleet.Clusters, 1, problems)
-		return declaration{fleet, &runop.Target{Cluster: reconcile.Cluster{Object: fleet.Clusters[0]}, Machine: &schema.TalosMachine{}}}
+		return declaration{fleet, &runop.Target{Cluster: core.Cluster{Object: fleet.Clusters[0]}, Machine: &schema.TalosMachine{}}}
 	}
 	state := &statefile.State{Machines: map[string]*statefile.MachineState{
 		"in-sync": {Ready: statefile.Condition{Status: true}},
@@ -78,7 +78,7 @@ spec: {id: 1f3a9c0d2b4e6f78, endpoint: "https://10.0.0.10:6443", talosVersion: v
 func TestNeedsNewest_RemovalAfterAllowDelete(t *testing.T) {
 	declare := func(annotations map[string]string) declaration {
 		m := &schema.TalosMachine{Metadata: schema.ObjectMeta{Name: "cp-2", Annotations: annotations}}
-		return declaration{&schema.Fleet{}, &runop.Target{Cluster: reconcile.Cluster{Object: &schema.TalosCluster{}}, Machine: m}}
+		return declaration{&schema.Fleet{}, &runop.Target{Cluster: core.Cluster{Object: &schema.TalosCluster{}}, Machine: m}}
 	}
 	plain, annotated := declare(nil), declare(map[string]string{schema.AnnotationAllowDelete: "cp-2"})
 	remove := runop.Request{Kind: schema.OperationNode, Action: schema.ActionRemove, Target: "cp-2"}

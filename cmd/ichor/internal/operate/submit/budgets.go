@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/reconcile/plan"
 	"ichor.maesh.dev/schema"
 )
@@ -36,7 +36,7 @@ func (p *preparer) budgetWarnings(ctx context.Context, machine string) []string 
 	return warnings
 }
 
-func (p *preparer) kubernetes(servers []string) (reconcile.Kubernetes, error) {
+func (p *preparer) kubernetes(servers []string) (gate.Kubernetes, error) {
 	bundle, _, err := p.openSecrets()
 	if err != nil {
 		return nil, err

@@ -7,7 +7,8 @@ import (
 
 	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/problem/remedy"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/engine/ops"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -22,11 +23,11 @@ func (p *preparer) readQueue(ctx context.Context) (err error) {
 	if p.store == nil {
 		return nil
 	}
-	var known []reconcile.OperationStatus
+	var known []status.OperationStatus
 	if p.state != nil {
-		known = reconcile.StatusOf(p.state, nil).Operations
+		known = status.StatusOf(p.state, nil).Operations
 	}
-	var inInbox []reconcile.QueuedOperation
+	var inInbox []status.QueuedOperation
 	p.inbox, err = ListInbox(ctx, p.store, p.target.Cluster.Name())
 	if err == nil {
 		inInbox, err = SignedIn(ctx, p.inbox, MayWait(known, p.request.At))
@@ -51,7 +52,7 @@ func (p *preparer) findQueued() {
 }
 
 // refuseRepetition blocks a plan while an equal operation waits, because both would run.
-func (p *preparer) refuseRepetition(plan *reconcile.OperationPlan, draft *runop.Draft, now time.Time) {
+func (p *preparer) refuseRepetition(plan *ops.OperationPlan, draft *runop.Draft, now time.Time) {
 	for _, equal := range runop.WaitingEquals(draft, p.state, p.queued, now) {
 		if !p.knownToWait(equal) {
 			plan.Warnings = append(plan.Warnings, fmt.Sprintf("operation %s does the same; if it has not run yet, both will", equal.Name))

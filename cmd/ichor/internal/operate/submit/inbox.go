@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/operation"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -21,7 +21,7 @@ func ListInbox(ctx context.Context, store statefile.Store, cluster string) (*sta
 }
 
 // SignedIn returns the operations among the wanted files of an inbox that have a signature file.
-func SignedIn(ctx context.Context, inbox *statefile.Inbox, wanted func(statefile.InboxFile) bool) (signed []reconcile.QueuedOperation, err error) {
+func SignedIn(ctx context.Context, inbox *statefile.Inbox, wanted func(statefile.InboxFile) bool) (signed []status.QueuedOperation, err error) {
 	files, _, err := inbox.Read(ctx, wanted)
 	if errors.Is(err, statefile.ErrPermission) {
 		return nil, nil
@@ -33,15 +33,15 @@ func SignedIn(ctx context.Context, inbox *statefile.Inbox, wanted func(statefile
 		}
 		op.Raw = file.Data
 		op.Source.File = file.Key
-		signed = append(signed, reconcile.QueuedOperation{TalosOperation: op, From: "inbox"})
+		signed = append(signed, status.QueuedOperation{TalosOperation: op, From: "inbox"})
 	}
 	return signed, err
 }
 
 // MayWait selects the files of an inbox that may still start, and that are not among the accepted operations.
-func MayWait(known []reconcile.OperationStatus, now time.Time) func(statefile.InboxFile) bool {
+func MayWait(known []status.OperationStatus, now time.Time) func(statefile.InboxFile) bool {
 	return func(file statefile.InboxFile) bool {
-		accepted := func(op reconcile.OperationStatus) bool {
+		accepted := func(op status.OperationStatus) bool {
 			return op.Source == "inbox" && op.File == file.Key && !isRefused(op)
 		}
 		return file.Modified.After(operation.OldestRunnable(now)) && !slices.ContainsFunc(known, accepted)

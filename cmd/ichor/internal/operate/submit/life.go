@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"ichor.maesh.dev/reconcile/engine/ops"
 	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -12,7 +13,7 @@ import (
 // defaultLife returns how long the operation may wait to start if the user has not chosen that.
 func (p *preparer) defaultLife() time.Duration {
 	if p.startsRestore() && !p.needsReview() {
-		return runop.RestoreLife
+		return ops.RestoreLife
 	}
 	return runop.DefaultLife
 }

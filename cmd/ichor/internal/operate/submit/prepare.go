@@ -18,8 +18,10 @@ import (
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/problem/remedy"
-	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/compare"
+	"ichor.maesh.dev/reconcile/engine/ops"
+	"ichor.maesh.dev/reconcile/gate"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/reconcile/setup"
 	"ichor.maesh.dev/schema"
@@ -53,7 +55,7 @@ type Sources struct {
 	Runner remedy.Runner
 	// OpenKubernetes, if set, lets the plan name the disruption budgets that block its drain, and
 	// the volumes that it wipes.
-	OpenKubernetes func(*talos.Bundle, []string) (reconcile.Kubernetes, error)
+	OpenKubernetes func(*talos.Bundle, []string) (gate.Kubernetes, error)
 }
 
 // Request describes an operation and its destination. Prepare sets Confirm, and Life if that is zero.
@@ -76,7 +78,7 @@ type Proposal struct {
 	// Draft.Data holds the exact bytes to sign, in the namespace Plan.Namespace.
 	Draft *runop.Draft
 	// Plan.Confirm, if set, is a name that the user must type before signing.
-	Plan reconcile.OperationPlan
+	Plan ops.OperationPlan
 	// ConfirmLocalDataLoss reports that the user must also accept local data loss before signing.
 	ConfirmLocalDataLoss bool
 	// Branch is the branch to push to if the destination is [Git].
@@ -110,15 +112,15 @@ type preparer struct {
 	store   statefile.Store  // nil without a state backend
 	state   *statefile.State // nil if the cluster has no state
 	inbox   *statefile.Inbox // nil without a state backend
-	queued  []reconcile.QueuedOperation
+	queued  []status.QueuedOperation
 
 	// disks is what the machine's disks add to the plan of a reclaim or a removal.
-	disks reconcile.OperationPlan
+	disks ops.OperationPlan
 
 	wipes wipeFacts
 
 	// For restores only.
-	known      *reconcile.RestoreKnown
+	known      *ops.RestoreKnown
 	passphrase backup.Passphrase
 }
 
@@ -218,10 +220,10 @@ func (p *preparer) renderedEndpoint() string {
 }
 
 // plan returns the plan for a draft, redacted because it quotes machines.
-func (p *preparer) plan(draft *runop.Draft, now time.Time) (reconcile.OperationPlan, error) {
+func (p *preparer) plan(draft *runop.Draft, now time.Time) (ops.OperationPlan, error) {
 	engine, err := p.Rules()
 	if err != nil {
-		return reconcile.OperationPlan{}, err
+		return ops.OperationPlan{}, err
 	}
 	plan := runop.Plan(engine, p.Workspace.Fleet, p.state, draft, p.known, now)
 	plan.Render(remedy.Renderer{Cluster: draft.Target.Cluster.Name(), Runner: p.Runner})

@@ -13,6 +13,7 @@ import (
 	"ichor.maesh.dev/internal/helper/parallel"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
@@ -23,27 +24,27 @@ type Queue struct {
 	// Checkout is nil if there is none.
 	Checkout *access.Checkout
 	// OnServer, if set, returns the signed operations on the Git server.
-	OnServer func(context.Context) ([]reconcile.QueuedOperation, error)
+	OnServer func(context.Context) ([]status.QueuedOperation, error)
 
 	inboxes inboxWatch
 }
 
 // AddQueued lists the queued operations of each cluster, marks the refusals that their signers know of,
 // and assesses the cluster again. After an error, the status has those that could be read.
-func AddQueued(ctx context.Context, status *reconcile.Status, q *Queue, now time.Time) error {
+func AddQueued(ctx context.Context, current *status.Status, q *Queue, now time.Time) error {
 	q.inboxes.refresh(ctx, q.Store, now)
-	var clusters []*reconcile.ClusterStatus
-	for n := range status.Clusters {
-		clusters = append(clusters, &status.Clusters[n])
+	var clusters []*status.ClusterStatus
+	for n := range current.Clusters {
+		clusters = append(clusters, &current.Clusters[n])
 	}
 	// One cluster's failure is a result, so that it does not cancel the reads of the others.
-	failures, err := parallel.Map(ctx, reconcile.ParallelReads, clusters, func(ctx context.Context, c *reconcile.ClusterStatus) (error, error) {
+	failures, err := parallel.Map(ctx, status.ParallelReads, clusters, func(ctx context.Context, c *status.ClusterStatus) (error, error) {
 		return q.add(ctx, c, now), nil
 	})
 	return cmp.Or(err, cmp.Or(failures...))
 }
 
-func (q *Queue) add(ctx context.Context, c *reconcile.ClusterStatus, now time.Time) error {
+func (q *Queue) add(ctx context.Context, c *status.ClusterStatus, now time.Time) error {
 	inGit, gitErr := q.inGit(ctx, c)
 	inInbox, inboxErr := q.inInbox(ctx, c, now)
 	c.AddQueued(slices.Concat(inGit, inInbox), now)
@@ -51,7 +52,7 @@ func (q *Queue) add(ctx context.Context, c *reconcile.ClusterStatus, now time.Ti
 	return errors.Join(gitErr, inboxErr)
 }
 
-func (q *Queue) inInbox(ctx context.Context, c *reconcile.ClusterStatus, now time.Time) ([]reconcile.QueuedOperation, error) {
+func (q *Queue) inInbox(ctx context.Context, c *status.ClusterStatus, now time.Time) ([]status.QueuedOperation, error) {
 	inbox, err := q.inboxes.list(ctx, q.Store, c.Name)
 	if err != nil {
 		return nil, err
@@ -61,7 +62,7 @@ func (q *Queue) inInbox(ctx context.Context, c *reconcile.ClusterStatus, now tim
 }
 
 // inGit returns the signed operations in the commits that a cluster may come to apply.
-func (q *Queue) inGit(ctx context.Context, c *reconcile.ClusterStatus) ([]reconcile.QueuedOperation, error) {
+func (q *Queue) inGit(ctx context.Context, c *status.ClusterStatus) ([]status.QueuedOperation, error) {
 	if c.Reason == "NoCluster" {
 		return nil, nil
 	}
@@ -80,14 +81,14 @@ func (q *Queue) inGit(ctx context.Context, c *reconcile.ClusterStatus) ([]reconc
 		failed = cmp.Or(failed, err)
 	}
 	// An agent may know the state under another address, so only a run's ID can be compared.
-	forAnotherState := func(op reconcile.QueuedOperation) bool {
+	forAnotherState := func(op status.QueuedOperation) bool {
 		return byApply && op.Spec.StateID != "" && op.Spec.StateID != statefile.LocationHash(q.Store)
 	}
 	return slices.DeleteFunc(queued, forAnotherState), failed
 }
 
 // committed returns the signed operations of a cluster's fleet at a revision, if the checkout has that.
-func (q *Queue) committed(name, cluster string) ([]reconcile.QueuedOperation, error) {
+func (q *Queue) committed(name, cluster string) ([]status.QueuedOperation, error) {
 	if q.Checkout == nil {
 		return nil, nil
 	}
@@ -103,10 +104,10 @@ func (q *Queue) committed(name, cluster string) ([]reconcile.QueuedOperation, er
 }
 
 // signedIn returns the operations of a commit that have a signature file.
-func signedIn(fleet *schema.Fleet) (signed []reconcile.QueuedOperation) {
+func signedIn(fleet *schema.Fleet) (signed []status.QueuedOperation) {
 	for _, op := range fleet.Operations {
 		if filecache.ID(fleet.Tree, op.Source.File+operation.SignatureSuffix) != "" {
-			signed = append(signed, reconcile.QueuedOperation{TalosOperation: op, From: "git"})
+			signed = append(signed, status.QueuedOperation{TalosOperation: op, From: "git"})
 		}
 	}
 	return signed
@@ -114,7 +115,7 @@ func signedIn(fleet *schema.Fleet) (signed []reconcile.QueuedOperation) {
 
 // Signed returns the signed operations of the workspace, and those that await the merge of a
 // branch, which may be "".
-func (w *Workspace) Signed(ctx context.Context, branch string) ([]reconcile.QueuedOperation, error) {
+func (w *Workspace) Signed(ctx context.Context, branch string) ([]status.QueuedOperation, error) {
 	signed := signedIn(w.newest)
 	if branch == "" || branch == w.Watched || w.remote == nil {
 		return signed, nil

@@ -15,7 +15,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/access"
 	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/operation"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -142,9 +142,9 @@ func (s unlistable) List(context.Context, string, string, func(statefile.ObjectI
 	return s.err
 }
 
-func agentStatus() *reconcile.Status {
-	return &reconcile.Status{Clusters: []reconcile.ClusterStatus{{
-		Name: "prod", ID: "1f3a9c0d2b4e6f78", Branch: &statefile.Branch{Name: "main"}, Backups: []reconcile.BackupStatus{{Name: "hourly"}},
+func agentStatus() *status.Status {
+	return &status.Status{Clusters: []status.ClusterStatus{{
+		Name: "prod", ID: "1f3a9c0d2b4e6f78", Branch: &statefile.Branch{Name: "main"}, Backups: []status.BackupStatus{{Name: "hourly"}},
 	}}}
 }
 

@@ -8,6 +8,8 @@ import (
 	"ichor.maesh.dev/internal/network/nodeproxy"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/compare"
+	"ichor.maesh.dev/reconcile/engine/ops"
+	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -39,7 +41,7 @@ func (p *preparer) prepareReclaim(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, observeTimeout)
 	defer cancel()
-	draft.CheckOSDs(ctx, func(servers []string) (reconcile.Kubernetes, error) {
+	draft.CheckOSDs(ctx, func(servers []string) (gate.Kubernetes, error) {
 		if secretsErr != nil {
 			return nil, secretsErr
 		}
@@ -48,6 +50,6 @@ func (p *preparer) prepareReclaim(ctx context.Context) error {
 		return api, err
 	})
 	p.request.Reclaim = draft.Reclaim
-	p.disks = reconcile.OperationPlan{Lost: draft.Lost, Warnings: draft.Warnings, Blockers: draft.Blockers}
+	p.disks = ops.OperationPlan{Lost: draft.Lost, Warnings: draft.Warnings, Blockers: draft.Blockers}
 	return nil
 }

@@ -3,22 +3,22 @@ package submit
 import (
 	"context"
 
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
 )
 
 // reportedKey names the empty object which records that a signer has seen a refusal. It is in the
 // inbox, because a signer may write nowhere else. A later refusal for another reason has another key.
-func reportedKey(cluster string, op reconcile.OperationStatus) string {
+func reportedKey(cluster string, op status.OperationStatus) string {
 	return cluster + "/inbox/" + op.Digest + "." + op.FailureReason + ".reported"
 }
 
-func isRefused(op reconcile.OperationStatus) bool {
+func isRefused(op status.OperationStatus) bool {
 	return op.Phase == string(statefile.OperationRefused)
 }
 
 // RecordReported records that the signer knows of an operation's refusal. It ignores other operations.
-func RecordReported(ctx context.Context, store statefile.Store, c *reconcile.ClusterStatus, digest string) error {
+func RecordReported(ctx context.Context, store statefile.Store, c *status.ClusterStatus, digest string) error {
 	for _, op := range c.Operations {
 		if op.Digest == digest && isRefused(op) && !op.Reported {
 			_, err := store.Put(ctx, reportedKey(c.Name, op), []byte{}, statefile.IfAbsent())
@@ -29,7 +29,7 @@ func RecordReported(ctx context.Context, store statefile.Store, c *reconcile.Clu
 }
 
 // markReported sets Reported on the refusals that their signers know of.
-func markReported(c *reconcile.ClusterStatus, inbox *statefile.Inbox) {
+func markReported(c *status.ClusterStatus, inbox *statefile.Inbox) {
 	for n, op := range c.Operations {
 		c.Operations[n].Reported = isRefused(op) && inbox.Has(reportedKey(c.Name, op))
 	}

@@ -17,6 +17,8 @@ import (
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/reconcile/engine/ops"
 	"ichor.maesh.dev/reconcile/setup"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -53,7 +55,7 @@ type RestoreSources struct {
 
 // prepareRestore resolves the snapshot and collects the facts for the plan.
 func (p *preparer) prepareRestore(ctx context.Context) error {
-	p.known = &reconcile.RestoreKnown{Now: p.request.At, RecoverFlags: p.Restore.RecoverFlags}
+	p.known = &ops.RestoreKnown{Now: p.request.At, RecoverFlags: p.Restore.RecoverFlags}
 	bundle, identities, err := p.openSecrets()
 	if err != nil && p.Restore.File != nil {
 		return failure.New(fmt.Errorf("cannot verify and encrypt the file without the cluster's secrets: %w", p.Scrubber.Error(err)), "set --age-identity FILE")
@@ -152,7 +154,7 @@ func (p *preparer) observeControlPlanes(ctx context.Context, bundle *talos.Bundl
 	client := talos.NewClient(bundle, talos.ClientOptions{Clock: p.Clock, Scrubber: p.Scrubber, ReadOnly: true})
 	defer func() { _ = client.Close() }()
 	state := cmp.Or(p.state, &statefile.State{})
-	targets := xslices.Filter(reconcile.Targets(p.target.Cluster, state), func(target talos.Target) bool { return target.ControlPlane })
+	targets := xslices.Filter(core.Targets(p.target.Cluster, state), func(target talos.Target) bool { return target.ControlPlane })
 	observed := p.observeWithRetry(ctx, reconcile.TalosNodes(client), targets)
 	if rotation := bundle.Rotation(); p.state == nil && rotation != (talos.Rotation{}) {
 		// Git does not say which of its two bundles is in use.
@@ -161,7 +163,7 @@ func (p *preparer) observeControlPlanes(ctx context.Context, bundle *talos.Bundl
 	}
 	for _, o := range observed {
 		if o.Mode != talos.ModeUnknown {
-			p.known.Seen, p.known.NotAsked = reconcile.SeenForRestore(observed), ""
+			p.known.Seen, p.known.NotAsked = ops.SeenForRestore(observed), ""
 			return
 		}
 	}
@@ -173,7 +175,7 @@ func (p *preparer) observeWithRetry(ctx context.Context, nodes reconcile.Observe
 	observe := func(targets []talos.Target) map[string]talos.Observation {
 		bounded, cancel := context.WithTimeout(ctx, observeTimeout)
 		defer cancel()
-		return reconcile.Observe(bounded, nodes, targets, reconcile.DefaultTiming())
+		return reconcile.Observe(bounded, nodes, targets, core.DefaultTiming())
 	}
 	complete := func(o talos.Observation) bool { return o.Mode != talos.ModeUnknown && o.Problem == "" }
 	observed := observe(targets)

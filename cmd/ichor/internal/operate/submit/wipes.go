@@ -11,6 +11,8 @@ import (
 	"ichor.maesh.dev/kube/storage"
 	"ichor.maesh.dev/kube/storage/live"
 	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/reconcile/engine/ops"
 	"ichor.maesh.dev/reconcile/plan"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -109,11 +111,11 @@ func (p *preparer) observeMachine(ctx context.Context, name string) talos.Observ
 	defer func() { _ = client.Close() }()
 	ctx, cancel := context.WithTimeout(ctx, budgetTimeout)
 	defer cancel()
-	targets := slices.DeleteFunc(reconcile.Targets(p.target.Cluster, p.state), func(t talos.Target) bool { return t.Name != name })
+	targets := slices.DeleteFunc(core.Targets(p.target.Cluster, p.state), func(t talos.Target) bool { return t.Name != name })
 	for n := range targets {
 		targets[n].Layouts = p.request.EraseSystemDisk
 	}
-	seen := reconcile.Observe(ctx, reconcile.TalosNodes(client), targets, reconcile.DefaultTiming())[name]
+	seen := reconcile.Observe(ctx, reconcile.TalosNodes(client), targets, core.DefaultTiming())[name]
 	if !talos.SameUUID(p.record(name).UUID, seen.UUID) {
 		return talos.Observation{}
 	}
@@ -154,7 +156,7 @@ func (w wipeFacts) worst() storage.Loss {
 }
 
 // describeNode adds the loss of a rejoin or a removal to its plan. Typing the machine's name accepts it.
-func (w wipeFacts) describeNode(plan *reconcile.OperationPlan, returns bool) {
+func (w wipeFacts) describeNode(plan *ops.OperationPlan, returns bool) {
 	loss := storage.Destroyed(w.inventory, w.possible)
 	plan.Destroys = loss.Final
 	plan.Lost = slices.Concat(plan.Lost, loss.Erased, loss.Unknown)
@@ -168,7 +170,7 @@ func (w wipeFacts) describeNode(plan *reconcile.OperationPlan, returns bool) {
 
 // describeRestore adds the loss of a restore to its plan. The acceptance depends on all control
 // planes, because the agent wipes all if etcd is unhealthy by the time that it starts.
-func (w wipeFacts) describeRestore(plan *reconcile.OperationPlan, accepted bool) {
+func (w wipeFacts) describeRestore(plan *ops.OperationPlan, accepted bool) {
 	expected := w
 	if len(plan.Wipes) > 0 {
 		expected.possible = slices.DeleteFunc(slices.Clone(w.possible), func(wipe storage.Wipe) bool {
