@@ -78,7 +78,9 @@ repository or state is unavailable.`,
 		Example: `  ichor agent --repo https://git.example.com/fleet.git --git-token-file token \
     --state s3://ichor/prod --age-identity agent.key --trust-maintenance-network 10.0.0.0/24`,
 		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error { return a.runAgent(cmd.Context(), f, a.agentOnce) },
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return a.runAgent(cmd.Context(), f, func(ctx context.Context, agent *reconcile.Agent) error { return a.agentOnce(ctx, agent) })
+		},
 	}
 	f.state.add(cmd)
 	f.addGit(cmd)

@@ -67,7 +67,7 @@ func (h applyHost) Status(ctx context.Context, cluster string) (status.ClusterSt
 func (h applyHost) AwaitCommit(ctx context.Context, commit string, clusters []string) error {
 	f := h.flags
 	follow := &statusFlags{state: f.agent.state, output: "table", fleet: f.fleet, paths: h.app.paths, commit: commit, wait: cmp.Or(f.timeout, noLimit),
-		head: h.app.headOptions}
+		head: h.app.headDescriber()}
 	follow.protectedBranch = h.app.branchIsProtected
 	return h.app.waitForStatus(ctx, follow, clusters)
 }

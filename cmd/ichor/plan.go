@@ -105,7 +105,8 @@ func (a *app) writePlan(report *plan.Report, w io.Writer) error {
 }
 
 func (a *app) plan(ctx context.Context, f *planFlags, path string) error {
-	write := map[string]func(*plan.Report, io.Writer) error{"text": a.writePlan, "markdown": (*plan.Report).WriteMarkdown,
+	asText := func(report *plan.Report, w io.Writer) error { return a.writePlan(report, w) }
+	write := map[string]func(*plan.Report, io.Writer) error{"text": asText, "markdown": (*plan.Report).WriteMarkdown,
 		"json": (*plan.Report).WriteJSON}[f.output]
 	// One that the environment gives is for the commands that need it.
 	if f.state.url != "" && f.base != "" && !f.live && !a.isDefault("state") {

@@ -43,7 +43,10 @@ type statusFlags struct {
 }
 
 func (a *app) statusCommand() *cobra.Command {
-	f := &statusFlags{observer: a.observer}
+	f := &statusFlags{}
+	f.observer = func(store statefile.Store, state *stateFlags, open checkoutOpener, scrubber *scrub.Scrubber) stateObserver {
+		return a.observer(store, state, open, scrubber)
+	}
 	cmd := &cobra.Command{
 		Use:   "status --state URL [CLUSTER...]",
 		Short: "Show the status of clusters, machines and backups",
@@ -76,7 +79,7 @@ If it rolls out together with a later commit, the outcome of that one counts.
 			if f.commit != "" && f.follow {
 				return failure.New(errors.New("--commit cannot be used with --follow"), "use --commit with --wait 15m")
 			}
-			f.head = a.headOptions
+			f.head = a.headDescriber()
 			f.protectedBranch = a.branchIsProtected
 			if f.wait > 0 {
 				f.grace = status.DefaultMaxAge

@@ -39,3 +39,8 @@ func (a *app) headOptions(dir string, checkout *access.Checkout) localhead.Optio
 	}
 	return options
 }
+
+// headDescriber returns headOptions for a checkout that is opened later.
+func (a *app) headDescriber() func(string, *access.Checkout) localhead.Options {
+	return func(dir string, checkout *access.Checkout) localhead.Options { return a.headOptions(dir, checkout) }
+}

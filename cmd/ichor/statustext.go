@@ -49,7 +49,8 @@ func (a *app) printCluster(c status.ClusterStatus) {
 		a.printEtcdStatus(c.Etcd)
 	}
 	if !a.verbose {
-		c.Operations, c.OperationsRefusedMore = slices.DeleteFunc(slices.Clone(c.Operations), a.settledOperation), 0
+		settled := func(op status.OperationStatus) bool { return a.settledOperation(op) }
+		c.Operations, c.OperationsRefusedMore = slices.DeleteFunc(slices.Clone(c.Operations), settled), 0
 		c.Backups = slices.DeleteFunc(slices.Clone(c.Backups), settledBackup)
 	}
 	a.printOperationStatus(c, said)
