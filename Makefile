@@ -41,7 +41,7 @@ LONG := AgentKilled|Histories|^TestLong_
 WEEKS := ^TestLong_.*Week
 LONG_PACKAGES = $(call packages-matching,'^func Test([A-Za-z0-9_]*(AgentKilled|Histories)|Long_)')
 # These packages have tests that need Kubernetes's own servers, which take minutes to build.
-KUBE := ./test/kube/... ./reconcile/healthgate ./reconcile/internal/kubecheck
+KUBE := ./test/kube/... ./reconcile/healthgate ./reconcile/gate
 # So does this test in ./test/e2e.
 KUBE_E2E := ^TestLong_KubeconfigWithKubectl$$
 # These packages play whole scenarios in real time. The slowest start first.

@@ -32,6 +32,7 @@ import (
 	clocktesting "k8s.io/utils/clock/testing"
 
 	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/test/support/storetest"
@@ -71,7 +72,7 @@ func benchDials(b *testing.B, machines int) {
 	hung := startHanging(b, bundle, machines, clock)
 	client := talos.NewClient(bundle, talos.ClientOptions{Clock: clock})
 	b.Cleanup(func() { client.Close() })
-	world.nodes[bundle.ClusterID()].dialled = TalosNodes(client)
+	world.nodes[bundle.ClusterID()].dialled = gate.NewNodes(client)
 
 	pass := func() (took time.Duration) {
 		ctx, release := context.WithTimeout(context.Background(), dialTurn)

@@ -114,7 +114,7 @@ func encryptAndUpload(b *testing.B) func(file string) {
 }
 
 func backUpToBucket(b *testing.B, l *lab, target talos.Target) func(record func(name string)) {
-	node := TalosNodes(talos.NewClient(l.fleet.bundle, talos.ClientOptions{Scrubber: l.scrubber})).Member(target)
+	node := gate.NewNodes(talos.NewClient(l.fleet.bundle, talos.ClientOptions{Scrubber: l.scrubber})).Member(target)
 	owner := fleettest.Owner(l.fleet.bundle)
 	spool, err := backup.OpenSpool(b.TempDir())
 	require.NoError(b, err)
@@ -268,7 +268,7 @@ func (s upgradeScript) observe(name string) talos.Observation {
 func (s upgradeScript) session(name string, use func(context.Context, *talos.Session)) {
 	ctx, cancel := context.WithTimeout(s.t.Context(), ample)
 	defer cancel()
-	session, err := TalosNodes(s.client).Dial(ctx, s.targetOf(name))
+	session, err := gate.NewNodes(s.client).Dial(ctx, s.targetOf(name))
 	require.NoError(s.t, err)
 	defer session.Close()
 	use(ctx, session.(*talos.Session))

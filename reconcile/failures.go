@@ -12,7 +12,6 @@ import (
 	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/reconcile/compare"
 	"ichor.maesh.dev/reconcile/engine/core"
-	"ichor.maesh.dev/reconcile/engine/exitcause"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/health"
 )
@@ -21,7 +20,6 @@ const (
 	// failureLines are logged. More are searched for a cause, which usage text may follow.
 	failureLines, searchedLines = 20, 50
 	failureLineLength           = 1000
-	failureLogLimit             = 4 << 20
 	failureLogTimeout           = 5 * time.Second
 	// keptLogs is how many machines keep an excerpt in memory.
 	keptLogs = 20
@@ -111,7 +109,7 @@ func (fl *failureLogs) read(ctx context.Context, in *core.Input, comparer *compa
 	}
 	cause := ""
 	if log.Exited {
-		cause = exitcause.Of(lines)
+		cause = health.ExitCause(lines)
 	}
 	if repeated && (cause == "" || cause == known.cause) {
 		return known
@@ -136,31 +134,6 @@ func (fl *failureLogs) keep(excerpt ComponentLog) {
 	defer fl.mu.Unlock()
 	others := xslices.Filter(fl.logs, func(l ComponentLog) bool { return l.Machine != excerpt.Machine })
 	fl.logs = append(others[max(0, len(others)+1-keptLogs):], excerpt)
-}
-
-func (n talosNodes) LastLines(ctx context.Context, target talos.Target, log health.Log, count int) (lines []string, err error) {
-	session, err := n.client.Dial(ctx, target, talos.RoleReader)
-	if err != nil {
-		return nil, err
-	}
-	defer session.Close()
-	request := talos.LogRequest{Service: log.Name, Tail: count, Limit: failureLogLimit}
-	if log.StaticPod {
-		containers, err := session.Containers(ctx)
-		if err != nil {
-			return nil, err
-		}
-		containers = talos.StaticPodContainers(containers, log.Name)
-		at := slices.IndexFunc(containers, func(c talos.Container) bool { return c.Exited == log.Exited })
-		if at < 0 {
-			return nil, errors.New("its container is gone")
-		}
-		request.Container = containers[at].ID
-	}
-	err = session.Log(ctx, request, func(line string) {
-		lines = append(lines[max(0, len(lines)+1-count):], line)
-	})
-	return lines, err
 }
 
 // changingMachines returns the machines that run a change which is not yet known to work.

@@ -113,7 +113,7 @@ func (l *lab) openNodes(bundle *talos.Bundle) gate.Nodes {
 	if l.model != nil {
 		return nodesOn(l.modelClient())
 	}
-	return TalosNodes(talos.NewClient(bundle, talos.ClientOptions{Scrubber: l.scrubber}))
+	return gate.NewNodes(talos.NewClient(bundle, talos.ClientOptions{Scrubber: l.scrubber}))
 }
 
 func (l *lab) openKubernetes(bundle *talos.Bundle, servers []string) (gate.Kubernetes, error) {

@@ -104,7 +104,7 @@ func (c *Config) useState(resources *setup.Resources, settings setup.Settings) {
 
 func (c *Config) useMachines(resources *setup.Resources) {
 	c.OpenNodes = func(bundle *talos.Bundle) gate.Nodes {
-		return TalosNodes(talos.NewClient(bundle, talos.ClientOptions{Clock: c.Clock, Scrubber: c.Scrubber}))
+		return gate.NewNodes(talos.NewClient(bundle, talos.ClientOptions{Clock: c.Clock, Scrubber: c.Scrubber}))
 	}
 	c.OpenKubernetes = OpenKubernetes(c.Clock.Now)
 	c.Backups = &Backups{Opener: resources.Places, Spool: resources.Spool, Limits: keeper.NewLimits(takesAtOnce)}

@@ -25,7 +25,7 @@ import (
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
-	"ichor.maesh.dev/talos/cainfo"
+	"ichor.maesh.dev/talos/bundles"
 )
 
 // restoreDriver makes the steps of a signed restore.
@@ -368,7 +368,7 @@ func (rd *restoreDriver) start(ctx context.Context, desired core.Cluster, r *res
 		return diag.Wrap(fmt.Errorf("the index lists %s with SHA-256 %s, but the operation was signed for %s", listed.Name, listed.SHA256, spec.Snapshot.SHA256),
 			remedy.Cancel.Then(remedy.Do("sign a new operation for the intended snapshot")))
 	}
-	if err := restorecheck.CheckRotation(cainfo.Of(rd.secrets.bundle()), spec.Snapshot.Name, &listed, spec.AcceptOlder); err != nil {
+	if err := restorecheck.CheckRotation(bundles.Authorities(rd.secrets.bundle()), spec.Snapshot.Name, &listed, spec.AcceptOlder); err != nil {
 		return err
 	}
 	known := rd.revisionsElsewhere(ctx, desired, r)

@@ -13,7 +13,6 @@ import (
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/bundles"
-	"ichor.maesh.dev/talos/cainfo"
 )
 
 // secretsBundle is a cluster's decrypted secrets, and the clients of the state and the nodes that they open.
@@ -182,7 +181,7 @@ func (sb *secretsBundle) use(state *statefile.State) (changed bool, err error) {
 	sb.closeNodes()
 	sb.inUse = bundle
 	sb.client = gate.AdaptNodes(sb.openNodes(bundle))
-	sb.authorities = cainfo.Of(bundle)
+	sb.authorities = bundles.Authorities(bundle)
 	return true, nil
 }
 

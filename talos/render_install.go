@@ -10,7 +10,6 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/types/v1alpha1"
 
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/talos/machineconfig/installs"
 	"ichor.maesh.dev/talos/machineconfig/meaning"
 )
 
@@ -22,7 +21,7 @@ func (r *renderer) installer(image string, patched config.Provider) Installer {
 	installer := installerOf(image, r.target())
 	installer.Options = InstallOptionsOf(patched)
 	installer.Boot.Known = installer.Schematic == schema.EmptySchematic
-	file, declared := installs.SchematicOf(r.cluster, r.machine)
+	file, declared := schema.SchematicFileOf(r.cluster, r.machine)
 	if declared && file.ID == installer.Schematic {
 		installer.Boot = file.Boot
 	}

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/schema/schematic"
-	"ichor.maesh.dev/talos/machineconfig/installs"
 	"ichor.maesh.dev/talos/machineconfig/talosrelease"
 )
 
@@ -14,7 +14,7 @@ const ruleExtensionConfig = "extension-config"
 
 // checkExtensions reports the extensions that would wait for a config forever.
 func (c *configs) checkExtensions(r renderedMachine) {
-	file, declared := installs.SchematicOf(r.cluster, r.machine)
+	file, declared := schema.SchematicFileOf(r.cluster, r.machine)
 	if !declared || !strings.Contains(r.Images.Installer, file.ID) { // A patch may set another installer.
 		return
 	}

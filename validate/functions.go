@@ -14,7 +14,6 @@ import (
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/validate/controlplanes"
 )
 
 // library declares the functions of rules, beside CEL's own and the extensions. docs/fields.md#policy describes each.
@@ -52,7 +51,7 @@ func (l *library) machines() []cel.EnvOption {
 			}))),
 		cel.Function("neededWithout", cel.Overload("needed_without_cluster_machine", []*cel.Type{cluster, machine}, types.IntType,
 			ofMachine(func(c *schema.TalosCluster, m *schema.TalosMachine) ref.Val {
-				return types.Int(controlplanes.NeededWithout(c, m))
+				return types.Int(ControlPlanesNeededWithout(c, m))
 			}))),
 		cel.Function("approved", cel.Overload("approved_machines_role", []*cel.Type{machines, types.StringType}, machines,
 			binary(func(of *list, name types.String) ref.Val {

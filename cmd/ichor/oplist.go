@@ -17,7 +17,6 @@ import (
 	"ichor.maesh.dev/internal/helper/parallel"
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/secret/scrub"
-	"ichor.maesh.dev/internal/text/stepname"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/schema"
@@ -208,7 +207,7 @@ func (a *app) opList(ctx context.Context, f *opListFlags) error {
 	table := a.table("SINCE", "KIND", "TARGET")
 	fmt.Fprintln(table, "CLUSTER\tOPERATION\tKIND\tTARGET\tPHASE\tSTEP\tSINCE")
 	for _, e := range entries {
-		kind, phase, step, since := e.Kind, e.Phase, stepname.Text(e.Step), e.FirstSeen
+		kind, phase, step, since := e.Kind, e.Phase, statefile.StepName(e.Step), e.FirstSeen
 		if e.Action != "" {
 			kind += "/" + e.Action
 		}

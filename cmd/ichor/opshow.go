@@ -14,7 +14,6 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/operate/submit"
 	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/helper/xslices"
-	"ichor.maesh.dev/internal/text/stepname"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/reconcile/runop"
@@ -188,7 +187,7 @@ func (a *app) printCourse(d runop.Detail) {
 	if len(d.Steps) > 0 {
 		fmt.Fprintln(a.out, "steps:")
 		for _, step := range d.Steps {
-			fmt.Fprintf(a.out, "  %s  %s\n", a.clean(step.At), a.clean(stepname.Text(step.Name)))
+			fmt.Fprintf(a.out, "  %s  %s\n", a.clean(step.At), a.clean(statefile.StepName(step.Name)))
 		}
 	}
 	if len(d.Events) > 0 {

@@ -58,7 +58,7 @@ func (a *app) observerConfig(state *stateFlags, scrubber *scrub.Scrubber) (recon
 		Identities: func() (*sealed.Identities, error) { return identities, nil },
 		Clock:      a.clock, Clocks: statefile.SystemClocks(), Log: slog.New(slog.DiscardHandler), Scrubber: scrubber,
 		OpenNodes: func(bundle *talos.Bundle) gate.Nodes {
-			return reconcile.TalosNodes(talos.NewClient(bundle, talos.ClientOptions{Clock: a.clock, Scrubber: scrubber, ReadOnly: true}))
+			return gate.NewNodes(talos.NewClient(bundle, talos.ClientOptions{Clock: a.clock, Scrubber: scrubber, ReadOnly: true}))
 		},
 		OpenKubernetes: reconcile.OpenKubernetes(a.clock.Now),
 	}, nil

@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/talos/cainfo"
+	"ichor.maesh.dev/talos/bundles"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/fleettest"
 )
@@ -22,7 +22,7 @@ func TestRecoverCluster_GuardsAgainstEarlierCAs(t *testing.T) {
 	b.bucket(at, 5)
 	b.backup()
 	destination, owner := b.place()
-	cas := cainfo.Of(b.bundle).ForSnapshot()
+	cas := bundles.Authorities(b.bundle).ForSnapshot()
 	cas.Talos = strings.Repeat("0", 64)
 	_, err := fleettest.StoreSnapshot(t.Context(), destination.Destination, owner, filepath.Join(b.dir, "spool"), model.NewSnapshot(map[string]string{"/registry/a": "b"}, 700), at.Add(time.Hour), cas)
 	require.NoError(t, err)

@@ -74,7 +74,7 @@ func TestStatus_FollowPrintsEachStepOnce(t *testing.T) {
 func TestStatus_WaitReportsStoppedAgentAndInterruption(t *testing.T) {
 	b := newStateBench(t)
 	require.NoError(t, b.agent().Create(t.Context(), &statefile.State{Cluster: statefile.ClusterIdentity{Name: "prod"}, Ready: statefile.Condition{Reason: "Upgrading"}}))
-	b.heartbeat(time.Now().Add(-2*time.Minute))
+	b.heartbeat(time.Now().Add(-2 * time.Minute))
 
 	var out, stderr bytes.Buffer
 	manual := manualTicks{ticks: make(chan time.Time)}

@@ -10,7 +10,6 @@ import (
 	"ichor.maesh.dev/internal/text/bytesize"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/internal/text/printable"
-	"ichor.maesh.dev/internal/text/stepname"
 	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
@@ -279,7 +278,7 @@ func (a *app) printOperationStatus(c status.ClusterStatus, said map[string]bool)
 	table := a.table("STARTED", "TYPE")
 	fmt.Fprintln(table, "  OPERATION\tTYPE\tTARGET\tPHASE\tSTEP\tSTARTED")
 	for _, op := range shown {
-		phase, step := op.Phase, stepname.Text(op.Step)
+		phase, step := op.Phase, statefile.StepName(op.Step)
 		if statefile.OperationPhase(op.Phase).Over() {
 			step = ""
 		}

@@ -10,7 +10,6 @@ import (
 	"ichor.maesh.dev/reconcile/report/settingtext"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/schema/schematic"
-	"ichor.maesh.dev/talos/machineconfig/installs"
 )
 
 // schematicChanges describes what a machine's new image adds and removes. It is empty unless the
@@ -45,7 +44,7 @@ func (c *clusterPlan) schematic(id string) (schematic.Contents, bool) {
 		c.schematics = map[string]schematic.Contents{schema.EmptySchematic: schematic.Read(nil)}
 		for fleet, s := range map[*schema.Fleet]side{c.change.Base: c.before, c.change.Proposed: c.after} {
 			for _, m := range s.cluster.Machines {
-				file, declared := installs.SchematicOf(s.cluster.Object, m)
+				file, declared := schema.SchematicFileOf(s.cluster.Object, m)
 				if declared && c.schematics[file.ID].Rest == "" {
 					_, data := file.Read(fleet)
 					c.schematics[file.ID] = schematic.Read(data)

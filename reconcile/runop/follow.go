@@ -8,7 +8,6 @@ import (
 	"k8s.io/utils/clock"
 
 	"ichor.maesh.dev/internal/helper/xslices"
-	"ichor.maesh.dev/internal/text/stepname"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
 )
@@ -82,7 +81,7 @@ func (f Follower) tell(told *followed, status *status.ClusterStatus, digest stri
 	for n, step := range op.Steps {
 		// The last step of what runs is in its sentence.
 		if n >= told.steps && (n < len(op.Steps)-1 || !runs || step.Name != op.Step) {
-			f.Say(timeOf(step.At, f.Clock), "step: "+stepname.Text(step.Name))
+			f.Say(timeOf(step.At, f.Clock), "step: "+statefile.StepName(step.Name))
 		}
 	}
 	changed := !told.seen || op.Phase != told.phase || op.Step != told.step || op.Message != told.message
@@ -130,7 +129,7 @@ func unseen(status *status.ClusterStatus) string {
 func Sentence(op status.OperationStatus) string {
 	text := op.Phase
 	if op.Step != "" && !statefile.OperationPhase(op.Phase).Over() {
-		text += " (" + stepname.Text(op.Step) + ")"
+		text += " (" + statefile.StepName(op.Step) + ")"
 	}
 	why := op.Message
 	if op.FailureReason != "" && op.FailureReason != op.Message {

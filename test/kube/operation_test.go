@@ -186,7 +186,7 @@ func startAgent(t *testing.T, w *world, farm *talossim.Farm, endpoint string, co
 		Signers:        func() (*operation.AllowedSigners, error) { return signers, nil },
 		OpenKubernetes: reconcile.OpenKubernetes(time.Now),
 		OpenNodes: func(bundle *talos.Bundle) gate.Nodes {
-			return reconcile.TalosNodes(talos.NewClient(bundle, talos.ClientOptions{Scrubber: scrubber}))
+			return gate.NewNodes(talos.NewClient(bundle, talos.ClientOptions{Scrubber: scrubber}))
 		},
 		Inbox: func(ctx context.Context, cluster string) ([]statefile.InboxFile, bool, error) {
 			return statefile.ReadInbox(ctx, store, cluster, time.Time{})

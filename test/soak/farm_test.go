@@ -125,7 +125,7 @@ func (r *farmRun) adapt(p *process, config reconcile.Config) reconcile.Config {
 	config.TrustedNetworks = []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}
 	config.Timing = core.DefaultTiming().Scaled(farmScale)
 	config.OpenNodes = func(bundle *talos.Bundle) gate.Nodes {
-		return farmNodes{Nodes: reconcile.TalosNodes(talos.NewClient(bundle, talos.ClientOptions{Scrubber: config.Scrubber})), p: p}
+		return farmNodes{Nodes: gate.NewNodes(talos.NewClient(bundle, talos.ClientOptions{Scrubber: config.Scrubber})), p: p}
 	}
 	config.OpenKubernetes = func(bundle *talos.Bundle, servers []string) (gate.Kubernetes, error) {
 		if p.isDead() {

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"time"
 
-	"ichor.maesh.dev/internal/text/stepname"
 	"ichor.maesh.dev/kube/drain"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/problem/diag"
@@ -96,7 +95,7 @@ func cancellation(state *statefile.State, op *statefile.OperationState) (effect,
 		return "", fmt.Sprintf("%s cannot be cancelled: %s is already shut down, and the operation completes when it is back", op.Name, op.Target)
 	}
 	return "", fmt.Sprintf("%s is running (%s), and can no longer be cancelled unless it pauses",
-		op.Name, cmp.Or(stepname.Text(op.Step), "starting"))
+		op.Name, cmp.Or(statefile.StepName(op.Step), "starting"))
 }
 
 // Controls reports whether a pause and a cancel of the operation would be accepted now.

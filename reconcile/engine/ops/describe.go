@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/internal/text/duration"
-	"ichor.maesh.dev/internal/text/stepname"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/problem/remedy"
@@ -206,7 +205,7 @@ func (d *description) blockedBy(other *statefile.OperationState) {
 				With(remedy.Do("power it on"), core.Cancel(other).As("cancel that operation")))
 		}
 	default:
-		d.refuse(diag.Newf("operation %s is running (%s)", other.Name, cmp.Or(stepname.Text(other.Step), "starting")).
+		d.refuse(diag.Newf("operation %s is running (%s)", other.Name, cmp.Or(statefile.StepName(other.Step), "starting")).
 			With(remedy.Do("wait for it to finish"), remedy.Apply.When("if there is no agent")))
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"strings"
 
-	"ichor.maesh.dev/internal/text/stepname"
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/engine/activity"
@@ -100,5 +99,5 @@ func stepOf(op *statefile.OperationState) string {
 	if op.Step == "" {
 		return "the start"
 	}
-	return "step " + stepname.Text(op.Step)
+	return "step " + statefile.StepName(op.Step)
 }

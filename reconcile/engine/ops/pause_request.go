@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 
-	"ichor.maesh.dev/internal/text/stepname"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/problem/remedy"
@@ -92,7 +91,7 @@ func awaitPause(d *steps.Decision, op *statefile.OperationState, spec schema.Ope
 	} else if refusal := checkControl(d, spec); refusal != nil {
 		refuseAccepted(d, op, refusal.Reason, diag.New(refusal.Message))
 	} else {
-		op.SetMessage(diag.Newf("waiting for %s to reach a safe step (%s)", other.Name, cmp.Or(stepname.Text(other.Step), "starting")))
+		op.SetMessage(diag.Newf("waiting for %s to reach a safe step (%s)", other.Name, cmp.Or(statefile.StepName(other.Step), "starting")))
 	}
 }
 

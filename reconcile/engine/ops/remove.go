@@ -18,7 +18,7 @@ import (
 	"ichor.maesh.dev/statefile/exclusion"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
-	"ichor.maesh.dev/validate/controlplanes"
+	"ichor.maesh.dev/validate"
 	"ichor.maesh.dev/validate/reuse"
 )
 
@@ -131,7 +131,7 @@ func (s Situation) mayLoseControlPlane(r removed) (refuse, wait diag.Message) {
 	switch {
 	case left == 0:
 		return diag.Newf("%s is the last control plane and cannot be removed", r.name), diag.None
-	case !s.Spec.Node.Gone && left < controlplanes.NeededWithout(s.In.Cluster.Object, s.In.Cluster.Machine(r.name)):
+	case !s.Spec.Node.Gone && left < validate.ControlPlanesNeededWithout(s.In.Cluster.Object, s.In.Cluster.Machine(r.name)):
 		return s.tooFewLeft(r.name, left), diag.None
 	case !s.Etcd.Known && s.beforeEtcd() && s.Spec.Node.Gone:
 		return diag.None, diag.None // It would block the bootstrap. Nothing is lost or sent.

@@ -6,7 +6,6 @@ import (
 
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/kube/workload"
-	"ichor.maesh.dev/reconcile/engine/podsettings"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -28,7 +27,7 @@ func (s Scene) NewPodBaseline(name string) (offered []statefile.Workload) {
 			offered = append(offered, statefile.Workload{Kind: workload.Runtime, Name: handler})
 		}
 	}
-	for _, scheduler := range podsettings.Schedulers(place.Config) {
+	for _, scheduler := range Schedulers(place.Config) {
 		if s.Schedulers[scheduler] {
 			offered = append(offered, statefile.Workload{Kind: workload.Scheduler, Name: scheduler})
 		}
@@ -45,7 +44,7 @@ func (s Scene) lostForNewPods(place Place, w statefile.Workload) string {
 			return fmt.Sprintf("%s no longer has the container runtime %s, which pods use", place.Machine, w.Name)
 		}
 	case w.Kind == workload.Scheduler:
-		if s.Schedulers[w.Name] && !slices.Contains(podsettings.Schedulers(place.Config), w.Name) {
+		if s.Schedulers[w.Name] && !slices.Contains(Schedulers(place.Config), w.Name) {
 			return fmt.Sprintf("%s no longer runs the scheduler %s, which pods use", place.Machine, w.Name)
 		}
 	case w.Name == workload.PodLimit:
@@ -59,7 +58,7 @@ func (s Scene) lostForNewPods(place Place, w statefile.Workload) string {
 }
 
 func (s Scene) wrongDNS(place Place) string {
-	for _, address := range podsettings.DNSServices(place.Config) {
+	for _, address := range DNSServices(place.Config) {
 		if !s.Services[address] {
 			return fmt.Sprintf("new pods on %s get the name server %s (clusterDNS), but no Service has that address", place.Machine, address)
 		}

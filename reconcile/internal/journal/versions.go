@@ -13,7 +13,6 @@ import (
 	"ichor.maesh.dev/reconcile/revisions"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/schema/schematic"
-	"ichor.maesh.dev/talos/machineconfig/installs"
 )
 
 // DescribeVersions names the versions that Git declares, including those of single machines.
@@ -81,7 +80,7 @@ func describeInstaller(from, to schema.InstallTarget, had, has []string) (phrase
 
 // extensionsOf returns the extensions in the file of a machine's schematic, if it has one.
 func extensionsOf(contents *revisions.Contents, c core.Cluster, machine string) []string {
-	file, declared := installs.SchematicOf(c.Object, c.Machine(machine))
+	file, declared := schema.SchematicFileOf(c.Object, c.Machine(machine))
 	if !declared {
 		return nil
 	}

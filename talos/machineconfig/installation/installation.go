@@ -13,7 +13,6 @@ import (
 	"ichor.maesh.dev/schema/schematic"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
-	"ichor.maesh.dev/talos/machineconfig/installs"
 )
 
 // Install is one run of an installer on one machine.
@@ -128,7 +127,7 @@ func (i Install) FittingName() imagename.Name {
 
 // FittingImage returns the value of spec.install.image that selects [Install.FittingName].
 func (i Install) FittingImage() string {
-	if _, hasFile := installs.SchematicOf(i.Cluster, i.Machine); hasFile {
+	if _, hasFile := schema.SchematicFileOf(i.Cluster, i.Machine); hasFile {
 		return i.FittingName().Repository() // An ID would override later changes to the file.
 	}
 	return i.FittingName().String()

@@ -12,7 +12,6 @@ import (
 
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/schema/schematic"
-	"ichor.maesh.dev/talos/machineconfig/installs"
 )
 
 // Image is an installer that a fleet gets from a factory.
@@ -29,7 +28,7 @@ func Images(fleet *schema.Fleet) (images []Image) {
 	for _, cluster := range fleet.Clusters {
 		for _, m := range append(fleet.MachinesOf(cluster.Metadata.Name), &schema.TalosMachine{}) {
 			target := cluster.Spec.Target(m.Spec)
-			file, declared := installs.SchematicOf(cluster, m)
+			file, declared := schema.SchematicFileOf(cluster, m)
 			key := fmt.Sprint(target.Image, declared)
 			if seen[key] || !schematic.IsID(target.Schematic) {
 				continue

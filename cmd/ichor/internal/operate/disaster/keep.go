@@ -19,10 +19,10 @@ import (
 	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/problem/remedy"
-	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/talos"
-	"ichor.maesh.dev/talos/cainfo"
+	"ichor.maesh.dev/talos/bundles"
 )
 
 // Replaced is the etcd data that a recovery's wipes would erase. The zero value means that there is none.
@@ -94,7 +94,7 @@ func (r *Recovery) snapshotOrCopy(ctx context.Context, members []backup.Node, sp
 
 func (r *Recovery) members(machines []recovery.Machine) (members []backup.Node) {
 	for _, m := range machines {
-		members = append(members, reconcile.TalosNodes(r.client).Member(talos.Target{Name: m.Name, Endpoint: m.Endpoint, ControlPlane: true}))
+		members = append(members, gate.NewNodes(r.client).Member(talos.Target{Name: m.Name, Endpoint: m.Endpoint, ControlPlane: true}))
 	}
 	return members
 }
@@ -102,7 +102,7 @@ func (r *Recovery) members(machines []recovery.Machine) (members []backup.Node) 
 // describe returns the index entry of a snapshot.
 func (r *Recovery) describe(taken *backup.Taken) backup.Snapshot {
 	entry := taken.Entry()
-	entry.CAs = cainfo.Of(r.source.Bundle).ForSnapshot()
+	entry.CAs = bundles.Authorities(r.source.Bundle).ForSnapshot()
 	return entry
 }
 

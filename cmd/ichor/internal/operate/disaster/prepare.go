@@ -17,7 +17,7 @@ import (
 	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/recovery/restorecheck"
-	"ichor.maesh.dev/talos/cainfo"
+	"ichor.maesh.dev/talos/bundles"
 )
 
 // How long Prepare waits for the control planes to answer.
@@ -290,7 +290,7 @@ func (r *Recovery) checkSnapshot(ctx context.Context, ready *snapshots.Prepared,
 	if err := plan.Releases.CheckDowngraded(versions, plan.Releases.Downgrade(versions, r.kubernetesVersion), r.AcceptOlder); err != nil {
 		return failure.Refuse(fmt.Errorf("nothing was changed: %w", err), "run 'ichor backup list' to see each snapshot's versions")
 	}
-	if err := restorecheck.CheckRotation(cainfo.Of(r.source.Bundle), ready.Name, ready.Listed, r.AcceptOlder); err != nil {
+	if err := restorecheck.CheckRotation(bundles.Authorities(r.source.Bundle), ready.Name, ready.Listed, r.AcceptOlder); err != nil {
 		return failure.Refuse(fmt.Errorf("nothing was changed: %w", err), "run 'ichor backup list' to see the snapshots")
 	}
 	return nil

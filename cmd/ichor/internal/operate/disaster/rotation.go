@@ -15,7 +15,6 @@ import (
 	"ichor.maesh.dev/recovery/restorecheck"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/bundles"
-	"ichor.maesh.dev/talos/cainfo"
 )
 
 // selectCAs decides which CAs new configs get if the checkout has a next secrets bundle. The state
@@ -84,7 +83,7 @@ func (r *Recovery) stageOfSurvivors(ctx context.Context, nodes reconcile.Observe
 // dropEarlierCAs removes what a snapshot may have brought back of an earlier Kubernetes CA. A failure
 // does not fail the recovery.
 func (r *Recovery) dropEarlierCAs(ctx context.Context, p *Proposal, api recovery.Kubernetes) {
-	cas := cainfo.Of(r.source.Bundle)
+	cas := bundles.Authorities(r.source.Bundle)
 	// A resumed recovery may no longer have the snapshot's index entry; its time then decides.
 	var listed *backup.Snapshot
 	if p.Snapshot != nil {

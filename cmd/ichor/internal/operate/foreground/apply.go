@@ -10,7 +10,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"ichor.maesh.dev/cmd/ichor/internal/operate/runlog"
 	"ichor.maesh.dev/cmd/ichor/internal/operate/submit"
 	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/helper/sleep"
@@ -156,11 +155,11 @@ func (r *Runner) runAgreed(ctx context.Context, target applyTarget, agreed agree
 }
 
 // openLog returns nil if the log cannot be kept. That must not stop a repair.
-func (r *Runner) openLog() *runlog.File {
+func (r *Runner) openLog() *logFile {
 	if r.LogDir == "" {
 		return nil
 	}
-	log, err := runlog.Create(r.LogDir, r.Clock.Now())
+	log, err := createLog(r.LogDir, r.Clock.Now())
 	if err != nil {
 		fmt.Fprintf(r.Err, "warning: this run keeps no log: %s\n", printable.Text(err.Error()))
 	}

@@ -9,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"ichor.maesh.dev/internal/text/stepname"
 	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/reconcile/runop"
@@ -279,12 +278,12 @@ func (k *cluster) followOperations(c status.ClusterStatus, only []string, first 
 		for n := k.operations[op.Digest]; n < len(op.Steps)-1; n++ {
 			from, _ := time.Parse(time.RFC3339, op.Steps[n].At) // The state has valid times.
 			to, _ := time.Parse(time.RFC3339, op.Steps[n+1].At)
-			events = append(events, Event{Text: fmt.Sprintf("%s: finished step %q (%s)", subject, stepname.Text(op.Steps[n].Name), to.Sub(from))})
+			events = append(events, Event{Text: fmt.Sprintf("%s: finished step %q (%s)", subject, statefile.StepName(op.Steps[n].Name), to.Sub(from))})
 		}
 		if k.operations[op.Digest] = max(len(op.Steps)-1, 0); active {
 			row := Row{subject, stepWaiting, calm(op.Diagnose().Cause()), TimesOut(c.OperationDeadline(op))}
 			if op.Step != "" {
-				row.Step = fmt.Sprintf("at step %q", stepname.Text(op.Step))
+				row.Step = fmt.Sprintf("at step %q", statefile.StepName(op.Step))
 			}
 			k.frame.Rows = append(k.frame.Rows, row)
 			continue

@@ -13,7 +13,7 @@ import (
 	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/validate/controlplanes"
+	"ichor.maesh.dev/validate"
 )
 
 // findTarget returns the request's target. If the sources ask for it and the operation needs no
@@ -125,7 +125,7 @@ func needsNewest(request runop.Request, progress rollout, applied, newest declar
 	return deliversChange(request, progress, newest) && !reconcile.SameDeclaration(applied.fleet, newest.fleet, newest.Cluster.Name())
 }
 
-func allowsDelete(m *schema.TalosMachine) bool { return m != nil && controlplanes.AllowsDelete(m) }
+func allowsDelete(m *schema.TalosMachine) bool { return m != nil && validate.AllowsDelete(m) }
 
 // deliversChange reports whether an operation may give its machine the config in Git.
 func deliversChange(request runop.Request, progress rollout, newest declaration) bool {

@@ -19,12 +19,12 @@ import (
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/ops"
+	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/reconcile/setup"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/bundles"
-	"ichor.maesh.dev/talos/cainfo"
 	"ichor.maesh.dev/validate"
 )
 
@@ -68,7 +68,7 @@ func (p *preparer) prepareRestore(ctx context.Context) error {
 	p.known.NotAsked, p.known.NotOpened = "cannot decrypt the cluster's secrets on this host", "cannot decrypt the cluster's secrets on "+
 		"this host"
 	if bundle != nil {
-		p.known.Authorities = cainfo.Of(bundle)
+		p.known.Authorities = bundles.Authorities(bundle)
 		if err := p.readSnapshot(ctx, bundle, identities); err != nil {
 			return p.Scrubber.Error(err)
 		}
@@ -155,11 +155,11 @@ func (p *preparer) observeControlPlanes(ctx context.Context, bundle *talos.Bundl
 	defer func() { _ = client.Close() }()
 	state := cmp.Or(p.state, &statefile.State{})
 	targets := xslices.Filter(core.Targets(p.target.Cluster, state), func(target talos.Target) bool { return target.ControlPlane })
-	observed := p.observeWithRetry(ctx, reconcile.TalosNodes(client), targets)
+	observed := p.observeWithRetry(ctx, gate.NewNodes(client), targets)
 	if rotation := bundle.Rotation(); p.state == nil && rotation != (talos.Rotation{}) {
 		// Git does not say which of its two bundles is in use.
 		stage, _ := bundles.ShownStage(rotation, observed)
-		p.known.Authorities = cainfo.Of(bundle.At(stage))
+		p.known.Authorities = bundles.Authorities(bundle.At(stage))
 	}
 	for _, o := range observed {
 		if o.Mode != talos.ModeUnknown {

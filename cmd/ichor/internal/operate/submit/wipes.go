@@ -13,6 +13,7 @@ import (
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/ops"
+	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/reconcile/plan"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -115,7 +116,7 @@ func (p *preparer) observeMachine(ctx context.Context, name string) talos.Observ
 	for n := range targets {
 		targets[n].Layouts = p.request.EraseSystemDisk
 	}
-	seen := reconcile.Observe(ctx, reconcile.TalosNodes(client), targets, core.DefaultTiming())[name]
+	seen := reconcile.Observe(ctx, gate.NewNodes(client), targets, core.DefaultTiming())[name]
 	if !talos.SameUUID(p.record(name).UUID, seen.UUID) {
 		return talos.Observation{}
 	}

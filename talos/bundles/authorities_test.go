@@ -1,4 +1,4 @@
-package cainfo
+package bundles
 
 import (
 	"testing"
@@ -11,7 +11,7 @@ import (
 
 func TestOf(t *testing.T) {
 	bundle := fleettest.Bundle()
-	all := Of(bundle)
+	all := Authorities(bundle)
 	require.Len(t, all, 4)
 	for name, fingerprint := range bundle.CAs() {
 		require.Equal(t, fingerprint, all[name].SHA256, name)

@@ -1,35 +1,36 @@
-package reconcile
+package gate
 
 import (
 	"context"
 	"errors"
 	"io"
+	"slices"
 	"time"
 
 	"ichor.maesh.dev/backup"
-	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/health"
 )
 
-// TalosNodes returns [Nodes] backed by the Talos API.
-func TalosNodes(client *talos.Client) gate.Nodes {
-	return talosNodes{talos.MachinesOf(client, func(s *talos.Session) gate.Session { return s }), client}
+// NewNodes returns [Nodes] backed by the Talos API.
+func NewNodes(client *talos.Client) Nodes {
+	return clientNodes{talos.MachinesOf(client, func(s *talos.Session) Session { return s }), client}
 }
 
-type talosNodes struct {
-	talos.Machines[gate.Session]
+type clientNodes struct {
+	talos.Machines[Session]
 	client *talos.Client
 }
 
-var _ gate.TalosNodes = talosNodes{}
+var _ TalosNodes = clientNodes{}
 
 // snapshotLimit bounds a whole stream; one that brings nothing is given up long before.
 const snapshotLimit = 6 * time.Hour
 
-func (n talosNodes) Member(target talos.Target) backup.Node { return etcdMember{n.client, target} }
+func (n clientNodes) Member(target talos.Target) backup.Node { return etcdMember{n.client, target} }
 
-func (n talosNodes) Recovery() recovery.Nodes { return recovery.TalosNodes(n.client) }
+func (n clientNodes) Recovery() recovery.Nodes { return recovery.TalosNodes(n.client) }
 
 // etcdMember asks with the least role that may: Talos lets a reader see the status, and not take a snapshot.
 type etcdMember struct {
@@ -87,13 +88,13 @@ func (s *memberStream) Close() error {
 	return errors.Join(err, s.session.Close())
 }
 
-func (n talosNodes) ProbeCAs(ctx context.Context, target talos.Target, apiPort int) (talos.CAStage, error) {
+func (n clientNodes) ProbeCAs(ctx context.Context, target talos.Target, apiPort int) (talos.CAStage, error) {
 	return n.client.ProbeCAs(ctx, target, apiPort)
 }
 
-func (n talosNodes) Close() error { return n.client.Close() }
+func (n clientNodes) Close() error { return n.client.Close() }
 
-func (n talosNodes) CheckTimeServers(ctx context.Context, target talos.Target) (string, error) {
+func (n clientNodes) CheckTimeServers(ctx context.Context, target talos.Target) (string, error) {
 	session, err := n.client.Dial(ctx, target, talos.RoleOperator)
 	if err != nil {
 		return "", errors.Join(talos.ErrNoConnection, err)
@@ -102,7 +103,7 @@ func (n talosNodes) CheckTimeServers(ctx context.Context, target talos.Target) (
 	return session.CheckTimeServers(ctx)
 }
 
-func (n talosNodes) CheckRegistry(ctx context.Context, target talos.Target, image string) (string, error) {
+func (n clientNodes) CheckRegistry(ctx context.Context, target talos.Target, image string) (string, error) {
 	session, err := n.client.Dial(ctx, target, talos.RoleOperator)
 	if err != nil {
 		return "", errors.Join(talos.ErrNoConnection, err)
@@ -111,7 +112,7 @@ func (n talosNodes) CheckRegistry(ctx context.Context, target talos.Target, imag
 	return session.CheckRegistry(ctx, image)
 }
 
-func (n talosNodes) SandboxImage(ctx context.Context, target talos.Target) (string, error) {
+func (n clientNodes) SandboxImage(ctx context.Context, target talos.Target) (string, error) {
 	session, err := n.client.Dial(ctx, target, talos.RoleReader)
 	if err != nil {
 		return "", err
@@ -120,7 +121,7 @@ func (n talosNodes) SandboxImage(ctx context.Context, target talos.Target) (stri
 	return session.SandboxImage(ctx)
 }
 
-func (n talosNodes) KernelValues(ctx context.Context, target talos.Target, names []string) (map[string]string, error) {
+func (n clientNodes) KernelValues(ctx context.Context, target talos.Target, names []string) (map[string]string, error) {
 	session, err := n.client.Dial(ctx, target, talos.RoleAdmin)
 	if err != nil {
 		return nil, err
@@ -128,3 +129,31 @@ func (n talosNodes) KernelValues(ctx context.Context, target talos.Target, names
 	defer session.Close()
 	return session.KernelValues(ctx, names)
 }
+
+func (n clientNodes) LastLines(ctx context.Context, target talos.Target, log health.Log, count int) (lines []string, err error) {
+	session, err := n.client.Dial(ctx, target, talos.RoleReader)
+	if err != nil {
+		return nil, err
+	}
+	defer session.Close()
+	request := talos.LogRequest{Service: log.Name, Tail: count, Limit: logLimit}
+	if log.StaticPod {
+		containers, err := session.Containers(ctx)
+		if err != nil {
+			return nil, err
+		}
+		containers = talos.StaticPodContainers(containers, log.Name)
+		at := slices.IndexFunc(containers, func(c talos.Container) bool { return c.Exited == log.Exited })
+		if at < 0 {
+			return nil, errors.New("its container is gone")
+		}
+		request.Container = containers[at].ID
+	}
+	err = session.Log(ctx, request, func(line string) {
+		lines = append(lines[max(0, len(lines)+1-count):], line)
+	})
+	return lines, err
+}
+
+// logLimit bounds the bytes that LastLines reads.
+const logLimit = 4 << 20

@@ -1,4 +1,4 @@
-package controlplanes_test
+package validate_test
 
 import (
 	"testing"
@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/validate/controlplanes"
+	"ichor.maesh.dev/validate"
 )
 
 func TestNeededWithout(t *testing.T) {
@@ -27,7 +27,7 @@ func TestNeededWithout(t *testing.T) {
 		"a file that was deleted": {nil, 2},
 	} {
 		t.Run(name, func(t *testing.T) {
-			assert.Equal(t, c.want, controlplanes.NeededWithout(cluster, c.machine))
+			assert.Equal(t, c.want, validate.ControlPlanesNeededWithout(cluster, c.machine))
 		})
 	}
 }

@@ -1,4 +1,4 @@
-package runlog
+package foreground
 
 import (
 	"fmt"
@@ -18,7 +18,7 @@ func TestCreate_KeepsTheNewestLogsPrivate(t *testing.T) {
 	require.NoError(t, os.WriteFile(notes, nil, 0o600))
 	var paths []string
 	for n := range int64(maxFiles + 3) {
-		log, err := Create(dir, time.Unix(n, 0))
+		log, err := createLog(dir, time.Unix(n, 0))
 		require.NoError(t, err)
 		require.NoError(t, log.Close())
 		paths = append(paths, log.Path())
@@ -37,7 +37,7 @@ func TestCreate_KeepsTheNewestLogsPrivate(t *testing.T) {
 }
 
 func TestWrite_KeepsTheEndOfALongLog(t *testing.T) {
-	log, err := Create(t.TempDir(), time.Now())
+	log, err := createLog(t.TempDir(), time.Now())
 	require.NoError(t, err)
 	defer log.Close()
 	line := strings.Repeat("x", 9999) + "\n"

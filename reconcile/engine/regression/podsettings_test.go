@@ -1,4 +1,4 @@
-package podsettings_test
+package regression_test
 
 import (
 	"fmt"
@@ -8,7 +8,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/reconcile/engine/podsettings"
+	"ichor.maesh.dev/reconcile/engine/regression"
 )
 
 func load(t *testing.T, machine, cluster string) config.Provider {
@@ -27,14 +27,14 @@ func TestDNSServices(t *testing.T) {
 		"extraConfig: {clusterDNS: [10.96.0.2]}, extraArgs: {cluster-dns: '10.96.0.3,nope'}": "[10.96.0.3]",
 	} {
 		c := load(t, "type: worker, kubelet: {"+kubelet+"}", "network: {serviceSubnets: [10.96.0.0/12, 'fd00::/112']}")
-		require.Equal(t, want, fmt.Sprint(podsettings.DNSServices(c)), kubelet)
+		require.Equal(t, want, fmt.Sprint(regression.DNSServices(c)), kubelet)
 	}
 }
 
 func TestSchedulers(t *testing.T) {
 	const profiles = "scheduler: {config: {profiles: [{schedulerName: batch}, {plugins: {}}]}}"
-	require.Equal(t, []string{"default-scheduler"}, podsettings.Schedulers(load(t, "type: controlplane", "")))
-	require.Equal(t, []string{"batch", "default-scheduler"}, podsettings.Schedulers(load(t, "type: controlplane", profiles)))
-	require.Empty(t, podsettings.Schedulers(load(t, "type: controlplane, controlPlane: {scheduler: {disabled: true}}", "")))
-	require.Empty(t, podsettings.Schedulers(load(t, "type: worker", profiles)))
+	require.Equal(t, []string{"default-scheduler"}, regression.Schedulers(load(t, "type: controlplane", "")))
+	require.Equal(t, []string{"batch", "default-scheduler"}, regression.Schedulers(load(t, "type: controlplane", profiles)))
+	require.Empty(t, regression.Schedulers(load(t, "type: controlplane, controlPlane: {scheduler: {disabled: true}}", "")))
+	require.Empty(t, regression.Schedulers(load(t, "type: worker", profiles)))
 }

@@ -1,6 +1,6 @@
 //go:build !unit
 
-package kubecheck
+package gate
 
 import (
 	"testing"
@@ -12,5 +12,5 @@ import (
 
 func TestRun_RemovedAPIIsNotServed(t *testing.T) {
 	client := harness.Standalone(t, "127.0.76.41")
-	require.NoError(t, Run(t.Context(), client.RESTConfig(), "v1.36.2", "v1.37.0"))
+	require.NoError(t, checkRemovedAPIs(t.Context(), client.RESTConfig(), "v1.36.2", "v1.37.0"))
 }

@@ -1,4 +1,4 @@
-package exitcause
+package health
 
 import (
 	"strings"
@@ -23,6 +23,6 @@ func TestOf(t *testing.T) {
 		"unknown flag: --(hidden)":             "",
 		"panic: password hunter2 was rejected": "",
 	} {
-		require.Equal(t, want, Of(strings.Split(log, "\n")), log)
+		require.Equal(t, want, ExitCause(strings.Split(log, "\n")), log)
 	}
 }

@@ -1,13 +1,12 @@
-// Package cainfo describes the CAs of a secrets bundle in the form that is stored.
-package cainfo
+package bundles
 
 import (
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
 
-// Of returns the bundle's CAs, by the names of [talos.Bundle.CAs].
-func Of(b *talos.Bundle) statefile.Authorities {
+// Authorities returns the bundle's CAs, by the names of [talos.Bundle.CAs].
+func Authorities(b *talos.Bundle) statefile.Authorities {
 	fingerprints, all := b.CAs(), statefile.Authorities{}
 	for name, certificate := range b.CACertificates() {
 		all[name] = statefile.Authority{SHA256: fingerprints[name], NotBefore: certificate.NotBefore.UTC(), NotAfter: certificate.NotAfter.UTC()}

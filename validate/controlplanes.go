@@ -1,14 +1,12 @@
-// Package controlplanes has the limit on removing control planes, which validation and the
-// operation share.
-package controlplanes
+package validate
 
 import "ichor.maesh.dev/schema"
 
-// NeededWithout returns how many control planes must remain if a working one is removed. That is
+// ControlPlanesNeededWithout returns how many control planes must remain if a working one is removed. That is
 // the cluster's count, or one fewer if the machine has the annotation allow-delete. Annotating
 // several machines therefore never takes out more than one at a time. m is nil if its file
 // is deleted, which has needed the annotation or a surplus.
-func NeededWithout(cluster *schema.TalosCluster, m *schema.TalosMachine) int {
+func ControlPlanesNeededWithout(cluster *schema.TalosCluster, m *schema.TalosMachine) int {
 	count := cluster.Spec.ControlPlane.Count
 	if m == nil || AllowsDelete(m) {
 		return count - 1

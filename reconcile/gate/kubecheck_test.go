@@ -1,4 +1,4 @@
-package kubecheck
+package gate
 
 import (
 	"fmt"
@@ -21,18 +21,18 @@ func TestRun_RemovedAPIs(t *testing.T) {
 	server := httptest.NewServer(mux)
 	defer server.Close()
 	cluster := &rest.Config{Host: server.URL}
-	require.NoError(t, Run(t.Context(), cluster, "v1.31.2", "v1.32.0"))
-	require.ErrorContains(t, Run(t.Context(), cluster, "v1.36.2", "v1.37.0"), "the API workloads.v1alpha2.scheduling.k8s.io (2 objects)")
+	require.NoError(t, checkRemovedAPIs(t.Context(), cluster, "v1.31.2", "v1.32.0"))
+	require.ErrorContains(t, checkRemovedAPIs(t.Context(), cluster, "v1.36.2", "v1.37.0"), "the API workloads.v1alpha2.scheduling.k8s.io (2 objects)")
 	server.Close()
-	require.ErrorContains(t, Run(t.Context(), cluster, "v1.36.2", "v1.37.0"), "could not run")
+	require.ErrorContains(t, checkRemovedAPIs(t.Context(), cluster, "v1.36.2", "v1.37.0"), "could not run")
 }
 
 // This fails if go-kubernetes is older than the list of removed flags.
 func TestRun_ReportsUnknownVersions(t *testing.T) {
 	minor := 29
 	for ; kuberelease.Known(fmt.Sprintf("v1.%d.0", minor)); minor++ {
-		require.NoError(t, Run(t.Context(), nil, fmt.Sprintf("v1.%d.0", minor-1), fmt.Sprintf("v1.%d.0", minor)))
+		require.NoError(t, checkRemovedAPIs(t.Context(), nil, fmt.Sprintf("v1.%d.0", minor-1), fmt.Sprintf("v1.%d.0", minor)))
 	}
 	require.Greater(t, minor, 37)
-	require.ErrorContains(t, Run(t.Context(), nil, "v1.98.0", "v1.99.0"), "does not know which APIs are removed between v1.98.0 and v1.99.0")
+	require.ErrorContains(t, checkRemovedAPIs(t.Context(), nil, "v1.98.0", "v1.99.0"), "does not know which APIs are removed between v1.98.0 and v1.99.0")
 }

@@ -1,5 +1,4 @@
-// Package runlog keeps the logs of foreground runs in private files of bounded size and number.
-package runlog
+package foreground
 
 import (
 	"bytes"
@@ -20,14 +19,14 @@ const (
 
 var logName = regexp.MustCompile(`^\d{8}T\d{6}Z-\d+\.log$`)
 
-// File is the log of one run. It is not safe for concurrent use; a log handler serializes its writes.
-type File struct {
+// logFile is the log of one run. It is not safe for concurrent use; a log handler serializes its writes.
+type logFile struct {
 	file *os.File
 	size int64
 }
 
-// Create starts a log in dir, and deletes the oldest logs beyond the limit.
-func Create(dir string, now time.Time) (*File, error) {
+// createLog starts a log in dir, and deletes the oldest logs beyond the limit.
+func createLog(dir string, now time.Time) (*logFile, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
 	}
@@ -46,17 +45,17 @@ func Create(dir string, now time.Time) (*File, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &File{file: file}, nil
+	return &logFile{file: file}, nil
 }
 
 // Path returns the name of the file.
-func (f *File) Path() string { return f.file.Name() }
+func (f *logFile) Path() string { return f.file.Name() }
 
 // Close closes the file.
-func (f *File) Close() error { return f.file.Close() }
+func (f *logFile) Close() error { return f.file.Close() }
 
 // Write appends a line. A full log loses its older half, because a failure is usually at the end.
-func (f *File) Write(line []byte) (int, error) {
+func (f *logFile) Write(line []byte) (int, error) {
 	if len(line) > maxSize/4 {
 		return 0, errors.New("the log line is too long")
 	}
@@ -70,7 +69,7 @@ func (f *File) Write(line []byte) (int, error) {
 	return n, err
 }
 
-func (f *File) dropOlderHalf() error {
+func (f *logFile) dropOlderHalf() error {
 	tail := make([]byte, maxSize/2)
 	if _, err := f.file.ReadAt(tail, f.size-maxSize/2); err != nil {
 		return err

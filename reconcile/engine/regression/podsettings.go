@@ -1,5 +1,4 @@
-// Package podsettings reads the settings of a config that new pods depend on, and that running pods do not notice.
-package podsettings
+package regression
 
 import (
 	"net/netip"
