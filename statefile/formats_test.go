@@ -98,7 +98,7 @@ func TestEveryFieldIsOnTheFormatsPage(t *testing.T) {
 	}
 	for _, root := range []reflect.Type{
 		reflect.TypeFor[recordFile](), reflect.TypeFor[State](), reflect.TypeFor[Event](), reflect.TypeFor[leaseRecord](),
-		reflect.TypeFor[shardsRecord](), reflect.TypeFor[probeRecord](), reflect.TypeFor[highWaterFile](), reflect.TypeFor[Once](),
+		reflect.TypeFor[shardsRecord](), reflect.TypeFor[highWaterFile](), reflect.TypeFor[Once](),
 	} {
 		walk(root)
 	}

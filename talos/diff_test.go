@@ -101,8 +101,9 @@ func TestADiffAgainstNothingShowsNoSecret(t *testing.T) {
 	require.NoError(t, err)
 	require.Contains(t, diff, "+    type: controlplane")
 	requireNoSecret(t, diff)
-	for _, pair := range authorities(testBundle().Secrets()) {
-		require.NotContains(t, diff, base64.StdEncoding.EncodeToString(pair.Key))
+	certs := testBundle().Secrets().Certs
+	for _, key := range [][]byte{certs.OS.Key, certs.K8s.Key, certs.K8sAggregator.Key, certs.Etcd.Key} {
+		require.NotContains(t, diff, base64.StdEncoding.EncodeToString(key))
 	}
 }
 

@@ -312,8 +312,7 @@ func serverCertificate(t testing.TB, of *Bundle) tls.Certificate {
 	}
 	parent, signer := template, any(key)
 	if of != nil {
-		parent, err = certificateOf(of.Secrets().Certs.OS)
-		require.NoError(t, err)
+		parent = of.CACertificates()["os"]
 		pair, err := tls.X509KeyPair(of.Secrets().Certs.OS.Crt, of.Secrets().Certs.OS.Key)
 		require.NoError(t, err)
 		signer = pair.PrivateKey

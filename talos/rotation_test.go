@@ -76,11 +76,11 @@ func TestSetCAs_MatchesRender(t *testing.T) {
 						require.True(t, known)
 						require.Equal(t, stage, at)
 						if role == schema.RoleWorker {
-							require.NotContains(t, string(edited.Bytes), base64.StdEncoding.EncodeToString(next.ca(a).Key))
+							require.NotContains(t, string(edited.Bytes), base64.StdEncoding.EncodeToString(both.At(CADrop).TrustedCAs()[0].Key))
 							require.NotContains(t, string(edited.Bytes), "PRIVATE KEY")
 						}
 						if a == AuthorityKubernetes && stage == CAAccept {
-							requireSameAs(t, edited, active.Config, rotatepatcher.K8sAddAcceptedCA(next.ca(a).Crt))
+							requireSameAs(t, edited, active.Config, rotatepatcher.K8sAddAcceptedCA(both.At(CADrop).TrustedCAs()[0].Crt))
 						}
 						active = edited
 					}
