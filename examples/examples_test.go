@@ -17,7 +17,8 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
+	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/validate"
 )
 
@@ -150,7 +151,7 @@ func files(f *schema.Fleet) []string {
 
 // Talos's own code takes the config of every machine, patches and all, with secrets made for the test.
 func TestEveryMachineOfAnExampleRenders(t *testing.T) {
-	bundle, err := talos.GenerateBundle("v1.6") // no RSA key to generate
+	bundle, err := secretbundle.Generate("v1.6") // no RSA key to generate
 	require.NoError(t, err)
 	for _, name := range repositories(t) {
 		fleet, _ := schema.Load(os.DirFS(name), []string{"."})
@@ -158,7 +159,7 @@ func TestEveryMachineOfAnExampleRenders(t *testing.T) {
 			c.Spec.Patches.All = slices.DeleteFunc(c.Spec.Patches.All, func(p schema.Patch) bool { return path.Ext(p.File) == ".age" })
 		}
 		for _, m := range fleet.Machines {
-			rendered, err := talos.Render(fleet.Cluster(m.Spec.ClusterRef.Name), m, bundle, talos.RenderOptions{Read: fleet.ReadRef})
+			rendered, err := render.Render(fleet.Cluster(m.Spec.ClusterRef.Name), m, bundle, render.Options{Read: fleet.ReadRef})
 			require.NoError(t, err, "%s: %s", name, m.Metadata.Name)
 			require.NotEmpty(t, rendered.Bytes)
 		}

@@ -16,6 +16,7 @@ import (
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
 	"ichor.maesh.dev/test/support/decidetest"
 )
 
@@ -31,7 +32,7 @@ func (l *lab) byHand(name, mark string) {
 		if m.Metadata.Name != name {
 			continue
 		}
-		rendered, err := talos.Render(&cluster, m, l.fleet.bundle, talos.RenderOptions{StateAnnotation: mark})
+		rendered, err := render.Render(&cluster, m, l.fleet.bundle, render.Options{StateAnnotation: mark})
 		require.NoError(l.t, err)
 		l.applyByHand(name, rendered.Bytes)
 	}
@@ -103,7 +104,7 @@ func TestASignedAdoptTakesMachinesOver(t *testing.T) {
 		for _, name := range []string{"cp-1", "w-1"} {
 			active := l.runs(name).Active
 			require.NotContains(t, active.SysctlConfig(), "vm.swappiness", name)
-			require.Equal(t, l.config("").Mark, talos.StateAnnotationOf(active), name)
+			require.Equal(t, l.config("").Mark, render.StateAnnotationOf(active), name)
 		}
 		require.Equal(t, map[string]int{"cp-1": 1}, l.accepted("Bootstrap"))
 		require.Empty(t, l.cordonedNodes())

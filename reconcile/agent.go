@@ -28,7 +28,7 @@ import (
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 // Config configures an [Agent].
@@ -47,11 +47,11 @@ type Config struct {
 	// Leases holds one lease per shard.
 	Leases []ShardLease
 	// OpenState opens a cluster's state, and OpenNodes returns a client for its machines.
-	OpenState func(cluster string, bundle *talos.Bundle) (gate.StateStore, error)
-	OpenNodes func(bundle *talos.Bundle) gate.Nodes
+	OpenState func(cluster string, bundle *secretbundle.Bundle) (gate.StateStore, error)
+	OpenNodes func(bundle *secretbundle.Bundle) gate.Nodes
 	// OpenKubernetes returns a client for a cluster's API servers. If it is nil, machines cannot be
 	// drained before a reboot.
-	OpenKubernetes func(bundle *talos.Bundle, servers []string) (gate.Kubernetes, error)
+	OpenKubernetes func(bundle *secretbundle.Bundle, servers []string) (gate.Kubernetes, error)
 	// Identities returns the identities that decrypt files. It is called on every use, so changes
 	// take effect without a restart.
 	Identities func() (*sealed.Identities, error)

@@ -35,6 +35,7 @@ import (
 	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/support/storetest"
 )
 
@@ -154,7 +155,7 @@ type hangingMachines struct {
 	silent, unanswered, answered, dropping atomic.Int64
 }
 
-func startHanging(b *testing.B, bundle *talos.Bundle, machines int, clock clock.PassiveClock) *hangingMachines {
+func startHanging(b *testing.B, bundle *secretbundle.Bundle, machines int, clock clock.PassiveClock) *hangingMachines {
 	b.Helper()
 	h := &hangingMachines{}
 	var mute, talking *grpc.Server
@@ -257,7 +258,7 @@ func dropPackets(b *testing.B, address string) {
 }
 
 // hangingCredential is that of machines of the bundle's cluster: each shows a certificate for its own address and wants one of whoever calls.
-func hangingCredential(b *testing.B, bundle *talos.Bundle, clock clock.PassiveClock) credentials.TransportCredentials {
+func hangingCredential(b *testing.B, bundle *secretbundle.Bundle, clock clock.PassiveClock) credentials.TransportCredentials {
 	b.Helper()
 	plain, err := bundle.Marshal()
 	require.NoError(b, err)

@@ -38,6 +38,9 @@ import (
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/health"
+	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
+	"ichor.maesh.dev/talos/render"
+	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/support/cputime"
 	"ichor.maesh.dev/test/support/fleettest"
 	"ichor.maesh.dev/test/support/s3gateway"
@@ -133,7 +136,7 @@ func backUpToBucket(b *testing.B, l *lab, target talos.Target) func(record func(
 }
 
 func streamToFile(b *testing.B, l *lab, target talos.Target) func(name string) {
-	text, err := l.fleet.bundle.Talosconfig(talos.TalosconfigOptions{Cluster: "prod", Endpoints: []string{target.Endpoint}, Role: talos.RoleAdmin,
+	text, err := l.fleet.bundle.Talosconfig(secretbundle.TalosconfigOptions{Cluster: "prod", Endpoints: []string{target.Endpoint}, Role: secretbundle.RoleAdmin,
 		Life: time.Hour, Now: time.Now()})
 	require.NoError(b, err)
 	config, err := clientconfig.FromBytes(text)
@@ -252,7 +255,7 @@ func upgradeByScript(l *lab, quiet time.Duration, talosVersion, kubernetesVersio
 	}
 	// A patch release has no version skew to respect, so each machine gets all of its components at once.
 	for _, node := range l.farm {
-		components := []talos.Component{talos.Kubelet}
+		components := []render.Component{render.Kubelet}
 		if l.targetOf(node.Name()).ControlPlane {
 			components = core.KubernetesComponents
 		}
@@ -297,14 +300,14 @@ func (s upgradeScript) upgradeTalos(name, image string) {
 		_, err = s.api.Uncordon(ctx, node, "script")
 		require.NoError(s.t, err)
 	})
-	s.setImages(name, talos.ReleaseOf(image), talos.Talos)
+	s.setImages(name, imagename.ReleaseOf(image), render.Talos)
 }
 
-func (s upgradeScript) setImages(name, release string, components ...talos.Component) {
+func (s upgradeScript) setImages(name, release string, components ...render.Component) {
 	var text []byte
 	config := s.observe(name).Active
 	for _, c := range components {
-		edited, err := talos.SetImage(config, c, talos.WithRelease(talos.ImagesOf(config).Of(c), release))
+		edited, err := render.SetImage(config, c, imagename.WithRelease(render.ImagesOf(config).Of(c), release))
 		require.NoError(s.t, err)
 		config, text = edited.Config, edited.Bytes
 	}

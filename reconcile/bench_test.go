@@ -25,6 +25,7 @@ import (
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/support/cputime"
 	"ichor.maesh.dev/test/support/fleettest"
 	"ichor.maesh.dev/test/support/gittest"
@@ -113,8 +114,8 @@ func benchMachine(cluster, name, address string, number int) string {
 type settledWorld struct {
 	repository *gittest.Repository
 	identities *sealed.Identities
-	bundles    map[string]*talos.Bundle // by cluster
-	nodes      map[string]*settledNodes // by the ID in the cluster's bundle
+	bundles    map[string]*secretbundle.Bundle // by cluster
+	nodes      map[string]*settledNodes        // by the ID in the cluster's bundle
 	calls      nodeCalls
 }
 
@@ -134,7 +135,7 @@ func farAway(_, number int) string {
 func newSettledWorldOf(tb testing.TB, sizes []int, mark string, address func(cluster, number int) string) *settledWorld {
 	tb.Helper()
 	key := fleettest.NewKey()
-	w := &settledWorld{repository: gittest.New(tb), identities: key.Identities, bundles: map[string]*talos.Bundle{}, nodes: map[string]*settledNodes{}}
+	w := &settledWorld{repository: gittest.New(tb), identities: key.Identities, bundles: map[string]*secretbundle.Bundle{}, nodes: map[string]*settledNodes{}}
 	files, number := gittest.Files{}, 0
 	for c, machines := range sizes {
 		cluster := fmt.Sprintf("c-%d", c)
@@ -217,9 +218,9 @@ func (w *settledWorld) newAgent(tb testing.TB, store statefile.Store, given Conf
 	given.Source, given.Validator, given.Mark = a.source, engine, statefile.LocationHash(store)
 	given.Log, given.Scrubber = slog.New(slog.DiscardHandler), scrub.New()
 	given.Identities = func() (*sealed.Identities, error) { return w.identities, nil }
-	given.OpenNodes = func(bundle *talos.Bundle) gate.Nodes { return w.nodes[bundle.ClusterID()] }
+	given.OpenNodes = func(bundle *secretbundle.Bundle) gate.Nodes { return w.nodes[bundle.ClusterID()] }
 	states := statefile.InTurn(store, statefile.AtOnce)
-	given.OpenState = func(cluster string, bundle *talos.Bundle) (gate.StateStore, error) {
+	given.OpenState = func(cluster string, bundle *secretbundle.Bundle) (gate.StateStore, error) {
 		sealer := fleettest.Sealer(bundle)
 		return statefile.OpenCluster(states, statefile.Options{Name: cluster, Sealer: sealer, WriterID: writer, Clock: given.Clock})
 	}

@@ -20,6 +20,7 @@ import (
 	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/support/decidetest"
 	"ichor.maesh.dev/test/support/fleettest"
 	"ichor.maesh.dev/test/talossim"
@@ -85,7 +86,7 @@ func TestAMachineThatCannotBeGivenItsConfigKeepsNobodyElseWaiting(t *testing.T) 
 	onModel(t, 1, 2, func(t *testing.T, l *lab) {
 		config := l.config("agent-1")
 		open := config.OpenNodes
-		config.OpenNodes = func(bundle *talos.Bundle) gate.Nodes { return unreachableInMaintenance{open(bundle), "w-1"} }
+		config.OpenNodes = func(bundle *secretbundle.Bundle) gate.Nodes { return unreachableInMaintenance{open(bundle), "w-1"} }
 		report := l.run(config, func(r Report) bool {
 			state := r.Clusters
 			if len(state) == 0 || state[0].State == nil {
@@ -122,10 +123,10 @@ func TestABundleWithOtherAuthoritiesIsRefused(t *testing.T) {
 }
 
 // withAuthoritiesOf gives a bundle's text with the certificate authorities of another.
-func withAuthoritiesOf(t *testing.T, bundle, other *talos.Bundle) []byte {
+func withAuthoritiesOf(t *testing.T, bundle, other *secretbundle.Bundle) []byte {
 	t.Helper()
 	var parts [2]map[string]any
-	for n, b := range []*talos.Bundle{bundle, other} {
+	for n, b := range []*secretbundle.Bundle{bundle, other} {
 		text, err := b.Marshal()
 		require.NoError(t, err)
 		require.NoError(t, yaml.Unmarshal(text, &parts[n]))

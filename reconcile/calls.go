@@ -18,6 +18,7 @@ import (
 	"ichor.maesh.dev/schema/initialmanifest"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
 )
 
 // callSender makes the calls of stored plans, and follows those that outlast a pass.
@@ -32,7 +33,7 @@ type callSender struct {
 	keys  *keyring
 	lease gate.Lease
 	// configFor renders the config that an action sends.
-	configFor func(*schema.TalosMachine, core.Action, core.Seen) (*talos.Rendered, error)
+	configFor func(*schema.TalosMachine, core.Action, core.Seen) (*render.Rendered, error)
 	// open counts the agent's calls that are under way.
 	open *atomic.Int64
 
@@ -183,16 +184,16 @@ func (cs *callSender) call(desired core.Cluster, action core.Action, in core.Inp
 		cs.keys.hideOpened(cs.machines.identities())
 	case action.Kind == core.ActSetImage:
 		// Editing the active config keeps other changes from skipping try mode.
-		edited := &talos.Rendered{Config: in.Seen[action.Machine].Active}
+		edited := &render.Rendered{Config: in.Seen[action.Machine].Active}
 		for component, image := range core.ImagesOf(action) {
 			var err error
-			if edited, err = talos.SetImage(edited.Config, component, image); err != nil {
+			if edited, err = render.SetImage(edited.Config, component, image); err != nil {
 				return gate.Call{}, trouble("RenderFailed", "%w", err)
 			}
 		}
 		c.Config = edited.Bytes
 	case action.Kind == core.ActTryCAs || action.Kind == core.ActSetCAs:
-		edited, err := talos.SetCAs(in.Seen[action.Machine].Active, cs.secrets.bundle().At(action.Stage))
+		edited, err := render.SetCAs(in.Seen[action.Machine].Active, cs.secrets.bundle().At(action.Stage))
 		if err != nil {
 			return gate.Call{}, trouble("RenderFailed", "%w", err)
 		}

@@ -16,7 +16,7 @@ import (
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/support/decidetest"
 	"ichor.maesh.dev/test/support/fleettest"
 	"ichor.maesh.dev/test/support/gittest"
@@ -63,7 +63,7 @@ func (b *signedBench) start() {
 }
 
 // known makes the state of a cluster whose past is settled, so that operations are looked at.
-func (b *signedBench) known(name string, bundle *talos.Bundle) {
+func (b *signedBench) known(name string, bundle *secretbundle.Bundle) {
 	b.t.Helper()
 	sealer := fleettest.Sealer(bundle)
 	handle, err := statefile.OpenCluster(b.store, statefile.Options{Name: name, Sealer: sealer, WriterID: "before"})
@@ -72,7 +72,7 @@ func (b *signedBench) known(name string, bundle *talos.Bundle) {
 		Cluster: statefile.ClusterIdentity{Name: name, ID: schema.ClusterID(bundle.ClusterID()), BundleFingerprint: bundle.Fingerprint(), CAs: bundle.CAs()}}))
 }
 
-func (b *signedBench) bundle(name string) *talos.Bundle {
+func (b *signedBench) bundle(name string) *secretbundle.Bundle {
 	b.t.Helper()
 	fleet, _ := schema.Load(b.files, []string{"."})
 	bundle, err := OpenBundle(fleet, fleet.Cluster(name), b.key.Identities)

@@ -15,7 +15,7 @@ import (
 	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 func TestAFindingStopsOnlyItsOwnCluster(t *testing.T) {
@@ -162,7 +162,7 @@ func TestOneClustersTroubleDelaysNoOther(t *testing.T) {
 	b := newBench(t, "prod", "staging")
 	b.run(func(config *Config) {
 		config.Timing.Observe = time.Hour // it hangs for as long as the test lasts
-		config.OpenNodes = func(bundle *talos.Bundle) gate.Nodes {
+		config.OpenNodes = func(bundle *secretbundle.Bundle) gate.Nodes {
 			delay := time.Duration(0)
 			if schema.ClusterID(bundle.ClusterID()) == idIn(b.files["clusters/staging/cluster.yaml"].Data) {
 				delay = time.Hour
@@ -217,7 +217,7 @@ func TestAPanicInOnePassIsAFailedPassOfThatClusterAlone(t *testing.T) {
 	b := newBench(t, "prod", "staging")
 	b.run(func(config *Config) {
 		inner := config.OpenState
-		config.OpenState = func(cluster string, bundle *talos.Bundle) (gate.StateStore, error) {
+		config.OpenState = func(cluster string, bundle *secretbundle.Bundle) (gate.StateStore, error) {
 			if cluster == "staging" {
 				panic("a fault of this program")
 			}

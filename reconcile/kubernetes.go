@@ -12,7 +12,7 @@ import (
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/gate"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 // kubeClient is a cluster's Kubernetes client, and the progress of its drains.
@@ -20,12 +20,12 @@ type kubeClient struct {
 	*scope
 	secrets *secretsBundle
 
-	connect func(bundle *talos.Bundle, servers []string) (gate.Kubernetes, error)
+	connect func(bundle *secretbundle.Bundle, servers []string) (gate.Kubernetes, error)
 
 	// api was opened for servers, with bundle.
 	api     gate.KubernetesAPI
 	servers []string
-	bundle  *talos.Bundle
+	bundle  *secretbundle.Bundle
 	// drains has the last eviction round of each current drain, by DrainKey.
 	drains map[string]*kube.Drain
 }
@@ -48,10 +48,10 @@ const certificateLife = 10 * time.Minute
 // OpenKubernetes returns a function that creates Kubernetes clients with certificates issued from a
 // cluster's bundle. They use system:masters, so that Ichor can evict pods and manage Nodes without
 // first installing RBAC roles.
-func OpenKubernetes(now func() time.Time) func(*talos.Bundle, []string) (gate.Kubernetes, error) {
-	return func(bundle *talos.Bundle, servers []string) (gate.Kubernetes, error) {
+func OpenKubernetes(now func() time.Time) func(*secretbundle.Bundle, []string) (gate.Kubernetes, error) {
+	return func(bundle *secretbundle.Bundle, servers []string) (gate.Kubernetes, error) {
 		client, err := kube.New(kube.Options{Servers: servers, CA: bundle.KubernetesCA(), CertificateFor: func(root *x509.Certificate) (tls.Certificate, error) {
-			return bundle.For(root).MintKubernetes("ichor", []string{talos.GroupMasters}, certificateLife, now())
+			return bundle.For(root).MintKubernetes("ichor", []string{secretbundle.GroupMasters}, certificateLife, now())
 		}})
 		if err != nil {
 			return nil, err

@@ -17,6 +17,7 @@ import (
 	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/decidetest"
 	"ichor.maesh.dev/test/support/fleettest"
@@ -109,14 +110,14 @@ func (l *lab) modelClient() model.Client {
 	}}
 }
 
-func (l *lab) openNodes(bundle *talos.Bundle) gate.Nodes {
+func (l *lab) openNodes(bundle *secretbundle.Bundle) gate.Nodes {
 	if l.model != nil {
 		return nodesOn(l.modelClient())
 	}
 	return gate.NewNodes(talos.NewClient(bundle, talos.ClientOptions{Scrubber: l.scrubber}))
 }
 
-func (l *lab) openKubernetes(bundle *talos.Bundle, servers []string) (gate.Kubernetes, error) {
+func (l *lab) openKubernetes(bundle *secretbundle.Bundle, servers []string) (gate.Kubernetes, error) {
 	if l.model != nil {
 		return model.Kubernetes{Client: l.modelClient()}, nil
 	}

@@ -27,7 +27,7 @@ import (
 	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/crashmatrix"
 	"ichor.maesh.dev/test/support/decidetest"
@@ -104,7 +104,7 @@ func labWorld() string {
 // labFleet is the working tree of the lab's repository.
 type labFleet struct {
 	key    fleettest.Key
-	bundle *talos.Bundle
+	bundle *secretbundle.Bundle
 	files  fstest.MapFS
 }
 
@@ -148,7 +148,7 @@ func (l *lab) config(writer string) Config {
 		Log: slog.New(l.scrubber.Handler(slog.NewTextHandler(l.log, nil))), Scrubber: l.scrubber,
 		Identities: func() (*sealed.Identities, error) { return l.fleet.key.Identities, nil },
 		Signers:    func() (*operation.AllowedSigners, error) { return signers, nil },
-		OpenState: func(cluster string, bundle *talos.Bundle) (gate.StateStore, error) {
+		OpenState: func(cluster string, bundle *secretbundle.Bundle) (gate.StateStore, error) {
 			return statefile.OpenCluster(l.store, statefile.Options{Name: cluster, Sealer: fleettest.Sealer(bundle), WriterID: writer})
 		},
 		OpenKubernetes: l.openKubernetes,

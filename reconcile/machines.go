@@ -12,6 +12,7 @@ import (
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
 )
 
 // machineObserver observes a cluster's machines, and compares their configs with Git.
@@ -126,7 +127,7 @@ func (mo *machineObserver) previous(state *statefile.State) *core.Previous {
 }
 
 // configFor renders the config that an action sends.
-func (mo *machineObserver) configFor(m *schema.TalosMachine, action core.Action, seen core.Seen) (*talos.Rendered, error) {
+func (mo *machineObserver) configFor(m *schema.TalosMachine, action core.Action, seen core.Seen) (*render.Rendered, error) {
 	return mo.compare.ConfigFor(m, action, seen)
 }
 

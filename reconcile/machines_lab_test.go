@@ -23,7 +23,7 @@ import (
 	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/decidetest"
 	"ichor.maesh.dev/test/support/fleettest"
@@ -185,7 +185,7 @@ func TestFirstConfig_RenewedFingerprintKeepsApproval(t *testing.T) {
 			defer l.modelled("cp-1", func(m *model.Machine) { m.KeyRenewals = 1 })
 			return send(ctx)
 		}
-		config.OpenNodes = func(*talos.Bundle) gate.Nodes { return nodesOn(client) }
+		config.OpenNodes = func(*secretbundle.Bundle) gate.Nodes { return nodesOn(client) }
 		l.run(config, allReady)
 	})
 }

@@ -9,14 +9,14 @@ import (
 	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 // ObserveWithoutState returns the status of the machines that a revision declares for a cluster whose
 // state cannot be read, for the reason in unread. It only reads from them. config is as for [ObserveState],
 // and needs no OpenState.
 func ObserveWithoutState(ctx context.Context, config Config, checkout Checkout, revision *gitsource.Revision, cluster string, unread error) (status.ClusterStatus, error) {
-	config.OpenState = func(string, *talos.Bundle) (gate.StateStore, error) { return nil, nil } // Nothing below uses the state.
+	config.OpenState = func(string, *secretbundle.Bundle) (gate.StateStore, error) { return nil, nil } // Nothing below uses the state.
 	agent, err := newObserver(config, checkout, revision, cluster)
 	if err != nil {
 		return status.ClusterStatus{}, err

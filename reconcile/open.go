@@ -14,6 +14,7 @@ import (
 	"ichor.maesh.dev/reconcile/setup"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/validate"
 )
 
@@ -86,7 +87,7 @@ func (c *Config) useRepository(source Source, settings setup.Settings) {
 func (c *Config) useState(resources *setup.Resources, settings setup.Settings) {
 	store := resources.Store
 	c.Leases = xslices.Map(resources.Leases, func(lease *statefile.Lease) ShardLease { return lease })
-	c.OpenState = func(cluster string, bundle *talos.Bundle) (gate.StateStore, error) {
+	c.OpenState = func(cluster string, bundle *secretbundle.Bundle) (gate.StateStore, error) {
 		return resources.OpenState(cluster, bundle)
 	}
 	c.Inbox = func(ctx context.Context, cluster string) ([]statefile.InboxFile, bool, error) {
@@ -103,7 +104,7 @@ func (c *Config) useState(resources *setup.Resources, settings setup.Settings) {
 }
 
 func (c *Config) useMachines(resources *setup.Resources) {
-	c.OpenNodes = func(bundle *talos.Bundle) gate.Nodes {
+	c.OpenNodes = func(bundle *secretbundle.Bundle) gate.Nodes {
 		return gate.NewNodes(talos.NewClient(bundle, talos.ClientOptions{Clock: c.Clock, Scrubber: c.Scrubber}))
 	}
 	c.OpenKubernetes = OpenKubernetes(c.Clock.Now)

@@ -17,7 +17,7 @@ import (
 	"ichor.maesh.dev/reconcile/revisions"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/support/fleettest"
 )
 
@@ -27,7 +27,7 @@ func TestNew_HidesSecretsWithoutAScrubber(t *testing.T) {
 	var logged strings.Builder
 	w := newWorker(New(Config{Log: slog.New(slog.NewTextHandler(&logged, nil)),
 		Identities: func() (*sealed.Identities, error) { return key.Identities, nil },
-		OpenState:  func(string, *talos.Bundle) (gate.StateStore, error) { return nil, nil },
+		OpenState:  func(string, *secretbundle.Bundle) (gate.StateStore, error) { return nil, nil },
 	}), "prod")
 	fleet, problems := schema.Load(fstest.MapFS{
 		"cluster.yaml": {Data: []byte(fleettest.Cluster("prod", fleettest.ID(bundle), "10.0.0.1", 1))},

@@ -12,7 +12,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 // pathProbes tests the paths that clients and machines depend on, and keeps the last results.
@@ -41,7 +41,7 @@ const (
 
 // endpointProbe checks one cluster endpoint.
 type endpointProbe struct {
-	bundle *talos.Bundle
+	bundle *secretbundle.Bundle
 	api    gate.KubernetesAPI
 
 	problem string

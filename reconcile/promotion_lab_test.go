@@ -16,7 +16,8 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
+	"ichor.maesh.dev/talos/render"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/decidetest"
 	"ichor.maesh.dev/test/support/fleettest"
@@ -497,7 +498,7 @@ func TestFreeze_HoldsRebootsAndUpgrades(t *testing.T) {
 		l.wants("one", "  rollout: {reboots: manual, freezes: [{from: 2026-11-30T00:00:00Z, to: 2026-11-30T12:00:00Z}]}\n")
 		l.replace(labCluster, "v1.36.2", "v1.36.3")
 		require.Contains(t, l.apply(l.config("apply-2")).Message, "it waits for the end of a freeze (work resumes at 2026-11-30 12:00Z")
-		require.Equal(t, "v1.36.2", talos.ReleaseOf(talos.ImagesOf(l.runs("cp-1").Active).APIServer))
+		require.Equal(t, "v1.36.2", imagename.ReleaseOf(render.ImagesOf(l.runs("cp-1").Active).APIServer))
 		upgraded := l.bump("v1.13.6", "v1.36.3")
 		l.run(l.config("agent-3"), func(r Report) bool { return upgraded(r) && stateOf(r).Upgrade == nil })
 		l.requireVersions("v1.13.6", "v1.36.3")

@@ -23,6 +23,7 @@ import (
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/health"
+	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/fleettest"
 	"ichor.maesh.dev/test/talossim"
@@ -437,7 +438,7 @@ func (n nodesWithLog) LastLines(_ context.Context, _ talos.Target, log health.Lo
 
 func configWithLog(t *testing.T, l *lab, last string) Config {
 	config := l.config("agent-1")
-	config.OpenNodes = func(bundle *talos.Bundle) gate.Nodes { return nodesWithLog{l.openNodes(bundle), last} }
+	config.OpenNodes = func(bundle *secretbundle.Bundle) gate.Nodes { return nodesWithLog{l.openNodes(bundle), last} }
 	require.True(t, allReady(l.run(config, allReady)))
 	return config
 }

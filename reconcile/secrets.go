@@ -11,8 +11,8 @@ import (
 	"ichor.maesh.dev/reconcile/revisions"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/bundles"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 // secretsBundle is a cluster's decrypted secrets, and the clients of the state and the nodes that they open.
@@ -22,7 +22,7 @@ type secretsBundle struct {
 	commits   *revisions.History
 	keys      *keyring
 	openState stateOpener
-	openNodes func(*talos.Bundle) gate.Nodes
+	openNodes func(*secretbundle.Bundle) gate.Nodes
 
 	// opened is the revision that the bundle was last opened from, and openedWith decrypted it.
 	opened     *revisions.Contents
@@ -32,18 +32,18 @@ type secretsBundle struct {
 	// searchedFrom is a commit whose history has no readable bundle.
 	searchedFrom string
 	// declared has the bundles of opened, and nextErr is why its next bundle is unusable.
-	declared *talos.Bundle
+	declared *secretbundle.Bundle
 	nextErr  error
 	// inUse is the form of declared that the machines use, and authorities describes its CAs.
-	inUse       *talos.Bundle
+	inUse       *secretbundle.Bundle
 	authorities statefile.Authorities
 	store       gate.StateStore
 	client      gate.TalosNodes
 }
 
-func (sb *secretsBundle) declaredBundle() *talos.Bundle      { return sb.declared }
-func (sb *secretsBundle) bundle() *talos.Bundle              { return sb.inUse }
-func (sb *secretsBundle) describeCAs() statefile.Authorities { return sb.authorities }
+func (sb *secretsBundle) declaredBundle() *secretbundle.Bundle { return sb.declared }
+func (sb *secretsBundle) bundle() *secretbundle.Bundle         { return sb.inUse }
+func (sb *secretsBundle) describeCAs() statefile.Authorities   { return sb.authorities }
 
 // nodes is nil until a bundle is in use.
 func (sb *secretsBundle) nodes() gate.TalosNodes { return sb.client }
@@ -62,7 +62,7 @@ func (sb *secretsBundle) knownState() *statefile.State {
 
 // OpenBundle reads and decrypts a cluster's secrets bundle from the fleet's revision. If the
 // revision has a usable next bundle, the result also reaches machines that use its CA.
-func OpenBundle(fleet *schema.Fleet, cluster *schema.TalosCluster, identities *sealed.Identities) (*talos.Bundle, error) {
+func OpenBundle(fleet *schema.Fleet, cluster *schema.TalosCluster, identities *sealed.Identities) (*secretbundle.Bundle, error) {
 	bundle, err := bundles.Open(fleet, cluster, identities)
 	if err != nil {
 		return nil, err

@@ -17,7 +17,7 @@ import (
 	"ichor.maesh.dev/reconcile/revisions"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/support/fleettest"
 )
 
@@ -25,7 +25,7 @@ func TestWorker_HidesByOrigin(t *testing.T) {
 	key, bundle, scrubber := fleettest.NewKey(), fleettest.Bundle(), scrub.New()
 	w := newWorker(New(Config{Log: slog.New(slog.DiscardHandler), Scrubber: scrubber,
 		Identities: func() (*sealed.Identities, error) { return key.Identities, nil },
-		OpenState:  func(string, *talos.Bundle) (gate.StateStore, error) { return nil, nil },
+		OpenState:  func(string, *secretbundle.Bundle) (gate.StateStore, error) { return nil, nil },
 	}), "prod")
 	key.Identities.Remember([]byte("machine: {certSANs: [192.0.2.1, 192.0.2.2, kube-system, vpn.example, private.example]}"))
 	cluster := fleettest.Cluster("prod", fleettest.ID(bundle), "10.0.0.1", 1) + "  patches: {all: [{file: plain.yaml}]}\n"

@@ -13,7 +13,7 @@ import (
 	"ichor.maesh.dev/problem/notice"
 	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 // This file has what an agent shares with the parts of its workers.
@@ -101,11 +101,11 @@ func (n notifier) notify(messages []notice.Message) {
 }
 
 // stateOpener opens a cluster's state.
-type stateOpener func(cluster string, bundle *talos.Bundle) (gate.StateStore, error)
+type stateOpener func(cluster string, bundle *secretbundle.Bundle) (gate.StateStore, error)
 
 // redacting returns an opener whose stores remove secrets from what they write.
 func (open stateOpener) redacting(scrubber *scrub.Scrubber) stateOpener {
-	return func(cluster string, bundle *talos.Bundle) (gate.StateStore, error) {
+	return func(cluster string, bundle *secretbundle.Bundle) (gate.StateStore, error) {
 		store, err := open(cluster, bundle)
 		if err != nil {
 			return nil, err

@@ -16,6 +16,7 @@ import (
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/support/storetest"
 )
 
@@ -117,7 +118,7 @@ func TestStatus_ExpiresWhileLeaseIsHeld(t *testing.T) {
 	withAgingBench(t, func(t *testing.T, b *agingBench) {
 		var fail, hang atomic.Bool
 		config := b.newAgent()
-		config.OpenNodes = func(*talos.Bundle) gate.Nodes { return hangingNodes{silentNodes{looks: &b.looks}, &hang} }
+		config.OpenNodes = func(*secretbundle.Bundle) gate.Nodes { return hangingNodes{silentNodes{looks: &b.looks}, &hang} }
 		config.Identities = func() (*sealed.Identities, error) {
 			if fail.Load() {
 				return noIdentity()

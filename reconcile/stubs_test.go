@@ -27,6 +27,7 @@ import (
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/fleettest"
 	"ichor.maesh.dev/test/support/storetest"
@@ -243,11 +244,11 @@ func (b *bench) config() Config {
 			}
 			return b.key.Identities, nil
 		},
-		OpenState: func(cluster string, bundle *talos.Bundle) (gate.StateStore, error) {
+		OpenState: func(cluster string, bundle *secretbundle.Bundle) (gate.StateStore, error) {
 			sealer := fleettest.Sealer(bundle)
 			return statefile.OpenCluster(b.store, statefile.Options{Name: cluster, Sealer: sealer, WriterID: "agent"})
 		},
-		OpenNodes: func(bundle *talos.Bundle) gate.Nodes { return silentNodes{looks: &b.looks} },
+		OpenNodes: func(bundle *secretbundle.Bundle) gate.Nodes { return silentNodes{looks: &b.looks} },
 	}
 }
 

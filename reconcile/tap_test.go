@@ -16,6 +16,7 @@ import (
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/support/crashmatrix"
 )
 
@@ -242,7 +243,7 @@ func (k tappedKubernetes) DeleteNode(ctx context.Context, name, uid string) erro
 // tapped puts a tap between a config's agent and the world.
 func tapped(config Config, p *tap) Config {
 	openState, openNodes := config.OpenState, config.OpenNodes
-	config.OpenState = func(cluster string, bundle *talos.Bundle) (gate.StateStore, error) {
+	config.OpenState = func(cluster string, bundle *secretbundle.Bundle) (gate.StateStore, error) {
 		inner, err := openState(cluster, bundle)
 		if err != nil {
 			return nil, err
@@ -250,14 +251,14 @@ func tapped(config Config, p *tap) Config {
 		return tappedState{tap: p, inner: inner}, nil
 	}
 	openKubernetes := config.OpenKubernetes
-	config.OpenKubernetes = func(bundle *talos.Bundle, servers []string) (gate.Kubernetes, error) {
+	config.OpenKubernetes = func(bundle *secretbundle.Bundle, servers []string) (gate.Kubernetes, error) {
 		inner, err := openKubernetes(bundle, servers)
 		if err != nil {
 			return nil, err
 		}
 		return tappedKubernetes{tap: p, inner: inner}, nil
 	}
-	config.OpenNodes = func(bundle *talos.Bundle) gate.Nodes { return tappedNodes{tap: p, inner: openNodes(bundle)} }
+	config.OpenNodes = func(bundle *secretbundle.Bundle) gate.Nodes { return tappedNodes{tap: p, inner: openNodes(bundle)} }
 	if config.Backups != nil {
 		backups := *config.Backups
 		backups.Opener = tappedPlaces{tap: p, vault: backups.Opener.(*vault)}

@@ -22,7 +22,7 @@ import (
 	"golang.org/x/mod/semver"
 
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 	"ichor.maesh.dev/test/support/fleettest"
 	"ichor.maesh.dev/test/talossim"
 	"ichor.maesh.dev/test/talossim/apid"
@@ -41,9 +41,9 @@ func (l *lab) requireVersions(talosVersion, kubernetesVersion string) {
 	for _, node := range l.farm {
 		o := l.runs(node.Name())
 		require.Equal(l.t, talosVersion, o.TalosVersion, node.Name())
-		require.Equal(l.t, kubernetesVersion, talos.ReleaseOf(o.KubeletImage), node.Name())
+		require.Equal(l.t, kubernetesVersion, imagename.ReleaseOf(o.KubeletImage), node.Name())
 		for _, pod := range o.StaticPods {
-			require.Equal(l.t, kubernetesVersion, talos.ReleaseOf(pod.Image), node.Name())
+			require.Equal(l.t, kubernetesVersion, imagename.ReleaseOf(pod.Image), node.Name())
 		}
 	}
 }

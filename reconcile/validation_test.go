@@ -22,6 +22,7 @@ import (
 	"ichor.maesh.dev/reconcile/revisions"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/support/fleettest"
 )
 
@@ -116,7 +117,7 @@ func TestAgent_ValidatesVersionsAgainstNodes(t *testing.T) {
 	fleet, _ := schema.Load(b.files, []string{"."})
 	nodes := versionedNodes{uuid: fleet.Machines[0].Spec.UUID, version: &atomic.Value{}}
 	nodes.version.Store("v1.13.6")
-	b.run(func(c *Config) { c.OpenNodes = func(*talos.Bundle) gate.Nodes { return nodes } })
+	b.run(func(c *Config) { c.OpenNodes = func(*secretbundle.Bundle) gate.Nodes { return nodes } })
 	require.Empty(t, b.verdictOn())
 	original := b.read(prodFile)
 	set := func(version string) string {
@@ -188,11 +189,11 @@ func TestAgent_OversizedPatchStopsOnlyItsCluster(t *testing.T) {
 }
 
 // withToken gives a bundle of the same cluster with another token for machines that join.
-func withToken(t *testing.T, bundle *talos.Bundle, token string) *talos.Bundle {
+func withToken(t *testing.T, bundle *secretbundle.Bundle, token string) *secretbundle.Bundle {
 	t.Helper()
 	plain, err := bundle.Marshal()
 	require.NoError(t, err)
-	other, err := talos.LoadBundle(regexp.MustCompile(`bootstraptoken: \S+`).ReplaceAll(plain, []byte("bootstraptoken: "+token)))
+	other, err := secretbundle.Load(regexp.MustCompile(`bootstraptoken: \S+`).ReplaceAll(plain, []byte("bootstraptoken: "+token)))
 	require.NoError(t, err)
 	return other
 }
@@ -201,10 +202,10 @@ func TestASecretThatWasRenewedInTheBundleIsUsedWithoutARestart(t *testing.T) {
 	b := newBench(t, "prod")
 	const token = "abcdef.0123456789abcdef"
 	var mu sync.Mutex
-	var opened []*talos.Bundle
+	var opened []*secretbundle.Bundle
 	b.run(func(config *Config) {
 		inner := config.OpenNodes
-		config.OpenNodes = func(bundle *talos.Bundle) gate.Nodes {
+		config.OpenNodes = func(bundle *secretbundle.Bundle) gate.Nodes {
 			mu.Lock()
 			defer mu.Unlock()
 			opened = append(opened, bundle)
@@ -256,7 +257,7 @@ func TestOpenBundle_DecryptsAgainWhenAnInputChanges(t *testing.T) {
 	identities := key.Identities
 	w := newWorker(New(Config{Log: slog.New(slog.DiscardHandler), Scrubber: scrub.New(),
 		Identities: func() (*sealed.Identities, error) { return identities, nil },
-		OpenState:  func(string, *talos.Bundle) (gate.StateStore, error) { return nil, nil },
+		OpenState:  func(string, *secretbundle.Bundle) (gate.StateStore, error) { return nil, nil },
 	}), "prod")
 	tree := fstest.MapFS{}
 	// commit writes a file, where "" deletes it, and opens the bundle of the result.
@@ -292,10 +293,10 @@ func TestOpenBundle_DecryptsAgainWhenAnInputChanges(t *testing.T) {
 	require.Error(t, commit("secrets.age", ""))
 	require.NoError(t, commit("secrets.age", encrypted))
 
-	next, err := bundle.GenerateNext(talos.AuthorityTalos, time.Now())
+	next, err := bundle.GenerateNext(secretbundle.AuthorityTalos, time.Now())
 	require.NoError(t, err)
 	require.NoError(t, commit("secrets.next.age", key.EncryptBundle(next)))
-	require.Equal(t, talos.AuthorityTalos, w.secrets.declared.Rotation().Authority)
+	require.Equal(t, secretbundle.AuthorityTalos, w.secrets.declared.Rotation().Authority)
 	require.NoError(t, commit("secrets.next.age", "damaged"))
 	require.Error(t, w.secrets.nextErr)
 	require.NoError(t, commit("secrets.next.age", ""))

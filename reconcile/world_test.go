@@ -19,7 +19,8 @@ import (
 	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
+	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/decidetest"
 	"ichor.maesh.dev/test/support/fleettest"
@@ -28,7 +29,7 @@ import (
 
 // mortals is what is made once for many worlds: keys take long to make.
 type mortals struct {
-	bundle  *talos.Bundle
+	bundle  *secretbundle.Bundle
 	sealer  *statefile.Sealer
 	alice   *decidetest.Signer
 	signers *operation.AllowedSigners
@@ -122,7 +123,7 @@ func (w *world) mortal(dies func(string) bool) *mortal {
 	p := newTap(dies)
 	agent := New(Config{Leases: []ShardLease{&heldLease{token: uint64(w.agents)}}, Mark: "mark", Timing: core.DefaultTiming(), Clock: modelClock{model: w.model},
 		Clocks: modelClocks{w.model}, Log: slog.New(slog.DiscardHandler), Scrubber: scrub.New(),
-		OpenKubernetes: func(*talos.Bundle, []string) (gate.Kubernetes, error) {
+		OpenKubernetes: func(*secretbundle.Bundle, []string) (gate.Kubernetes, error) {
 			return tappedKubernetes{tap: p, inner: model.Kubernetes{Client: w.model.Client()}}, nil
 		}})
 	m := &mortal{worker: newWorker(agent, "prod"), world: w, tap: p}
@@ -179,8 +180,8 @@ func (m *mortal) once(ctx context.Context) error {
 }
 
 // wantedConfig is the config that each machine should run, which is its own digest.
-func (w *world) wantedConfig(*schema.TalosMachine, core.Action, core.Seen) (*talos.Rendered, error) {
-	return &talos.Rendered{Bytes: []byte(w.story.Drive.Wanted), Digest: w.story.Drive.Wanted}, nil
+func (w *world) wantedConfig(*schema.TalosMachine, core.Action, core.Seen) (*render.Rendered, error) {
+	return &render.Rendered{Bytes: []byte(w.story.Drive.Wanted), Digest: w.story.Drive.Wanted}, nil
 }
 
 // keep is what the keeper of the backups does about a request, in the writes in which it does it.

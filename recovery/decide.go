@@ -17,6 +17,7 @@ import (
 	"ichor.maesh.dev/recovery/restorecheck"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
 )
 
 // ActionKind is a kind of call.
@@ -121,7 +122,7 @@ type action struct {
 	Node   kube.Node
 	Member uint64
 	// Images are those that ActDowngrade sets.
-	Images map[talos.Component]string
+	Images map[render.Component]string
 }
 
 // nextStep is what is done next: exactly one of Action, Phase, Survivors, Wait, Stop is set.

@@ -16,6 +16,8 @@ import (
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/connection"
+	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
+	"ichor.maesh.dev/talos/render"
 )
 
 // A restore with Marker.Downgrade undoes a Kubernetes minor upgrade in two steps. The kubelets go
@@ -26,7 +28,7 @@ import (
 // factComponents names the components of a downgrade.
 const factComponents = "components"
 
-var allComponents = []talos.Component{talos.APIServer, talos.ControllerManager, talos.Scheduler, talos.Proxy, talos.Kubelet}
+var allComponents = []render.Component{render.APIServer, render.ControllerManager, render.Scheduler, render.Proxy, render.Kubelet}
 
 // downgradesKubelets reports whether a restore with a downgrade has yet to touch the old etcd.
 func (m *Marker) downgradesKubelets() bool {
@@ -61,8 +63,8 @@ func (d *decision) downgradeKubelet(m Machine) nextStep {
 	if seen.Active == nil || seen.BootID == "" || !strings.EqualFold(seen.UUID, m.UUID) {
 		return nextStep{}
 	}
-	if d.isTooNew(seen, talos.Kubelet) {
-		step := d.downgrade(m.Name, talos.Kubelet)
+	if d.isTooNew(seen, render.Kubelet) {
+		step := d.downgrade(m.Name, render.Kubelet)
 		if step.Stop != diag.None || d.Driven > d.Timing.Broken && last != nil {
 			return nextStep{}
 		}
@@ -84,24 +86,24 @@ func (d *decision) downgradeControlPlane(name string) nextStep {
 	if seen.Active == nil || seen.BootID == "" {
 		return wait("cannot read the config of %s: %s", name, cmp.Or(seen.Problem, "no response"))
 	}
-	if !slices.ContainsFunc(allComponents, func(c talos.Component) bool { return d.isTooNew(seen, c) }) {
+	if !slices.ContainsFunc(allComponents, func(c render.Component) bool { return d.isTooNew(seen, c) }) {
 		return nextStep{}
 	}
 	return d.downgrade(name, allComponents...)
 }
 
 // isTooNew also checks the stored config, which the machine's next boot would use.
-func (d *decision) isTooNew(seen Seen, c talos.Component) bool {
+func (d *decision) isTooNew(seen Seen, c render.Component) bool {
 	return hasNewerMinor(seen.Active, c, d.m.Downgrade) || hasNewerMinor(seen.Persistent, c, d.m.Downgrade)
 }
 
-func hasNewerMinor(provider config.Provider, c talos.Component, version string) bool {
-	release := talos.ReleaseOf(talos.ImagesOf(provider).Of(c))
+func hasNewerMinor(provider config.Provider, c render.Component, version string) bool {
+	release := imagename.ReleaseOf(render.ImagesOf(provider).Of(c))
 	return semver.Compare(semver.MajorMinor(release), semver.MajorMinor(version)) > 0
 }
 
 // downgrade sends the call, or repeats it once the last one has had time to show. A repeat is harmless.
-func (d *decision) downgrade(name string, components ...talos.Component) nextStep {
+func (d *decision) downgrade(name string, components ...render.Component) nextStep {
 	seen := d.Seen[name]
 	scope := fmt.Sprint(components)
 	attempts := 0
@@ -124,10 +126,10 @@ func (d *decision) downgrade(name string, components ...talos.Component) nextSte
 	facts := map[string]string{factComponents: scope, factKubelet: started(kubeletOf(seen.Services))}
 	step := d.act(ActDowngrade, name, facts, fmt.Sprintf("downgrading %s on %s to %s", what, name, d.m.Downgrade))
 	step.Action.Attempt = attempts + 1
-	step.Action.Images = map[talos.Component]string{}
+	step.Action.Images = map[render.Component]string{}
 	for _, c := range components {
 		if hasNewerMinor(seen.Active, c, d.m.Downgrade) {
-			step.Action.Images[c] = talos.WithRelease(talos.ImagesOf(seen.Active).Of(c), d.m.Downgrade)
+			step.Action.Images[c] = imagename.WithRelease(render.ImagesOf(seen.Active).Of(c), d.m.Downgrade)
 		}
 	}
 	return step
@@ -135,7 +137,7 @@ func (d *decision) downgrade(name string, components ...talos.Component) nextSte
 
 // sendDowngrade edits the active config, so that nothing but the images changes.
 func (r *Run) sendDowngrade(ctx context.Context, s Session, a *action) error {
-	edited, err := talos.SetImages(r.seen[a.Machine].Active, a.Images)
+	edited, err := render.SetImages(r.seen[a.Machine].Active, a.Images)
 	if err != nil {
 		return fmt.Errorf("%w: %w", err, connection.ErrNotSent)
 	}

@@ -23,6 +23,7 @@ import (
 	"ichor.maesh.dev/recovery/restorecheck"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
 )
 
 // MarkerFile stores the marker. [*backup.Marker] implements it.
@@ -504,7 +505,7 @@ func lookAt(ctx context.Context, nodes Nodes, machines []Machine, target func(Ma
 				}
 			}
 			if seen.Active != nil {
-				seen.Owner, seen.Releases = talos.StateAnnotationOf(seen.Active), restorecheck.Configured(seen.Observation)
+				seen.Owner, seen.Releases = render.StateAnnotationOf(seen.Active), restorecheck.Configured(seen.Observation)
 			}
 			mu.Lock()
 			defer mu.Unlock()

@@ -11,6 +11,7 @@ import (
 	"k8s.io/utils/clock"
 
 	"ichor.maesh.dev/internal/secret/scrub"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 // ClientOptions configures a [Client]. The zero value is valid.
@@ -27,7 +28,7 @@ type ClientOptions struct {
 // Client connects to the machines of one cluster. Without a bundle, it can only connect to machines
 // in maintenance mode. It is safe for concurrent use.
 type Client struct {
-	bundle   *Bundle
+	bundle   *secretbundle.Bundle
 	clock    clock.PassiveClock
 	scrubber *scrub.Scrubber
 	limits   limits
@@ -40,7 +41,7 @@ type Client struct {
 
 type certificateKey struct {
 	ca   *siderox509.PEMEncodedCertificateAndKey
-	role Role
+	role secretbundle.Role
 }
 
 type mintedCertificate struct {
@@ -50,7 +51,7 @@ type mintedCertificate struct {
 
 // NewClient returns a client for the bundle's cluster, or for maintenance mode only if bundle is
 // nil.
-func NewClient(bundle *Bundle, options ClientOptions) *Client {
+func NewClient(bundle *secretbundle.Bundle, options ClientOptions) *Client {
 	if options.Clock == nil {
 		options.Clock = clock.RealClock{}
 	}
@@ -71,7 +72,7 @@ var errAnotherMachine = errors.New("a different machine responds at this address
 
 // Dial connects to a configured machine with a short-lived certificate for role. The machine's
 // certificate must be signed by the bundle's CA.
-func (c *Client) Dial(ctx context.Context, target Target, role Role) (*Session, error) {
+func (c *Client) Dial(ctx context.Context, target Target, role secretbundle.Role) (*Session, error) {
 	return c.dial(ctx, target, role)
 }
 

@@ -13,10 +13,11 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"ichor.maesh.dev/talos/connection"
+	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/support/keptport"
 )
 
-func dialed(t *testing.T, n *fakeNode, role Role) *Session {
+func dialed(t *testing.T, n *fakeNode, role secretbundle.Role) *Session {
 	t.Helper()
 	session, err := testClient(t).Dial(soon(t), n.target, role)
 	require.NoError(t, err)
@@ -34,7 +35,7 @@ func dialedMaintenance(t *testing.T, n *fakeNode) *Session {
 
 func TestASessionNeverReconnects(t *testing.T) {
 	n := configuredNode(t)
-	session := dialed(t, n, RoleAdmin)
+	session := dialed(t, n, secretbundle.RoleAdmin)
 	_, err := session.BootID(soon(t))
 	require.NoError(t, err)
 	n.restart() // the machine is there again, at the same address, in another boot
@@ -52,13 +53,13 @@ func TestNoProxyOfTheEnvironmentIsUsed(t *testing.T) {
 	for _, name := range []string{"HTTPS_PROXY", "https_proxy", "HTTP_PROXY", "ALL_PROXY"} {
 		t.Setenv(name, "http://127.0.40.99:1")
 	}
-	_, err := dialed(t, configuredNode(t), RoleReader).Stage(soon(t))
+	_, err := dialed(t, configuredNode(t), secretbundle.RoleReader).Stage(soon(t))
 	require.NoError(t, err)
 }
 
 func TestACallWithoutADeadlineIsNotSent(t *testing.T) {
 	n := configuredNode(t)
-	session := dialed(t, n, RoleAdmin)
+	session := dialed(t, n, secretbundle.RoleAdmin)
 	ctx := context.Background()
 	for name, call := range map[string]func() error{
 		"bootstrap": func() error { return session.Bootstrap(ctx) },
@@ -82,7 +83,7 @@ func TestACallWithoutADeadlineIsNotSent(t *testing.T) {
 
 func TestACallThroughAnotherNodeIsNotSent(t *testing.T) {
 	n := configuredNode(t)
-	session := dialed(t, n, RoleAdmin)
+	session := dialed(t, n, secretbundle.RoleAdmin)
 	for _, key := range []string{"nodes", "node", "proxyfrom"} {
 		err := session.Bootstrap(metadata.AppendToOutgoingContext(soon(t), key, "10.0.0.12"))
 		require.ErrorIs(t, err, connection.ErrNotSent)
@@ -92,11 +93,11 @@ func TestACallThroughAnotherNodeIsNotSent(t *testing.T) {
 }
 
 func TestAnotherClustersMachineIsNotTalkedTo(t *testing.T) {
-	other, err := GenerateBundle("v1.6") // no RSA key to generate
+	other, err := secretbundle.Generate("v1.6") // no RSA key to generate
 	require.NoError(t, err)
-	roots := other.pool(AuthorityTalos)
+	roots := other.Pool(secretbundle.AuthorityTalos)
 	n := startNode(t, &tls.Config{Certificates: []tls.Certificate{serverCertificate(t, other)}, ClientCAs: roots, ClientAuth: tls.RequireAndVerifyClientCert})
-	_, err = testClient(t).Dial(soon(t), n.target, RoleAdmin)
+	_, err = testClient(t).Dial(soon(t), n.target, secretbundle.RoleAdmin)
 	require.ErrorIs(t, err, errAnotherMachine)
 	require.ErrorContains(t, err, "not signed by this cluster's CA")
 	_, err = testClient(t).DialMaintenance(soon(t), n.target, "")
@@ -112,7 +113,7 @@ func TestAnotherClustersMachineIsNotTalkedTo(t *testing.T) {
 func TestAServerThatRefusesOurCertificateIsUnreachable(t *testing.T) {
 	n := startNode(t, &tls.Config{Certificates: []tls.Certificate{serverCertificate(t, testBundle())}, ClientAuth: tls.RequireAndVerifyClientCert, ClientCAs: x509.NewCertPool()})
 	for range 30 {
-		_, err := testClient(t).Dial(soon(t), n.target, RoleAdmin)
+		_, err := testClient(t).Dial(soon(t), n.target, secretbundle.RoleAdmin)
 		require.ErrorContains(t, err, "requires a client certificate")
 	}
 }
@@ -136,7 +137,7 @@ func TestAMachineInMaintenanceIsKnownByItsFingerprint(t *testing.T) {
 	require.ErrorContains(t, err, "check the console")
 	require.Len(t, other.seen(), before, "nothing was sent to it")
 
-	_, err = testClient(t).Dial(soon(t), n.target, RoleAdmin)
+	_, err = testClient(t).Dial(soon(t), n.target, secretbundle.RoleAdmin)
 	require.ErrorContains(t, err, "maintenance mode or belongs to another cluster")
 }
 
@@ -155,7 +156,7 @@ func TestWhyAMachineCannotBeReachedIsSaidInASentence(t *testing.T) {
 		if address == silent.Addr().String() {
 			client.limits.dial = 100 * time.Millisecond
 		}
-		_, err := client.Dial(soon(t), Target{Name: "cp-1", Endpoint: address}, RoleReader)
+		_, err := client.Dial(soon(t), Target{Name: "cp-1", Endpoint: address}, secretbundle.RoleReader)
 		require.ErrorContains(t, err, want, address)
 		require.ErrorContains(t, err, "cannot reach cp-1 at ")
 		observation := client.Observe(soon(t), Target{Name: "cp-1", Endpoint: address})
@@ -169,19 +170,19 @@ func TestACertificateForAnotherAddressOrTimeIsExplained(t *testing.T) {
 	listener, err := net.Listen("tcp", "127.0.40.3:0")
 	require.NoError(t, err)
 	n.serve(listener)
-	_, err = testClient(t).Dial(soon(t), Target{Name: "cp-1", Endpoint: listener.Addr().String()}, RoleReader)
+	_, err = testClient(t).Dial(soon(t), Target{Name: "cp-1", Endpoint: listener.Addr().String()}, secretbundle.RoleReader)
 	require.ErrorContains(t, err, "not valid for this address; add the address to machine.certSANs")
 
 	late := NewClient(testBundle(), ClientOptions{Clock: fixedClock(time.Now().Add(48 * time.Hour))})
 	defer late.Close()
-	_, err = late.Dial(soon(t), Target{Name: "cp-1", Endpoint: listener.Addr().String()}, RoleReader)
+	_, err = late.Dial(soon(t), Target{Name: "cp-1", Endpoint: listener.Addr().String()}, secretbundle.RoleReader)
 	require.ErrorContains(t, err, "compare its clock")
 }
 
 func TestWithoutABundleOnlyMaintenanceIsReached(t *testing.T) {
 	client := NewClient(nil, ClientOptions{})
 	defer client.Close()
-	_, err := client.Dial(soon(t), configuredNode(t).target, RoleReader)
+	_, err := client.Dial(soon(t), configuredNode(t).target, secretbundle.RoleReader)
 	require.ErrorContains(t, err, "bundle is not decrypted")
 	observation := client.Observe(soon(t), maintenanceNode(t).target)
 	require.Equal(t, ModeMaintenance, observation.Mode)

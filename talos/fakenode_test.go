@@ -21,6 +21,13 @@ import (
 	"github.com/cosi-project/runtime/pkg/state/impl/inmem"
 	"github.com/cosi-project/runtime/pkg/state/impl/namespaced"
 	cosiserver "github.com/cosi-project/runtime/pkg/state/protobuf/server"
+	"github.com/siderolabs/talos/pkg/machinery/api/common"
+	machineapi "github.com/siderolabs/talos/pkg/machinery/api/machine"
+	"github.com/siderolabs/talos/pkg/machinery/config"
+	"github.com/siderolabs/talos/pkg/machinery/resources/block"
+	configres "github.com/siderolabs/talos/pkg/machinery/resources/config"
+	"github.com/siderolabs/talos/pkg/machinery/resources/hardware"
+	runtimeres "github.com/siderolabs/talos/pkg/machinery/resources/runtime"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -29,13 +36,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/emptypb"
 
-	"github.com/siderolabs/talos/pkg/machinery/api/common"
-	machineapi "github.com/siderolabs/talos/pkg/machinery/api/machine"
-	"github.com/siderolabs/talos/pkg/machinery/config"
-	"github.com/siderolabs/talos/pkg/machinery/resources/block"
-	configres "github.com/siderolabs/talos/pkg/machinery/resources/config"
-	"github.com/siderolabs/talos/pkg/machinery/resources/hardware"
-	runtimeres "github.com/siderolabs/talos/pkg/machinery/resources/runtime"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 // fakeNode is a node that does as a test tells it, for what a well-behaved one can't be made to do: lie, hang, break.
@@ -84,7 +85,7 @@ const testUUID = "4c4c4544-0039-3010-8048-b7c04f384432"
 // configuredNode starts a node with a certificate of the test's bundle.
 func configuredNode(t testing.TB) *fakeNode {
 	t.Helper()
-	roots := testBundle().pool(AuthorityTalos)
+	roots := testBundle().Pool(secretbundle.AuthorityTalos)
 	return startNode(t, &tls.Config{Certificates: []tls.Certificate{serverCertificate(t, testBundle())}, ClientCAs: roots, ClientAuth: tls.RequireAndVerifyClientCert})
 }
 
@@ -301,7 +302,7 @@ func (n *fakeNode) EtcdRemoveMemberByID(_ context.Context, request *machineapi.E
 }
 
 // serverCertificate makes a certificate for 127.0.40.1, of the bundle's Talos authority or signed by itself.
-func serverCertificate(t testing.TB, of *Bundle) tls.Certificate {
+func serverCertificate(t testing.TB, of *secretbundle.Bundle) tls.Certificate {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	require.NoError(t, err)

@@ -9,6 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
+
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 // unreadable is a machine whose answers no decoder foresaw.
@@ -23,7 +25,7 @@ func TestAnAnswerThatNoDecoderForesawTakesNoProcessDown(t *testing.T) {
 	client := NewClient(nil, ClientOptions{})
 	channel, err := grpc.NewClient("passthrough:///nobody", grpc.WithTransportCredentials(insecure.NewCredentials()))
 	require.NoError(t, err)
-	client.links[linkKey{target.Address(), RoleReader, true}] = &link{session: &Session{target: target, maintenance: true, state: unreadable{}, channel: channel}, until: time.Now().Add(time.Hour)}
+	client.links[linkKey{target.Address(), secretbundle.RoleReader, true}] = &link{session: &Session{target: target, maintenance: true, state: unreadable{}, channel: channel}, until: time.Now().Add(time.Hour)}
 	seen := client.Observe(t.Context(), target)
 	require.Equal(t, ModeUnknown, seen.Mode)
 	require.Contains(t, seen.Problem, "cp-1: observing the machine: cannot process the response (panic: a decoder fell over what it read)")

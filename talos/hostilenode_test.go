@@ -20,6 +20,7 @@ import (
 
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/talos/connection"
+	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/support/tier"
 )
 
@@ -53,7 +54,7 @@ func TestAReplyThatWouldGrowInMemoryIsRefused(t *testing.T) {
 	const little = 200 << 20
 	many := 4_000_000 // empty parts, of two bytes each
 	n := configuredNode(t)
-	session := dialed(t, n, RoleAdmin)
+	session := dialed(t, n, secretbundle.RoleAdmin)
 
 	t.Run("millions of services", func(t *testing.T) {
 		services := make([]*machineapi.ServiceInfo, many)
@@ -120,7 +121,7 @@ func TestAnEndlessListIsCutOffByAllThatItHolds(t *testing.T) {
 			n.server.Stop()
 			n.states = &endless{resource: resource}
 			n.restart()
-			session := dialed(t, n, RoleReader)
+			session := dialed(t, n, secretbundle.RoleReader)
 			used := allocated(func() {
 				_, err := list[*network.AddressStatus](soon(t), session.state, "network", network.AddressStatusType)
 				require.ErrorContains(t, err, "the node lists more than")

@@ -7,8 +7,6 @@ import (
 	"slices"
 
 	"github.com/google/uuid"
-	"github.com/siderolabs/talos/pkg/machinery/config"
-	runtimeconfig "github.com/siderolabs/talos/pkg/machinery/config/types/runtime"
 	"github.com/siderolabs/talos/pkg/machinery/resources/cluster"
 
 	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
@@ -61,33 +59,4 @@ func (l *look) behindPublishedPort() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.observation.InContainer && !slices.Contains(l.observation.Addresses, l.target.Host())
-}
-
-// WithInstallOf returns the config with the install settings of another. A fleet must declare such
-// settings, but they have no effect in a container, so they are not compared there.
-func (r *Rendered) WithInstallOf(other config.Provider) (*Rendered, error) {
-	source := &draft{other.Clone().Documents()}
-	edited, err := rewrite(r.Config, func(d *draft) error {
-		if source.main() == nil || source.main().MachineConfig == nil {
-			return errors.New("the config has no machine section")
-		}
-		d.main().MachineConfig.MachineInstall = source.main().MachineConfig.MachineInstall
-		d.remove(runtimeconfig.UnattendedInstallConfigKind)
-		if install := documentOf[*runtimeconfig.UnattendedInstallConfigV1Alpha1](source); install != nil {
-			d.documents = append(d.documents, install)
-		}
-		return nil
-	})
-	if err != nil {
-		return nil, err
-	}
-	result := *r
-	// These values were read from a machine, so they are not known to be public.
-	if r.plain == nil {
-		result.plain = func() (config.Provider, error) { return r.Config, nil }
-	}
-	result.Config = edited.Config
-	result.Bytes = edited.Bytes
-	result.Digest = edited.Digest
-	return &result, nil
 }

@@ -1,10 +1,8 @@
 package talos
 
 import (
-	"slices"
-	"strings"
-
 	"ichor.maesh.dev/internal/helper/fact"
+	"ichor.maesh.dev/talos/render"
 )
 
 // HasKernelArgs reports whether the running kernel has the extraKernelArgs of the active config. It
@@ -14,15 +12,7 @@ func (o Observation) HasKernelArgs() fact.Fact {
 	if len(wanted) == 0 || o.Installation.Cmdline == "" {
 		return fact.Unknown
 	}
-	return fact.Of(hasKernelArgs(o.Installation.Cmdline, wanted))
-}
-
-// HasSchematicArgs is like [Observation.HasKernelArgs], for the arguments of the installed schematic.
-func (on Installation) HasSchematicArgs() fact.Fact {
-	if on.Boot.KernelArgs == "" || on.Cmdline == "" {
-		return fact.Unknown
-	}
-	return fact.Of(hasKernelArgs(on.Cmdline, on.Boot.Args()))
+	return fact.Of(render.HasKernelArgs(o.Installation.Cmdline, wanted))
 }
 
 // ExtraKernelArgs returns machine.install.extraKernelArgs of the active config.
@@ -31,27 +21,4 @@ func (o Observation) ExtraKernelArgs() []string {
 		return nil
 	}
 	return o.Active.Machine().Install().ExtraKernelArgs()
-}
-
-// hasKernelArgs compares a command line with arguments, where "-name" removes a default one. It
-// skips those whose result is not obvious: quoted ones, and names that are both added and removed.
-func hasKernelArgs(cmdline string, wanted []string) bool {
-	running := strings.Fields(cmdline)
-	named := func(name string) func(string) bool {
-		return func(arg string) bool { return arg == name || strings.HasPrefix(arg, name+"=") }
-	}
-	for _, arg := range wanted {
-		name, _, hasValue := strings.Cut(arg, "=")
-		name, removes := strings.CutPrefix(name, "-")
-		switch {
-		case arg == "" || strings.ContainsAny(arg, "\"'\\ \t\n"):
-		case removes:
-			if !hasValue && !slices.ContainsFunc(wanted, named(name)) && slices.ContainsFunc(running, named(name)) {
-				return false
-			}
-		case !slices.ContainsFunc(wanted, named("-"+name)) && !slices.Contains(running, arg) && !slices.Contains(running, strings.TrimSuffix(arg, "=")):
-			return false
-		}
-	}
-	return true
 }

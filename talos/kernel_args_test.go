@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/talos/render"
 )
 
 func TestHasKernelArgs(t *testing.T) {
@@ -18,6 +20,6 @@ func TestHasKernelArgs(t *testing.T) {
 		"-pti,pti=on":         true,
 		`name="a b"`:          true,
 	} {
-		require.Equal(t, want, hasKernelArgs(cmdline, strings.Split(args, ",")), args)
+		require.Equal(t, want, render.HasKernelArgs(cmdline, strings.Split(args, ",")), args)
 	}
 }

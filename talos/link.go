@@ -18,12 +18,14 @@ import (
 	"google.golang.org/grpc"
 
 	"ichor.maesh.dev/talos/connection"
+	"ichor.maesh.dev/talos/render"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 // certificateLife is how long a minted client certificate serves, and so how long a connection is kept.
 const certificateLife = 10 * time.Minute
 
-func (c *Client) dial(ctx context.Context, target Target, role Role) (*Session, error) {
+func (c *Client) dial(ctx context.Context, target Target, role secretbundle.Role) (*Session, error) {
 	if c.bundle == nil {
 		return nil, fmt.Errorf("cannot connect to %s as a configured machine: the secrets bundle is not decrypted", target.Name)
 	}
@@ -89,7 +91,7 @@ func fingerprintOf(state tls.ConnectionState) string {
 }
 
 // certificate gives a client certificate with at least half of its life before it.
-func (c *Client) certificate(issuer *Bundle, role Role) (tls.Certificate, error) {
+func (c *Client) certificate(issuer *secretbundle.Bundle, role secretbundle.Role) (tls.Certificate, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now, key := c.clock.Now(), certificateKey{issuer.Secrets().Certs.OS, role}
@@ -107,7 +109,7 @@ func (c *Client) certificate(issuer *Bundle, role Role) (tls.Certificate, error)
 // linkKey names a connection that is kept for observing.
 type linkKey struct {
 	address     string
-	role        Role
+	role        secretbundle.Role
 	maintenance bool
 }
 
@@ -116,7 +118,7 @@ type link struct {
 	session *Session
 	until   time.Time
 
-	installation atomic.Pointer[Installation]
+	installation atomic.Pointer[render.Installation]
 	systemDisk   atomic.Pointer[Disk]
 	manifests    atomic.Pointer[knownManifests]
 	kernel       atomic.Pointer[knownKernel]
@@ -134,7 +136,7 @@ type link struct {
 }
 
 // observeLink gives a kept connection or makes one. fresh says that it was made now.
-func (c *Client) observeLink(ctx context.Context, target Target, role Role, maintenance bool) (session *Session, fresh bool, err error) {
+func (c *Client) observeLink(ctx context.Context, target Target, role secretbundle.Role, maintenance bool) (session *Session, fresh bool, err error) {
 	key := linkKey{target.Address(), role, maintenance}
 	c.mu.Lock()
 	kept, ok := c.links[key]

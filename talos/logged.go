@@ -3,6 +3,7 @@ package talos
 import (
 	"github.com/siderolabs/talos/pkg/machinery/config"
 
+	"ichor.maesh.dev/talos/machineconfig/meaning"
 	"ichor.maesh.dev/talos/machineconfig/talosrelease"
 )
 
@@ -16,6 +17,6 @@ func (o Observation) WouldLogChange(desired config.Provider) bool {
 	if o.Active == nil {
 		return true
 	}
-	needsReboot, _, err := NeedsReboot(o.Active, desired)
+	needsReboot, _, err := meaning.NeedsReboot(o.Active, desired)
 	return needsReboot || err != nil
 }

@@ -1,6 +1,10 @@
 package talos
 
-import "context"
+import (
+	"context"
+
+	"ichor.maesh.dev/talos/secretbundle"
+)
 
 // Machines provides access to the machines of one cluster. S is the subset of [Session] that the
 // caller needs, so each caller's interface lists the calls that it may send.
@@ -29,7 +33,7 @@ func (m machines[S]) Observe(ctx context.Context, target Target) Observation {
 
 // Dial uses the role os:admin: before a call that changes something the boot ID is read, which Talos shows to no lesser role.
 func (m machines[S]) Dial(ctx context.Context, target Target) (S, error) {
-	return m.opened(m.client.Dial(ctx, target, RoleAdmin))
+	return m.opened(m.client.Dial(ctx, target, secretbundle.RoleAdmin))
 }
 
 func (m machines[S]) DialMaintenance(ctx context.Context, target Target, fingerprint string) (S, error) {

@@ -4,10 +4,12 @@ import (
 	"strings"
 	"time"
 
+	blockpb "github.com/siderolabs/talos/pkg/machinery/api/resource/definitions/block"
 	"github.com/siderolabs/talos/pkg/machinery/config"
 
 	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/talos/links"
+	"ichor.maesh.dev/talos/render"
 )
 
 // Mode is the mode in which a machine's API runs.
@@ -97,7 +99,7 @@ type Observation struct {
 	// cluster's CA has one. It is unknown for a kubelet that signs its own.
 	ServingCertificate fact.Fact
 	// Installation describes the boot image while the machine is in maintenance mode.
-	Installation Installation
+	Installation render.Installation
 	// SystemDisk holds Talos. It is nil if there is none, or if it was not read.
 	SystemDisk *Disk
 	// KubeletImage is in Talos's definition of the kubelet, and ProxyImage in a control plane's
@@ -228,4 +230,22 @@ type DiscoveredMember struct {
 	Name        string
 	Addresses   []string
 	MachineType string
+}
+
+// Spec returns the disk as Talos's selectors see it.
+func (d Disk) Spec() *blockpb.DiskSpec {
+	return &blockpb.DiskSpec{
+		DevPath: d.Path, Size: d.Size, Model: d.Model, Serial: d.Serial, Modalias: d.Modalias, Wwid: d.WWID, BusPath: d.BusPath,
+		Transport: d.Transport, Rotational: d.Rotational, Readonly: d.ReadOnly, Cdrom: d.CDROM, Uuid: d.UUID, Symlinks: d.Symlinks,
+	}
+}
+
+// RenamesNode reports whether a config can give a configured machine another Kubernetes Node.
+func (o Observation) RenamesNode(desired config.Provider) bool {
+	from, to := render.NodeName(o.Active), render.NodeName(desired)
+	if from == "" { // The hostname is automatic, and the config may only make it static.
+		label, _, _ := strings.Cut(to, ".")
+		return to != "" && !strings.EqualFold(label, o.Hostname)
+	}
+	return from != to
 }

@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"ichor.maesh.dev/internal/network/nodeproxy"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 // limits bound the time of one look.
@@ -122,10 +123,10 @@ func (l *look) finish(ctx context.Context) error {
 // for none.
 func (c *Client) reach(ctx context.Context, target Target) (*Session, error) {
 	if c.bundle == nil {
-		session, err := c.alive(ctx, target, RoleReader, true)
+		session, err := c.alive(ctx, target, secretbundle.RoleReader, true)
 		return session, err
 	}
-	session, err := c.alive(ctx, target, RoleReader, false)
+	session, err := c.alive(ctx, target, secretbundle.RoleReader, false)
 	if err == nil {
 		return session, nil
 	}
@@ -134,11 +135,11 @@ func (c *Client) reach(ctx context.Context, target Target) (*Session, error) {
 		return nil, err
 	}
 	// Not this cluster's certificate: in maintenance mode, or another cluster's, which asks for a certificate.
-	return c.alive(ctx, target, RoleReader, true)
+	return c.alive(ctx, target, secretbundle.RoleReader, true)
 }
 
 // alive gives a connection over which the machine has just answered: a kept one may have died unseen.
-func (c *Client) alive(ctx context.Context, target Target, role Role, maintenance bool) (*Session, error) {
+func (c *Client) alive(ctx context.Context, target Target, role secretbundle.Role, maintenance bool) (*Session, error) {
 	for {
 		session, fresh, err := c.observeLink(ctx, target, role, maintenance)
 		if err != nil {
@@ -247,7 +248,7 @@ func (l *look) problem(err error) {
 // forget drops every kept connection to a machine.
 func (c *Client) forget(target Target) {
 	for _, maintenance := range []bool{true, false} {
-		for _, role := range []Role{RoleReader, RoleAdmin} {
+		for _, role := range []secretbundle.Role{secretbundle.RoleReader, secretbundle.RoleAdmin} {
 			c.drop(linkKey{target.Address(), role, maintenance})
 		}
 	}

@@ -15,7 +15,9 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 	"github.com/siderolabs/talos/pkg/machinery/resources/k8s"
 
+	"ichor.maesh.dev/internal/yaml/yamlnode"
 	"ichor.maesh.dev/talos/machineconfig/talosrelease"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 // Talos accepts some settings that its controllers then reject, such as a flag that it reserves.
@@ -43,7 +45,7 @@ func (s *Session) podOutdated(ctx context.Context, definition *k8s.StaticPod, ve
 	if err != nil {
 		return false, err
 	}
-	annotations := nested(nested(pod, "metadata"), "annotations")
+	annotations := yamlnode.NestedMap(yamlnode.NestedMap(pod, "metadata"), "annotations")
 	return annotations[constants.AnnotationStaticPodConfigVersion] != current.GetResource().GetMetadata().GetVersion(), nil
 }
 
@@ -90,7 +92,7 @@ func (l *look) proxy(ctx context.Context) {
 		return
 	}
 	l.read(ctx, "reading its kube-proxy manifest", l.client.limits.read, func(ctx context.Context) (func(*Observation), error) {
-		admin, _, err := l.client.observeLink(ctx, l.target, RoleAdmin, false)
+		admin, _, err := l.client.observeLink(ctx, l.target, secretbundle.RoleAdmin, false)
 		if err != nil {
 			return nil, err
 		}
@@ -118,7 +120,7 @@ func (l *look) kubelet(ctx context.Context) {
 	}
 	l.observation.KubeletOutdated = extras // until the read shows otherwise
 	l.read(ctx, "reading its kubelet's definition", l.client.limits.read, func(ctx context.Context) (func(*Observation), error) {
-		admin, _, err := l.client.observeLink(ctx, l.target, RoleAdmin, false)
+		admin, _, err := l.client.observeLink(ctx, l.target, secretbundle.RoleAdmin, false)
 		if err != nil {
 			return nil, err
 		}

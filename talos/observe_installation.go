@@ -15,37 +15,14 @@ import (
 	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/schema/schematic"
 	"ichor.maesh.dev/talos/machineconfig/talosrelease"
+	"ichor.maesh.dev/talos/render"
+	"ichor.maesh.dev/talos/secretbundle"
 )
-
-// Installation describes what is installed on a machine. No config change alters it.
-type Installation struct {
-	// Known is false if the machine did not report it.
-	Known bool
-	// Schematic is the Image Factory schematic ID; empty for an image built elsewhere.
-	Schematic string
-	// StateEncrypted and EphemeralEncrypted describe the system volumes.
-	StateEncrypted, EphemeralEncrypted fact.Fact
-	// Extensions names the system extensions, separated by commas.
-	Extensions string
-	// SDBoot is No for GRUB. In maintenance mode it is Talos's flag, which BootEntries.SystemdBoot cannot correct.
-	SecureBoot, SDBoot fact.Fact
-	// Dedicated names those of ETCD, CRI, KUBELET and LOG that are partitions, separated by commas.
-	Dedicated string
-	// VolumeDisks names the disks besides the system disk that hold system volumes, separated by commas.
-	VolumeDisks string
-	// Platform is a name such as metal or nocloud. It is empty if the machine did not report it.
-	Platform string
-	// Boot is known if the image contains its schematic, as those of the Image Factory do.
-	Boot schematic.Boot
-	// Cmdline is the kernel command line of a configured machine. It can contain tokens, so it must
-	// not be printed.
-	Cmdline string
-}
 
 // cache returns what was read earlier over this connection.
 func (l *look) cache() *link {
 	l.client.mu.Lock()
-	kept := l.client.links[linkKey{address: l.target.Address(), role: RoleReader}]
+	kept := l.client.links[linkKey{address: l.target.Address(), role: secretbundle.RoleReader}]
 	l.client.mu.Unlock()
 	if kept == nil || kept.session != l.session {
 		kept = &link{}
@@ -138,16 +115,16 @@ func unlessMissing(err error) error {
 }
 
 // readImage reads the part of an Installation that does not depend on volumes.
-func (s *Session) readImage(ctx context.Context) (Installation, error) {
-	found := Installation{Known: true}
+func (s *Session) readImage(ctx context.Context) (render.Installation, error) {
+	found := render.Installation{Known: true}
 	extensions, err := list[*runtimeres.ExtensionStatus](ctx, s.state, runtimeres.NamespaceName, runtimeres.ExtensionStatusType)
 	if err != nil {
-		return Installation{}, err
+		return render.Installation{}, err
 	}
 	var names []string
 	for _, extension := range extensions {
 		switch meta := extension.TypedSpec().Metadata; {
-		case meta.Name == "schematic" && schematicID.MatchString(meta.Version):
+		case meta.Name == "schematic" && render.SchematicPattern.MatchString(meta.Version):
 			found.Schematic = meta.Version
 			found.Boot = schematic.ReadBoot([]byte(meta.ExtraInfo))
 			found.Boot.Overlay = s.fact(found.Boot.Overlay)
@@ -161,23 +138,23 @@ func (s *Session) readImage(ctx context.Context) (Installation, error) {
 	if err == nil {
 		found.SecureBoot, found.SDBoot = factOf(security.TypedSpec().SecureBoot, nil), factOf(security.TypedSpec().BootedWithUKI, nil)
 	} else if !errors.Is(err, errMissing) {
-		return Installation{}, err
+		return render.Installation{}, err
 	}
 	return found, nil
 }
 
-func (s *Session) readInstallation(ctx context.Context) (Installation, error) {
+func (s *Session) readInstallation(ctx context.Context) (render.Installation, error) {
 	found, err := s.readImage(ctx)
 	if err != nil {
-		return Installation{}, err
+		return render.Installation{}, err
 	}
 	found.Cmdline, err = s.cmdline(ctx)
 	if err != nil {
-		return Installation{}, err
+		return render.Installation{}, err
 	}
 	disks, err := s.erasedDisks(ctx)
 	if err != nil {
-		return Installation{}, err
+		return render.Installation{}, err
 	}
 	if len(disks) > 1 {
 		found.VolumeDisks = strings.Join(disks[1:], ", ")
@@ -185,14 +162,14 @@ func (s *Session) readInstallation(ctx context.Context) (Installation, error) {
 	for _, id := range coreconfig.PromotableSystemVolumeNames {
 		volume, err := s.volume(ctx, id)
 		if err != nil {
-			return Installation{}, err
+			return render.Installation{}, err
 		}
 		if isDedicated(volume) {
 			found.Dedicated = strings.TrimPrefix(found.Dedicated+", "+id, ", ")
 		}
 	}
 	if found.StateEncrypted, err = s.encrypted(ctx, constants.StatePartitionLabel); err != nil {
-		return Installation{}, err
+		return render.Installation{}, err
 	}
 	found.EphemeralEncrypted, err = s.encrypted(ctx, constants.EphemeralPartitionLabel)
 	return found, err

@@ -16,6 +16,7 @@ import (
 	"ichor.maesh.dev/talos/links"
 	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 	"ichor.maesh.dev/talos/machineconfig/talosrelease"
+	"ichor.maesh.dev/talos/render"
 )
 
 // readLinks reads the network that a config has to fit.
@@ -67,7 +68,7 @@ func configuresNetwork(args []string) bool {
 
 // CheckLinks returns what is wrong with the links of a rendered config on this machine, or "". harmful is
 // set if that would certainly strand a new machine, or leave its virtual IP unserved.
-func (o Observation) CheckLinks(name string, rendered *Rendered) (problem string, harmful bool) {
+func (o Observation) CheckLinks(name string, rendered *render.Rendered) (problem string, harmful bool) {
 	if o.Links == nil {
 		return "", false
 	}
@@ -80,7 +81,7 @@ func (o Observation) CheckLinks(name string, rendered *Rendered) (problem string
 
 // CheckVirtualIP returns why this machine could not serve the virtual IP of a rendered config. It
 // returns "" if it could, or if its links were not read.
-func (o Observation) CheckVirtualIP(name string, rendered *Rendered) string {
+func (o Observation) CheckVirtualIP(name string, rendered *render.Rendered) string {
 	if o.Links == nil {
 		return ""
 	}
@@ -92,9 +93,9 @@ func (o Observation) CheckVirtualIP(name string, rendered *Rendered) string {
 }
 
 // resolveLinks needs o.Links. otherKernel is set if the config installs a system whose links may differ.
-func (o Observation) resolveLinks(rendered *Rendered) (_ links.Result, _ *links.Inventory, otherKernel bool) {
+func (o Observation) resolveLinks(rendered *render.Rendered) (_ links.Result, _ *links.Inventory, otherKernel bool) {
 	inventory, installer := *o.Links, rendered.Installer
-	inventory.Endpoint, _ = netip.ParseAddr(rendered.host) // A DNS name is not checked.
+	inventory.Endpoint, _ = netip.ParseAddr(rendered.Host) // A DNS name is not checked.
 	inventory.LiteralAliases = !talosrelease.AtLeast(installer.Version, "v1.13")
 	var args []string
 	if install := rendered.Config.Machine().Install(); install != nil {

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/siderolabs/talos/pkg/machinery/config"
+
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 // builtinID matches the manifests that Talos renders itself. The ID of a user's manifest is 99-NAME
@@ -75,7 +77,7 @@ func (l *look) manifests(ctx context.Context) {
 	}
 	next.settled = l.observation.At.Sub(next.since) >= manifestsSettle
 	l.probe(ctx, "reading its manifests", l.client.limits.read, func(ctx context.Context) (func(*Observation), error) {
-		if admin, _, err := l.client.observeLink(ctx, l.target, RoleAdmin, false); err == nil {
+		if admin, _, err := l.client.observeLink(ctx, l.target, secretbundle.RoleAdmin, false); err == nil {
 			all, _ := admin.Manifests(ctx)
 			next.digests = DigestManifests(all, active)
 		}

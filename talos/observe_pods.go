@@ -12,6 +12,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"ichor.maesh.dev/internal/helper/fact"
+	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 // StaticPod is a control plane component that the machine's active config asks for.
@@ -47,7 +49,7 @@ func (l *look) controlPlane(ctx context.Context) {
 	// If the read fails, the expected pods remain listed and are not ready.
 	l.observation.StaticPods = expectedPods(active)
 	l.read(ctx, "reading its static pods", l.client.limits.read, func(ctx context.Context) (func(*Observation), error) {
-		admin, _, err := l.client.observeLink(ctx, l.target, RoleAdmin, false)
+		admin, _, err := l.client.observeLink(ctx, l.target, secretbundle.RoleAdmin, false)
 		if err != nil {
 			return nil, err
 		}
@@ -145,7 +147,7 @@ func staticPodOf(definition *k8s.StaticPod, statuses []*k8s.StaticPodStatus) (St
 	pod.Current = !pod.Started.IsZero() && (neverChanged || !pod.Started.Before(meta.Updated().Truncate(time.Second)))
 	// The runtime may report a bare image ID, or the same release under another repository.
 	defined, _ := firstContainer(definition.TypedSpec().Pod)["image"].(string)
-	if release := ReleaseOf(pod.Image); pod.Image != "" && pod.Current && (release == "" || release == ReleaseOf(defined)) {
+	if release := imagename.ReleaseOf(pod.Image); pod.Image != "" && pod.Current && (release == "" || release == imagename.ReleaseOf(defined)) {
 		pod.Image = defined
 	}
 	return pod, nil

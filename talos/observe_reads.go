@@ -18,6 +18,7 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	"ichor.maesh.dev/internal/helper/xslices"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 // maintenance reads what a machine in maintenance mode shows to anyone.
@@ -89,7 +90,7 @@ func (l *look) common(ctx context.Context) {
 func (l *look) admin(ctx context.Context) {
 	l.wg.Go(func() {
 		defer l.client.scrubber.Recover(l.unhandled("reading its stage"))
-		session, err := l.client.alive(ctx, l.target, RoleAdmin, false)
+		session, err := l.client.alive(ctx, l.target, secretbundle.RoleAdmin, false)
 		if err != nil {
 			l.noteLostReply(err)
 			l.problem(err)

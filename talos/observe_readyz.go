@@ -21,6 +21,7 @@ import (
 
 	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/internal/network/nodeproxy"
+	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 )
 
 // Readyz is the result of asking one control plane's API server for /readyz.
@@ -125,7 +126,7 @@ func serverVersion(transport http.RoundTripper, request *http.Request) string {
 	if json.NewDecoder(io.LimitReader(response.Body, maxProbeBody)).Decode(&info) != nil {
 		return ""
 	}
-	return releasePrefix.FindString(info.GitVersion)
+	return imagename.ReleasePrefix.FindString(info.GitVersion)
 }
 
 // listening reports whether the node listens on a TCP port at an address other than loopback.

@@ -8,11 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/require"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-	clocktesting "k8s.io/utils/clock/testing"
-
 	machineapi "github.com/siderolabs/talos/pkg/machinery/api/machine"
 	"github.com/siderolabs/talos/pkg/machinery/config/machine"
 	"github.com/siderolabs/talos/pkg/machinery/resources/block"
@@ -20,8 +15,13 @@ import (
 	configres "github.com/siderolabs/talos/pkg/machinery/resources/config"
 	"github.com/siderolabs/talos/pkg/machinery/resources/k8s"
 	"github.com/siderolabs/talos/pkg/machinery/resources/network"
+	"github.com/stretchr/testify/require"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	clocktesting "k8s.io/utils/clock/testing"
 
 	"ichor.maesh.dev/internal/helper/fact"
+	"ichor.maesh.dev/talos/render"
 )
 
 func fixedClock(now time.Time) *clocktesting.FakePassiveClock {
@@ -30,8 +30,8 @@ func fixedClock(now time.Time) *clocktesting.FakePassiveClock {
 
 func TestAConfiguredMachineIsSeenWhole(t *testing.T) {
 	n := configuredNode(t)
-	rendered := render(t, testCluster(), testMachine("cp-1"), RenderOptions{})
-	staged := render(t, testCluster(), testMachine("cp-1"), RenderOptions{StateAnnotation: "x"})
+	rendered := renderMachine(t, testCluster(), testMachine("cp-1"), render.Options{})
+	staged := renderMachine(t, testCluster(), testMachine("cp-1"), render.Options{StateAnnotation: "x"})
 	n.setConfigs(rendered.Config, staged.Config)
 	n.setEphemeral(block.VolumePhaseReady, true)
 	hostname := network.NewHostnameStatus(network.NamespaceName, network.HostnameID)
@@ -245,7 +245,7 @@ func TestWhatIsReadAcrossTwoBootsIsNotPutTogether(t *testing.T) {
 
 func TestAnUnreadableConfigIsNotQuoted(t *testing.T) {
 	n := configuredNode(t)
-	n.setConfigs(render(t, testCluster(), testMachine("cp-1"), RenderOptions{}).Config, &rawConfig{text: []byte("machine:\n  futureField: canary-value\n")})
+	n.setConfigs(renderMachine(t, testCluster(), testMachine("cp-1"), render.Options{}).Config, &rawConfig{text: []byte("machine:\n  futureField: canary-value\n")})
 	o := testClient(t).Observe(soon(t), n.target)
 	require.NotEmpty(t, o.ActiveDigest)
 	require.Empty(t, o.PersistentDigest)
@@ -255,7 +255,7 @@ func TestAnUnreadableConfigIsNotQuoted(t *testing.T) {
 
 func BenchmarkObserveOverKeptConnections(b *testing.B) {
 	n := configuredNode(b)
-	n.setConfigs(render(b, testCluster(), testMachine("cp-1"), RenderOptions{}).Config, render(b, testCluster(), testMachine("cp-1"), RenderOptions{}).Config)
+	n.setConfigs(renderMachine(b, testCluster(), testMachine("cp-1"), render.Options{}).Config, renderMachine(b, testCluster(), testMachine("cp-1"), render.Options{}).Config)
 	client := NewClient(testBundle(), ClientOptions{})
 	defer client.Close()
 	b.ReportAllocs()

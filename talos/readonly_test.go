@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"ichor.maesh.dev/talos/connection"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 func TestReadOnly_SendsOnlyReadsAndTryDryRuns(t *testing.T) {
@@ -22,7 +23,7 @@ func TestReadOnly_SendsOnlyReadsAndTryDryRuns(t *testing.T) {
 	seen := client.Observe(soon(t), n.target)
 	require.Equal(t, ModeConfigured, seen.Mode)
 	require.Equal(t, testClient(t).Observe(soon(t), n.target).Problem, seen.Problem)
-	session, err := client.Dial(soon(t), n.target, RoleAdmin)
+	session, err := client.Dial(soon(t), n.target, secretbundle.RoleAdmin)
 	require.NoError(t, err)
 	defer session.Close()
 

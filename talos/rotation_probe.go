@@ -7,47 +7,49 @@ import (
 	"net"
 	"net/http"
 	"strconv"
+
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 // ProbeCAs returns the stage of the bundle's rotation that a server shows on new connections, one
 // with a client certificate from each CA. Existing connections prove nothing, because they survive
 // a change of CA. The server is the Talos API or, for the Kubernetes CA, the API server at apiPort.
-func (c *Client) ProbeCAs(ctx context.Context, target Target, apiPort int) (CAStage, error) {
+func (c *Client) ProbeCAs(ctx context.Context, target Target, apiPort int) (secretbundle.CAStage, error) {
 	old, next := c.bundle.Sides()
 	if next == nil {
-		return CAOld, errors.New("there is no next secrets bundle")
+		return secretbundle.CAOld, errors.New("there is no next secrets bundle")
 	}
 	servesNew := true
-	accepts := func(client *Bundle) (bool, error) {
-		choose := func(server *Bundle) *Bundle {
+	accepts := func(client *secretbundle.Bundle) (bool, error) {
+		choose := func(server *secretbundle.Bundle) *secretbundle.Bundle {
 			servesNew = servesNew && server == next
 			return client
 		}
-		if c.bundle.Rotation().Authority == AuthorityTalos {
+		if c.bundle.Rotation().Authority == secretbundle.AuthorityTalos {
 			return c.talosAccepts(ctx, target, choose)
 		}
 		return c.kubernetesAccepts(ctx, net.JoinHostPort(target.Host(), strconv.Itoa(apiPort)), choose)
 	}
 	acceptsOld, err := accepts(old)
 	if err != nil {
-		return CAOld, err
+		return secretbundle.CAOld, err
 	}
 	acceptsNew, err := accepts(next)
 	switch {
 	case err != nil || !acceptsNew:
-		return CAOld, err
+		return secretbundle.CAOld, err
 	case !servesNew:
-		return CAAccept, nil
+		return secretbundle.CAAccept, nil
 	case acceptsOld:
-		return CAIssue, nil
+		return secretbundle.CAIssue, nil
 	}
-	return CADrop, nil
+	return secretbundle.CADrop, nil
 }
 
 func (c *Client) talosAccepts(ctx context.Context, target Target, choose chooseIssuer) (bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.limits.dial+c.limits.read)
 	defer cancel()
-	config, err := c.talosTLS(target, RoleReader, choose)
+	config, err := c.talosTLS(target, secretbundle.RoleReader, choose)
 	if err != nil {
 		return false, err
 	}

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"ichor.maesh.dev/talos/connection"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 // The calls of signed operations, as the fake node takes them.
@@ -45,7 +46,7 @@ func (n *fakeNode) EtcdAlarmList(context.Context, *emptypb.Empty) (*machineapi.E
 
 func TestASessionDoesWhatASignedOperationAsksFor(t *testing.T) {
 	n := configuredNode(t)
-	session := dialed(t, n, RoleAdmin)
+	session := dialed(t, n, secretbundle.RoleAdmin)
 	require.NoError(t, session.Shutdown(soon(t), true))
 	require.True(t, n.lastShutdown.GetForce())
 	require.NoError(t, session.Shutdown(soon(t), false))
@@ -63,12 +64,16 @@ func TestAMachineInMaintenanceModeIsAskedForNothingOfASignedOperation(t *testing
 	n := maintenanceNode(t)
 	session := dialedMaintenance(t, n)
 	for name, call := range map[string]func() error{
-		"shutdown":       func() error { return session.Shutdown(soon(t), false) },
-		"service":        func() error { return session.RestartService(soon(t), "kubelet") },
-		"defragment":     func() error { return session.Defragment(soon(t)) },
-		"forfeit":        func() error { return session.ForfeitLeadership(soon(t)) },
-		"no deadline":    func() error { return dialed(t, configuredNode(t), RoleAdmin).Shutdown(context.Background(), false) },
-		"no deadline, 2": func() error { return dialed(t, configuredNode(t), RoleAdmin).Defragment(context.Background()) },
+		"shutdown":   func() error { return session.Shutdown(soon(t), false) },
+		"service":    func() error { return session.RestartService(soon(t), "kubelet") },
+		"defragment": func() error { return session.Defragment(soon(t)) },
+		"forfeit":    func() error { return session.ForfeitLeadership(soon(t)) },
+		"no deadline": func() error {
+			return dialed(t, configuredNode(t), secretbundle.RoleAdmin).Shutdown(context.Background(), false)
+		},
+		"no deadline, 2": func() error {
+			return dialed(t, configuredNode(t), secretbundle.RoleAdmin).Defragment(context.Background())
+		},
 	} {
 		require.ErrorIs(t, call(), connection.ErrNotSent, name)
 	}

@@ -9,6 +9,8 @@ import (
 
 	"github.com/siderolabs/talos/pkg/machinery/resources/k8s"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"ichor.maesh.dev/internal/yaml/yamlnode"
 )
 
 // Manifest is one of a control plane's bootstrap manifests. Its objects can hold secrets.
@@ -49,7 +51,7 @@ func (s *Session) proxyImage(ctx context.Context) (string, error) {
 		return "", err
 	}
 	for _, item := range manifest.TypedSpec().Items {
-		if image, ok := firstContainer(nested(nested(item.Object, "spec"), "template"))["image"].(string); ok {
+		if image, ok := firstContainer(yamlnode.NestedMap(yamlnode.NestedMap(item.Object, "spec"), "template"))["image"].(string); ok {
 			return s.fact(image), nil
 		}
 	}
@@ -58,7 +60,7 @@ func (s *Session) proxyImage(ctx context.Context) (string, error) {
 
 // firstContainer returns the first container of a pod or pod template, or nil.
 func firstContainer(pod map[string]any) map[string]any {
-	containers, _ := nested(pod, "spec")["containers"].([]any)
+	containers, _ := yamlnode.NestedMap(pod, "spec")["containers"].([]any)
 	if len(containers) == 0 {
 		return nil
 	}

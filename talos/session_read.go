@@ -23,6 +23,7 @@ import (
 	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/talos/machineconfig/canonical"
 )
 
 const bootIDPath = "/proc/sys/kernel/random/boot_id"
@@ -169,7 +170,7 @@ func (s *Session) readConfig(ctx context.Context, id string) (knownConfig, error
 		// The loader's own words may quote the config.
 		return knownConfig{}, errors.New("cannot parse its config; a newer Talos may have written it")
 	}
-	digest, err := Digest(provider)
+	digest, err := canonical.Digest(provider)
 	if err != nil {
 		return knownConfig{}, err
 	}

@@ -9,13 +9,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/siderolabs/talos/pkg/machinery/api/common"
+	machineapi "github.com/siderolabs/talos/pkg/machinery/api/machine"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/siderolabs/talos/pkg/machinery/api/common"
-	machineapi "github.com/siderolabs/talos/pkg/machinery/api/machine"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 type uploadStream = grpc.ClientStreamingServer[common.Data, machineapi.EtcdRecoverResponse]
@@ -48,7 +49,7 @@ func TestASnapshotIsUploadedByteByByte(t *testing.T) {
 			}
 			return taken(stream)
 		}
-		require.NoError(t, dialed(t, n, RoleAdmin).UploadSnapshot(soon(t), bytes.NewReader(content)))
+		require.NoError(t, dialed(t, n, secretbundle.RoleAdmin).UploadSnapshot(soon(t), bytes.NewReader(content)))
 		require.True(t, bytes.Equal(content, got))
 	}
 }
@@ -62,7 +63,7 @@ func TestAnUploadThatCouldNotBeReadToItsEndIsNeverWholeForTheMachine(t *testing.
 		return err
 	}
 	broken := io.ErrUnexpectedEOF
-	err := dialed(t, n, RoleAdmin).UploadSnapshot(soon(t), io.MultiReader(bytes.NewReader(make([]byte, 2*uploadPiece)), failingReader{broken}))
+	err := dialed(t, n, secretbundle.RoleAdmin).UploadSnapshot(soon(t), io.MultiReader(bytes.NewReader(make([]byte, 2*uploadPiece)), failingReader{broken}))
 	require.ErrorIs(t, err, broken)
 	require.ErrorContains(t, err, "cannot read the local copy")
 	require.Equal(t, codes.Canceled, status.Code(<-ended), "the machine sees it broken off, not ended")
@@ -78,7 +79,7 @@ func TestAMachineThatRefusesAnUploadSaysWhy(t *testing.T) {
 		return status.Error(codes.FailedPrecondition, "etcd service is not ready for recovery yet")
 	}
 	// More than fits into what is on its way, so that sending is what fails.
-	err := dialed(t, n, RoleAdmin).UploadSnapshot(soon(t), io.LimitReader(rand.Reader, 8<<20))
+	err := dialed(t, n, secretbundle.RoleAdmin).UploadSnapshot(soon(t), io.LimitReader(rand.Reader, 8<<20))
 	require.Equal(t, codes.FailedPrecondition, status.Code(err))
 	require.ErrorContains(t, err, "not ready for recovery yet")
 	require.Equal(t, OutcomeRefused, Classify(err))
@@ -90,7 +91,7 @@ func TestAnUploadThatHangsEndsAtItsDeadline(t *testing.T) {
 		<-stream.Context().Done()
 		return stream.Context().Err()
 	}
-	session := dialed(t, n, RoleAdmin)
+	session := dialed(t, n, secretbundle.RoleAdmin)
 	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
 	defer cancel()
 	err := session.UploadSnapshot(ctx, io.LimitReader(rand.Reader, 1<<40))
@@ -100,7 +101,7 @@ func TestAnUploadThatHangsEndsAtItsDeadline(t *testing.T) {
 
 func TestARecoveryChecksTheHashAndABootstrapRecoversNothing(t *testing.T) {
 	n := configuredNode(t)
-	session := dialed(t, n, RoleAdmin)
+	session := dialed(t, n, secretbundle.RoleAdmin)
 	require.NoError(t, session.RecoverEtcd(soon(t)))
 	require.True(t, n.lastBoot.GetRecoverEtcd())
 	require.False(t, n.lastBoot.GetRecoverSkipHashCheck())
@@ -112,7 +113,7 @@ func TestLeavingEtcdMayTakeNineMinutesAndNoMore(t *testing.T) {
 	n := configuredNode(t)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 	defer cancel()
-	session := dialed(t, n, RoleAdmin)
+	session := dialed(t, n, secretbundle.RoleAdmin)
 	require.NoError(t, session.LeaveEtcd(ctx))
 	require.WithinRange(t, n.leaveBy, time.Now().Add(leaveLimit/2), time.Now().Add(leaveLimit+time.Second))
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/talos/connection"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 func TestReset_WholeDiskSparesOtherDisks(t *testing.T) {
@@ -19,7 +20,7 @@ func TestReset_WholeDiskSparesOtherDisks(t *testing.T) {
 		volume.TypedSpec().ParentLocation = ephemeralOn
 		n.put(volume)
 
-		err := dialed(t, n, RoleAdmin).Reset(soon(t), ResetRequest{Partitions: []string{"STATE"}, WholeDisk: true})
+		err := dialed(t, n, secretbundle.RoleAdmin).Reset(soon(t), ResetRequest{Partitions: []string{"STATE"}, WholeDisk: true})
 		if n.lastReset == nil {
 			require.ErrorIs(t, err, connection.ErrNotSent)
 			return false

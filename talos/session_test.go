@@ -19,13 +19,15 @@ import (
 
 	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/talos/connection"
+	"ichor.maesh.dev/talos/render"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 func TestASessionReadsTheMachine(t *testing.T) {
 	n := configuredNode(t)
-	rendered := render(t, testCluster(), testMachine("cp-1"), RenderOptions{})
+	rendered := renderMachine(t, testCluster(), testMachine("cp-1"), render.Options{})
 	n.setConfigs(rendered.Config, rendered.Config)
-	session := dialed(t, n, RoleAdmin)
+	session := dialed(t, n, secretbundle.RoleAdmin)
 	require.False(t, session.Maintenance())
 
 	uuid, err := session.UUID(soon(t))
@@ -51,7 +53,7 @@ func TestASessionReadsTheMachine(t *testing.T) {
 
 func TestAConfigIsNeverSentInAModeThatReboots(t *testing.T) {
 	n := configuredNode(t)
-	session := dialed(t, n, RoleAdmin)
+	session := dialed(t, n, secretbundle.RoleAdmin)
 	for _, mode := range []ApplyMode{"", "AUTO", "REBOOT", "0"} {
 		err := session.ApplyConfig(soon(t), ApplyRequest{Config: []byte("x"), Mode: mode})
 		require.ErrorIs(t, err, connection.ErrNotSent)
@@ -79,7 +81,7 @@ func TestAMachineThatChoseAnotherModeIsNotBelieved(t *testing.T) {
 	n.apply = func(*machineapi.ApplyConfigurationRequest) (*machineapi.ApplyConfigurationResponse, error) {
 		return &machineapi.ApplyConfigurationResponse{Messages: []*machineapi.ApplyConfiguration{{Mode: machineapi.ApplyConfigurationRequest_REBOOT, ModeDetails: "canary-details"}}}, nil
 	}
-	err := dialed(t, n, RoleAdmin).ApplyConfig(soon(t), ApplyRequest{Config: []byte("x"), Mode: ApplyNoReboot})
+	err := dialed(t, n, secretbundle.RoleAdmin).ApplyConfig(soon(t), ApplyRequest{Config: []byte("x"), Mode: ApplyNoReboot})
 	require.ErrorContains(t, err, "REBOOT")
 	require.NotContains(t, err.Error(), "canary")
 	require.Equal(t, OutcomeUnknown, Classify(err))
@@ -115,7 +117,7 @@ func TestMaintenanceTakesAFirstConfigAndNothingElse(t *testing.T) {
 
 func TestAResetNamesWhatItWipes(t *testing.T) {
 	n := configuredNode(t)
-	session := dialed(t, n, RoleAdmin)
+	session := dialed(t, n, secretbundle.RoleAdmin)
 	for _, partitions := range [][]string{nil, {}, {""}, {"EPHEMERAL", "META"}, {"BOOT"}, {"u-data"}} {
 		require.ErrorIs(t, session.Reset(soon(t), ResetRequest{Partitions: partitions, Reboot: true}), connection.ErrNotSent)
 	}
@@ -149,7 +151,7 @@ func TestWhatAnAnswerProves(t *testing.T) {
 		t.Run(code.String(), func(t *testing.T) {
 			n := configuredNode(t)
 			n.bootstrap = func() error { return status.Error(code, "no") }
-			err := dialed(t, n, RoleAdmin).Bootstrap(soon(t))
+			err := dialed(t, n, secretbundle.RoleAdmin).Bootstrap(soon(t))
 			require.Error(t, err)
 			require.Equal(t, want, Classify(err))
 			require.Equal(t, want, Classify(fmt.Errorf("wrapped: %w", err)))
@@ -174,7 +176,7 @@ func TestAnErrorInsideAMessageIsAnError(t *testing.T) {
 	n.list = func(_ *machineapi.ListRequest, stream grpc.ServerStreamingServer[machineapi.FileInfo]) error {
 		return stream.Send(&machineapi.FileInfo{Metadata: &common.Metadata{Error: "lstat /var/lib/etcd/member: no such file or directory"}})
 	}
-	session := dialed(t, n, RoleAdmin)
+	session := dialed(t, n, secretbundle.RoleAdmin)
 	_, err := session.Members(soon(t))
 	require.Equal(t, codes.FailedPrecondition, status.Code(err))
 	err = session.ApplyConfig(soon(t), ApplyRequest{Config: []byte("x"), Mode: ApplyTry})
@@ -187,7 +189,7 @@ func TestAReplyOfSeveralMachinesIsRefused(t *testing.T) {
 	n.members = func(context.Context) (*machineapi.EtcdMemberListResponse, error) {
 		return &machineapi.EtcdMemberListResponse{Messages: []*machineapi.EtcdMembers{{}, {}}}, nil
 	}
-	session := dialed(t, n, RoleAdmin)
+	session := dialed(t, n, secretbundle.RoleAdmin)
 	_, err := session.Members(soon(t))
 	require.ErrorContains(t, err, "2 messages")
 	n.members = func(context.Context) (*machineapi.EtcdMemberListResponse, error) {
@@ -203,7 +205,7 @@ func TestTalosWordsThatMayQuoteAConfigDoNotLeave(t *testing.T) {
 	n.apply = func(*machineapi.ApplyConfigurationRequest) (*machineapi.ApplyConfigurationResponse, error) {
 		return nil, status.Error(codes.InvalidArgument, "this config change can't be applied in immediate mode\ndiff:\n--- a\n+++ b\n-  content: canary-content\n+  x: "+secret)
 	}
-	err := dialed(t, n, RoleAdmin).ApplyConfig(soon(t), ApplyRequest{Config: []byte("x"), Mode: ApplyNoReboot})
+	err := dialed(t, n, secretbundle.RoleAdmin).ApplyConfig(soon(t), ApplyRequest{Config: []byte("x"), Mode: ApplyNoReboot})
 	require.ErrorContains(t, err, "can't be applied in immediate mode")
 	require.NotContains(t, err.Error(), "canary")
 	requireNoSecret(t, err.Error())
@@ -213,13 +215,13 @@ func TestTalosWordsThatMayQuoteAConfigDoNotLeave(t *testing.T) {
 	n.apply = func(*machineapi.ApplyConfigurationRequest) (*machineapi.ApplyConfigurationResponse, error) {
 		return nil, status.Error(codes.InvalidArgument, strings.Repeat("\u0130", 60)+" Diff:\n-  content: canary-content")
 	}
-	err = dialed(t, n, RoleAdmin).ApplyConfig(soon(t), ApplyRequest{Config: []byte("x"), Mode: ApplyNoReboot})
+	err = dialed(t, n, secretbundle.RoleAdmin).ApplyConfig(soon(t), ApplyRequest{Config: []byte("x"), Mode: ApplyNoReboot})
 	require.NotContains(t, err.Error(), "canary")
 
 	n.apply = func(*machineapi.ApplyConfigurationRequest) (*machineapi.ApplyConfigurationResponse, error) {
 		return nil, status.Error(codes.Unknown, "\x1b[2Jtoken "+secret+strings.Repeat("x", 10_000))
 	}
-	err = dialed(t, n, RoleAdmin).ApplyConfig(soon(t), ApplyRequest{Config: []byte("x"), Mode: ApplyNoReboot})
+	err = dialed(t, n, secretbundle.RoleAdmin).ApplyConfig(soon(t), ApplyRequest{Config: []byte("x"), Mode: ApplyNoReboot})
 	requireNoSecret(t, err.Error())
 	require.NotContains(t, err.Error(), "\x1b")
 	require.Less(t, len(err.Error()), 500)
@@ -231,7 +233,7 @@ func TestAHangingCallEndsAtItsDeadline(t *testing.T) {
 		<-ctx.Done()
 		return nil, ctx.Err()
 	}
-	session := dialed(t, n, RoleAdmin)
+	session := dialed(t, n, secretbundle.RoleAdmin)
 	ctx, cancel := context.WithTimeout(context.Background(), 50*time.Millisecond)
 	defer cancel()
 	_, err := session.Members(ctx)
@@ -241,7 +243,7 @@ func TestAHangingCallEndsAtItsDeadline(t *testing.T) {
 
 func TestALyingNodeIsReadWithinBounds(t *testing.T) {
 	n := configuredNode(t)
-	session := dialed(t, n, RoleAdmin)
+	session := dialed(t, n, secretbundle.RoleAdmin)
 	n.bootID = strings.Repeat("a", 100_000)
 	_, err := session.BootID(soon(t))
 	require.ErrorContains(t, err, "longer than")
@@ -266,7 +268,7 @@ func TestEndlessFileNamesEndTheLook(t *testing.T) {
 			}
 		}
 	}
-	data, err := dialed(t, n, RoleReader).EtcdData(soon(t))
+	data, err := dialed(t, n, secretbundle.RoleReader).EtcdData(soon(t))
 	require.NoError(t, err)
 	require.Equal(t, fact.Yes, data)
 	select {
@@ -312,7 +314,7 @@ func TestDataIsAbsentOnlyWhereThatCanBeBelieved(t *testing.T) {
 				}
 				return stream.Send(&machineapi.FileInfo{Name: request.GetRoot()})
 			}
-			data, err := dialed(t, n, RoleReader).EtcdData(soon(t))
+			data, err := dialed(t, n, secretbundle.RoleReader).EtcdData(soon(t))
 			require.Equal(t, test.failed, err != nil)
 			require.Equal(t, test.want, data)
 		})
@@ -326,7 +328,7 @@ func TestAStageThatIsLeftMeanwhileIsNotBelieved(t *testing.T) {
 		n.setStage("resetting", true)
 		return status.Error(codes.Unknown, "lstat /var/lib/etcd/member: no such file or directory")
 	}
-	data, err := dialed(t, n, RoleReader).EtcdData(soon(t))
+	data, err := dialed(t, n, secretbundle.RoleReader).EtcdData(soon(t))
 	require.NoError(t, err)
 	require.Equal(t, fact.Unknown, data)
 }
@@ -349,7 +351,7 @@ func TestAWipeOfEphemeralTakesEtcdsOwnPartitionToo(t *testing.T) {
 			volume := block.NewVolumeStatus(block.NamespaceName, "ETCD")
 			volume.TypedSpec().Type, volume.TypedSpec().Location = test.kind, test.location
 			n.put(volume)
-			require.NoError(t, dialed(t, n, RoleAdmin).Reset(soon(t), ResetRequest{Partitions: test.asked, Reboot: true}))
+			require.NoError(t, dialed(t, n, secretbundle.RoleAdmin).Reset(soon(t), ResetRequest{Partitions: test.asked, Reboot: true}))
 			var labels []string
 			for _, partition := range n.lastReset.GetSystemPartitionsToWipe() {
 				require.True(t, partition.GetWipe())

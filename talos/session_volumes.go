@@ -3,8 +3,6 @@ package talos
 import (
 	"context"
 	"errors"
-	"slices"
-	"strings"
 
 	"github.com/siderolabs/talos/pkg/machinery/config/config"
 	"github.com/siderolabs/talos/pkg/machinery/constants"
@@ -43,19 +41,6 @@ func (s *Session) dedicatedVolumes(ctx context.Context) ([]string, error) {
 		}
 	}
 	return found, nil
-}
-
-// EtcdHasPartition reports whether etcd's data is known to be outside EPHEMERAL.
-func (i Installation) EtcdHasPartition() bool {
-	return slices.Contains(strings.Split(i.Dedicated, ", "), constants.EtcdDataVolumeID)
-}
-
-// EtcdPartition returns the label of the partition that holds etcd's data.
-func (i Installation) EtcdPartition() string {
-	if i.EtcdHasPartition() {
-		return constants.EtcdDataVolumeID
-	}
-	return constants.EphemeralPartitionLabel
 }
 
 // etcdMounted reports whether etcd's directory shows what is on disk. Talos mounts a dedicated

@@ -10,6 +10,8 @@ import (
 	"google.golang.org/grpc"
 
 	"ichor.maesh.dev/internal/helper/fact"
+	"ichor.maesh.dev/talos/render"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 func TestEtcdData_UnknownUntilDedicatedVolumeIsMounted(t *testing.T) {
@@ -17,7 +19,7 @@ func TestEtcdData_UnknownUntilDedicatedVolumeIsMounted(t *testing.T) {
 	n.list = func(request *machineapi.ListRequest, _ grpc.ServerStreamingServer[machineapi.FileInfo]) error {
 		return fmt.Errorf("lstat %s: no such file or directory", request.GetRoot())
 	}
-	session := dialed(t, n, RoleReader)
+	session := dialed(t, n, secretbundle.RoleReader)
 	data := func() fact.Fact {
 		fact, err := session.EtcdData(soon(t))
 		require.NoError(t, err)
@@ -42,12 +44,12 @@ func TestReset_ForEtcdWipesOnlyItsPartition(t *testing.T) {
 		volume := block.NewVolumeStatus(block.NamespaceName, dedicated)
 		volume.TypedSpec().Type, volume.TypedSpec().Location = block.VolumeTypePartition, "/dev/vda7"
 		n.put(volume)
-		require.NoError(t, dialed(t, n, RoleAdmin).Reset(soon(t), ResetRequest{Partitions: []string{"EPHEMERAL"}, ForEtcd: true, Reboot: true}))
+		require.NoError(t, dialed(t, n, secretbundle.RoleAdmin).Reset(soon(t), ResetRequest{Partitions: []string{"EPHEMERAL"}, ForEtcd: true, Reboot: true}))
 		var labels []string
 		for _, partition := range n.lastReset.GetSystemPartitionsToWipe() {
 			labels = append(labels, partition.GetLabel())
 		}
 		require.Equal(t, want, labels)
-		require.Equal(t, want[len(want)-1], Installation{Dedicated: dedicated + ", LOG"}.EtcdPartition())
+		require.Equal(t, want[len(want)-1], render.Installation{Dedicated: dedicated + ", LOG"}.EtcdPartition())
 	}
 }

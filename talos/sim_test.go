@@ -13,6 +13,9 @@ import (
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/meaning"
+	"ichor.maesh.dev/talos/render"
+	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/support/tier"
 	"ichor.maesh.dev/test/talossim"
 )
@@ -21,7 +24,7 @@ import (
 type rig struct {
 	t       *testing.T
 	farm    *talossim.Farm
-	bundle  *talos.Bundle
+	bundle  *secretbundle.Bundle
 	client  *talos.Client
 	cluster *schema.TalosCluster
 }
@@ -39,7 +42,7 @@ func startRig(t *testing.T, options talossim.Options) *rig {
 	farm, err := talossim.Start(t.Context(), options)
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, farm.Close()) })
-	bundle, err := talos.GenerateBundle("v1.6") // no RSA key to generate
+	bundle, err := secretbundle.Generate("v1.6") // no RSA key to generate
 	require.NoError(t, err)
 	client := talos.NewClient(bundle, talos.ClientOptions{Scrubber: scrub.New()})
 	t.Cleanup(func() { client.Close() })
@@ -56,7 +59,7 @@ func (r *rig) target(n *talossim.Node) talos.Target {
 	return talos.Target{Name: n.Name(), Endpoint: n.Address(), ControlPlane: n.Role() == talossim.ControlPlane}
 }
 
-func (r *rig) render(n *talossim.Node, patches ...map[string]any) *talos.Rendered {
+func (r *rig) render(n *talossim.Node, patches ...map[string]any) *render.Rendered {
 	r.t.Helper()
 	machine := &schema.TalosMachine{Metadata: schema.ObjectMeta{Name: n.Name()}, Spec: schema.MachineSpec{
 		Role: schema.Role(n.Role()), Endpoint: n.Address(), UUID: n.UUID(), Hostname: n.Name(), Approved: true,
@@ -64,7 +67,7 @@ func (r *rig) render(n *talossim.Node, patches ...map[string]any) *talos.Rendere
 	for _, patch := range patches {
 		machine.Spec.Patches = append(machine.Spec.Patches, schema.Patch{Inline: patch})
 	}
-	rendered, err := talos.Render(r.cluster, machine, r.bundle, talos.RenderOptions{StateAnnotation: "test"})
+	rendered, err := render.Render(r.cluster, machine, r.bundle, render.Options{StateAnnotation: "test"})
 	require.NoError(r.t, err)
 	return rendered
 }
@@ -92,14 +95,14 @@ func (r *rig) session(n *talossim.Node) *talos.Session {
 	var session *talos.Session
 	require.Eventually(r.t, func() bool {
 		var err error
-		session, err = r.client.Dial(r.soon(), r.target(n), talos.RoleAdmin)
+		session, err = r.client.Dial(r.soon(), r.target(n), secretbundle.RoleAdmin)
 		return err == nil
 	}, 3*time.Minute, 20*time.Millisecond)
 	r.t.Cleanup(func() { session.Close() })
 	return session
 }
 
-func (r *rig) configure(n *talossim.Node, rendered *talos.Rendered) {
+func (r *rig) configure(n *talossim.Node, rendered *render.Rendered) {
 	r.t.Helper()
 	o := r.seen(n, "waits in maintenance", func(o talos.Observation) bool { return o.Mode == talos.ModeMaintenance && o.Problem == "" })
 	session, err := r.client.DialMaintenance(r.soon(), r.target(n), o.Fingerprint)
@@ -131,7 +134,7 @@ func TestASimulatedMachineFromNothingToEtcdAndBack(t *testing.T) {
 	require.Equal(t, n.BootID(), o.BootID)
 	require.Equal(t, n.Name(), o.Hostname)
 	require.Equal(t, "controlplane", o.MachineType)
-	require.Equal(t, "test", talos.StateAnnotationOf(o.Active))
+	require.Equal(t, "test", render.StateAnnotationOf(o.Active))
 
 	require.Eventually(t, func() bool { return r.session(n).Bootstrap(r.soon()) == nil }, 3*time.Minute, 50*time.Millisecond)
 	o = r.seen(n, "has joined", func(o talos.Observation) bool {
@@ -161,7 +164,7 @@ func TestConfigsTravelAsTheirModeSays(t *testing.T) {
 	r.configure(n, first)
 	r.seen(n, "runs the first config", func(o talos.Observation) bool { return o.ActiveDigest == first.Digest && o.Etcd.Data == fact.No })
 	live := r.render(n, map[string]any{"machine": map[string]any{"sysctls": map[string]any{"vm.overcommit_memory": "1"}}})
-	reboot, _, err := talos.NeedsReboot(first.Config, live.Config)
+	reboot, _, err := meaning.NeedsReboot(first.Config, live.Config)
 	require.NoError(t, err)
 	require.False(t, reboot)
 
@@ -175,7 +178,7 @@ func TestConfigsTravelAsTheirModeSays(t *testing.T) {
 	})
 
 	slow := r.render(n, map[string]any{"machine": map[string]any{"env": map[string]any{"SECRET": "canary-in-the-diff"}}})
-	reboot, because, err := talos.NeedsReboot(live.Config, slow.Config)
+	reboot, because, err := meaning.NeedsReboot(live.Config, slow.Config)
 	require.NoError(t, err)
 	require.True(t, reboot)
 	require.Equal(t, []string{"machine.env"}, because)

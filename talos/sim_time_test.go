@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/support/fleettest"
 	"ichor.maesh.dev/test/support/uplink"
 	"ichor.maesh.dev/test/talossim"
@@ -35,7 +36,7 @@ func TestCheckTimeServers_NeedsAnOperatorOnCurrentTalos(t *testing.T) {
 	r, n := newMachine(t, "127.0.40.149", "v1.13.11", "v1.13")
 	r.configure(n, r.render(n))
 	r.awaitEmptyEtcd(n, "")
-	for role, want := range map[talos.Role]codes.Code{talos.RoleReader: codes.PermissionDenied, talos.RoleOperator: codes.OK} {
+	for role, want := range map[secretbundle.Role]codes.Code{secretbundle.RoleReader: codes.PermissionDenied, secretbundle.RoleOperator: codes.OK} {
 		session, err := r.client.Dial(r.soon(), r.target(n), role)
 		require.NoError(t, err)
 		_, err = session.CheckTimeServers(r.soon())

@@ -22,6 +22,9 @@ import (
 
 	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
+	"ichor.maesh.dev/talos/render"
+	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/talossim"
 	"ichor.maesh.dev/test/talossim/safety"
 	"ichor.maesh.dev/test/talossim/world"
@@ -112,7 +115,7 @@ func TestUpgrade_FromTalos112To114(t *testing.T) {
 	require.Zero(t, r.install(n, "v1.14.1").ExitCode)
 	o = r.readyAfter(n, r.reboot(n))
 	require.Equal(t, []string{"v1.14.1", "v3.7.1", "v3.7.0"}, []string{o.TalosVersion, o.Etcd.Version, o.Etcd.StorageVersion})
-	require.Equal(t, talos.Installation{
+	require.Equal(t, render.Installation{
 		Known: true, Schematic: schematic, Extensions: "iscsi-tools, zfs", Platform: "metal",
 		SecureBoot: fact.No, SDBoot: fact.Yes, StateEncrypted: fact.No, EphemeralEncrypted: fact.No, Cmdline: "talos.platform=metal",
 	}, o.Installation)
@@ -240,7 +243,7 @@ func TestInstall_Log(t *testing.T) {
 
 func TestUpgrade_KubernetesComponents(t *testing.T) {
 	r, n := runningRig(t, "127.0.40.104", "v1.14.1", "v1.14")
-	certificate, err := r.bundle.MintKubernetes("test", []string{talos.GroupMasters}, time.Hour, time.Now())
+	certificate, err := r.bundle.MintKubernetes("test", []string{secretbundle.GroupMasters}, time.Hour, time.Now())
 	require.NoError(t, err)
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(r.bundle.KubernetesCA())
@@ -253,30 +256,30 @@ func TestUpgrade_KubernetesComponents(t *testing.T) {
 		if err != nil {
 			return ""
 		}
-		return talos.ReleaseOf(set.Spec.Template.Spec.Containers[0].Image)
+		return imagename.ReleaseOf(set.Spec.Template.Spec.Containers[0].Image)
 	}
 	o := r.seen(n, "deploys kube-proxy", func(o talos.Observation) bool {
 		return deployedProxy() == "v1.34.1" && o.APIServer.Version == "v1.34.1"
 	})
-	raise := func(c talos.Component, done func(o talos.Observation, image string) bool) {
-		image := talos.WithRelease(talos.ImagesOf(o.Active).Of(c), "v1.35.0")
-		edited, err := talos.SetImage(o.Active, c, image)
+	raise := func(c render.Component, done func(o talos.Observation, image string) bool) {
+		image := imagename.WithRelease(render.ImagesOf(o.Active).Of(c), "v1.35.0")
+		edited, err := render.SetImage(o.Active, c, image)
 		require.NoError(t, err)
 		require.NoError(t, r.session(n).ApplyConfig(r.soon(), talos.ApplyRequest{Config: edited.Bytes, Mode: talos.ApplyNoReboot}))
 		o = r.seen(n, "runs "+image, func(o talos.Observation) bool { return o.ActiveDigest == edited.Digest && done(o, image) })
 	}
 	before := o.Manifests
 	require.NotEmpty(t, before.Builtin)
-	raise(talos.Proxy, func(o talos.Observation, image string) bool {
+	raise(render.Proxy, func(o talos.Observation, image string) bool {
 		return o.ProxyImage == image && o.Manifests.Builtin != before.Builtin && o.Manifests.User == before.User
 	})
 	require.NotContains(t, fmt.Sprint(safety.Check(safety.Of(r.farm))), "a kubelet ahead")
-	raise(talos.Kubelet, func(o talos.Observation, image string) bool {
+	raise(render.Kubelet, func(o talos.Observation, image string) bool {
 		node, err := api.CoreV1().Nodes().Get(t.Context(), n.Name(), metav1.GetOptions{})
 		return err == nil && node.Status.NodeInfo.KubeletVersion == "v1.35.0" && o.KubeletImage == image
 	})
 	require.Contains(t, fmt.Sprint(safety.Check(safety.Of(r.farm))), "a kubelet ahead")
-	raise(talos.APIServer, func(o talos.Observation, image string) bool {
+	raise(render.APIServer, func(o talos.Observation, image string) bool {
 		return o.StaticPods[0].Image == image && !o.StaticPods[0].Outdated && o.APIServer.Version == "v1.35.0"
 	})
 

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/machineconfig/transition"
+	"ichor.maesh.dev/talos/render"
 )
 
 const dangerAddress = "endpoint-address"
@@ -15,11 +15,11 @@ const dangerAddress = "endpoint-address"
 type addressChanges struct {
 	// shared are the virtual IPs that some control plane keeps.
 	shared []string
-	static map[*talos.Settings][]string
+	static map[*render.Settings][]string
 }
 
 func newAddressChanges(cluster string, after *configs) addressChanges {
-	a := addressChanges{static: map[*talos.Settings][]string{}}
+	a := addressChanges{static: map[*render.Settings][]string{}}
 	for _, try := range after.tries {
 		if try.Settings != nil && try.cluster.Metadata.Name == cluster {
 			a.shared = append(a.shared, try.Settings.VirtualIPs...)
@@ -28,14 +28,14 @@ func newAddressChanges(cluster string, after *configs) addressChanges {
 	return a
 }
 
-func (a addressChanges) has(s *talos.Settings, address string) bool {
+func (a addressChanges) has(s *render.Settings, address string) bool {
 	if _, known := a.static[s]; !known {
 		a.static[s] = transition.StaticAddresses(s.Meaning)
 	}
 	return slices.Contains(a.static[s], address)
 }
 
-func (a addressChanges) dangers(m *schema.TalosMachine, from, to *talos.Settings) (found []transition.Danger) {
+func (a addressChanges) dangers(m *schema.TalosMachine, from, to *render.Settings) (found []transition.Danger) {
 	report := func(what, address, remedy string) {
 		found = append(found, transition.Danger{Name: dangerAddress, Message: fmt.Sprintf("the %s %s is removed, but %s", what, to.Redact(from.Redact(address)), remedy)})
 	}

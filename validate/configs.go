@@ -12,10 +12,10 @@ import (
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/talos"
-	"ichor.maesh.dev/talos/bundles"
-
 	"ichor.maesh.dev/schema/schematic"
+	"ichor.maesh.dev/talos/bundles"
+	"ichor.maesh.dev/talos/render"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 // RuleConfig reports a machine whose Talos config cannot be rendered from its spec and patches.
@@ -46,7 +46,7 @@ func RenderConfigs(fleet *schema.Fleet, identities *sealed.Identities) (Renderin
 }
 
 // standInBundle is generated once, because the agent renders for every commit.
-var standInBundle = sync.OnceValues(func() (*talos.Bundle, error) { return talos.GenerateBundle(StandInContract) })
+var standInBundle = sync.OnceValues(func() (*secretbundle.Bundle, error) { return secretbundle.Generate(StandInContract) })
 
 // depth selects the optional work of renderConfigs.
 type depth struct {
@@ -84,7 +84,7 @@ type configs struct {
 	fleet      *schema.Fleet
 	identities *sealed.Identities
 	depth      depth
-	standIn    *talos.Bundle
+	standIn    *secretbundle.Bundle
 	tries      []renderTry
 	clusters   []*clusterConfigs
 	// dead is set by gather.
@@ -102,9 +102,9 @@ type clusterConfigs struct {
 	spec *schema.TalosCluster
 
 	once    sync.Once
-	checker *talos.Checker
+	checker *render.Checker
 	// readable is checker without the patches that cannot be decrypted.
-	readable *talos.Checker
+	readable *render.Checker
 	opened   bool
 	findings []Finding
 
@@ -119,9 +119,9 @@ type renderTry struct {
 	rendered bool
 	// partial is set if the other fields omit patches that cannot be decrypted.
 	partial bool
-	failed  *talos.RenderError
-	talos.Inspection
-	lint    talos.Lint
+	failed  *render.Error
+	render.Inspection
+	lint    render.Lint
 	cluster *schema.TalosCluster
 }
 
@@ -178,7 +178,7 @@ func (c *configs) try(cluster *clusterConfigs, machine *schema.TalosMachine) ren
 		try.Inspection, err = cluster.readable.Inspect(machine)
 	}
 	if !errors.Is(err, errUnread) {
-		try.failed, _ = errors.AsType[*talos.RenderError](err)
+		try.failed, _ = errors.AsType[*render.Error](err)
 	}
 	return try
 }
@@ -202,7 +202,7 @@ func (k *clusterConfigs) open(c *configs) {
 			})
 		}
 	}
-	options := talos.RenderOptions{
+	options := render.Options{
 		KeepMeaning: c.depth.compared[k.spec.Metadata.Name],
 		Identities:  c.identities,
 		Read: func(from string, ref schema.FileRef) (string, []byte, error) {
@@ -213,14 +213,14 @@ func (k *clusterConfigs) open(c *configs) {
 			return name, data, nil
 		},
 	}
-	k.checker = talos.NewChecker(k.spec, bundle, options)
+	k.checker = render.NewChecker(k.spec, bundle, options)
 	options.OmitEncrypted = true
-	k.readable = talos.NewChecker(k.spec, bundle, options)
+	k.readable = render.NewChecker(k.spec, bundle, options)
 }
 
 // ownBundle gives the cluster's own secrets; none where nothing opens them. An error is of what was opened and is no bundle of
 // this cluster.
-func ownBundle(fleet *schema.Fleet, cluster *schema.TalosCluster, identities *sealed.Identities) (*talos.Bundle, error) {
+func ownBundle(fleet *schema.Fleet, cluster *schema.TalosCluster, identities *sealed.Identities) (*secretbundle.Bundle, error) {
 	if identities.Len() == 0 {
 		return nil, nil
 	}
@@ -235,7 +235,7 @@ func ownBundle(fleet *schema.Fleet, cluster *schema.TalosCluster, identities *se
 	if err != nil {
 		return nil, err
 	}
-	bundle, err := talos.LoadBundle(plain)
+	bundle, err := secretbundle.Load(plain)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
@@ -273,7 +273,7 @@ func (c *configs) gather() Rendering {
 	deadFields := c.deadFields()
 	c.dead = deadSetOf(deadFields)
 	for n, try := range c.tries {
-		add := func(rule string, failures ...*talos.RenderError) {
+		add := func(rule string, failures ...*render.Error) {
 			for _, failed := range failures {
 				if (rule == ruleUnfilledVariable || rule == ruleFileFormat) && try.failed != nil && strings.HasSuffix(try.failed.Message, failed.Message) {
 					continue

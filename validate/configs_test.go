@@ -11,7 +11,7 @@ import (
 
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/validate"
 )
 
@@ -116,7 +116,7 @@ func sealedFor(t *testing.T, data []byte) (*sealed.Identities, string) {
 }
 
 func TestTheClustersOwnSecretsAreUsedWhereTheyCanBeOpened(t *testing.T) {
-	bundle, err := talos.GenerateBundle("v1.6")
+	bundle, err := secretbundle.Generate("v1.6")
 	require.NoError(t, err)
 	plain, err := bundle.Marshal()
 	require.NoError(t, err)
@@ -155,7 +155,7 @@ func TestTheClustersOwnSecretsAreUsedWhereTheyCanBeOpened(t *testing.T) {
 }
 
 func TestNoFindingHoldsASecretOfTheCluster(t *testing.T) {
-	bundle, err := talos.GenerateBundle("v1.6")
+	bundle, err := secretbundle.Generate("v1.6")
 	require.NoError(t, err)
 	plain, err := bundle.Marshal()
 	require.NoError(t, err)

@@ -8,7 +8,7 @@ import (
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
 )
 
 const ruleDeadField = "dead-field"
@@ -23,7 +23,7 @@ type fieldUse struct {
 	at    schema.Position
 	// effective is set if one machine's config has the field's value, or is unknown.
 	effective bool
-	overrides []talos.PatchLine
+	overrides []render.PatchLine
 	doubt     doubt
 }
 
@@ -36,7 +36,7 @@ func (c *configs) deadFields() []*fieldUse {
 		if try.cluster == nil {
 			continue
 		}
-		for _, field := range talos.FieldsOf(try.cluster, m) {
+		for _, field := range render.FieldsOf(try.cluster, m) {
 			overrides := try.Overrides(field, m)
 			ref, source := refOf(field.Kind, field.Path, try.cluster, m)
 			if len(overrides) == 0 && field.Kind == schema.KindMachine {
@@ -64,7 +64,7 @@ func refOf(kind, path string, cluster *schema.TalosCluster, m *schema.TalosMachi
 // maxOverrides limits the patch lines that are kept for one field, because each machine can add one.
 const maxOverrides = 100
 
-func (u *fieldUse) record(overrides []talos.PatchLine, partial bool) {
+func (u *fieldUse) record(overrides []render.PatchLine, partial bool) {
 	if len(overrides) == 0 {
 		u.effective = true
 	}
@@ -85,16 +85,16 @@ func (u *fieldUse) required() bool {
 
 // hidesSecretEndpoint reports whether the field is a placeholder for an endpoint that must stay encrypted.
 func (u *fieldUse) hidesSecretEndpoint() bool {
-	return u.Path == "spec.endpoint" && !slices.ContainsFunc(u.overrides, func(line talos.PatchLine) bool { return !line.Encrypted })
+	return u.Path == "spec.endpoint" && !slices.ContainsFunc(u.overrides, func(line render.PatchLine) bool { return !line.Encrypted })
 }
 
 func (u *fieldUse) finding() Finding {
-	places := slices.Compact(xslices.Map(u.overrides, func(line talos.PatchLine) string { return positionText(line.Position) }))
+	places := slices.Compact(xslices.Map(u.overrides, func(line render.PatchLine) string { return positionText(line.Position) }))
 	patches, those := "the patch", "that patch"
 	if len(places) > 1 {
 		patches, those = "the patches", "those patches"
 	}
-	deletes := slices.ContainsFunc(u.overrides, func(line talos.PatchLine) bool { return line.Deletes })
+	deletes := slices.ContainsFunc(u.overrides, func(line render.PatchLine) bool { return line.Deletes })
 	remedy := fmt.Sprintf("remove the setting from %s to apply the field, or remove the field to keep the config as it is", those)
 	switch {
 	case deletes: // Without the field, the deletion may fail.

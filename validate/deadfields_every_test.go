@@ -13,7 +13,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
+	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/support/fleettest"
 	"ichor.maesh.dev/validate"
 )
@@ -152,7 +153,7 @@ func collectLeaves(leaves map[string][]int, t reflect.Type, path string, index [
 type fieldFixture struct {
 	*testing.T
 	contract string
-	bundle   *talos.Bundle
+	bundle   *secretbundle.Bundle
 }
 
 // load returns a cluster with one control plane, some fields in JSON, and a patch.
@@ -190,7 +191,7 @@ func (f fieldFixture) load(patch string, fields ...map[string]string) *schema.Fl
 }
 
 func (f fieldFixture) render(fleet *schema.Fleet) ([]string, error) {
-	rendered, err := talos.Render(fleet.Clusters[0], fleet.Machines[0], f.bundle, talos.RenderOptions{Read: fleet.ReadRef})
+	rendered, err := render.Render(fleet.Clusters[0], fleet.Machines[0], f.bundle, render.Options{Read: fleet.ReadRef})
 	if err != nil {
 		return nil, err
 	}

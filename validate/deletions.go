@@ -5,7 +5,7 @@ import (
 
 	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
 )
 
 const ruleUnmatchedDeletion = "unmatched-deletion"
@@ -35,9 +35,9 @@ func (c *configs) unmatchedDeletions() (findings []Finding) {
 			key := deletionKey{cluster, d.Position, d.Index}
 			_, known := missed[key]
 			switch {
-			case d.Outcome == talos.Matched:
+			case d.Outcome == render.Matched:
 				matched[key] = true
-			case d.Outcome != talos.KindAbsent && !known:
+			case d.Outcome != render.KindAbsent && !known:
 				missed[key] = deletionFinding(d, m)
 				order = append(order, key)
 			}
@@ -56,9 +56,9 @@ func (c *configs) unmatchedDeletions() (findings []Finding) {
 	return findings
 }
 
-func deletionFinding(d talos.Deletion, m *schema.TalosMachine) Finding {
+func deletionFinding(d render.Deletion, m *schema.TalosMachine) Finding {
 	why := fmt.Sprintf("no machine has a document of that kind and name; correct the name ('ichor render %s' shows the documents), or remove the deletion", m.Metadata.Name)
-	if d.Outcome == talos.TooEarly {
+	if d.Outcome == render.TooEarly {
 		why = "only a later patch adds that document; move the deletion after that patch, or remove the deletion"
 	}
 	if d.Encrypted {

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
 	"ichor.maesh.dev/test/support/fleettest"
 	"ichor.maesh.dev/validate"
 )
@@ -19,7 +19,7 @@ func TestRender_KeepsWhatWasMisread(t *testing.T) {
 	bundle := fleettest.Bundle()
 	render := func(i input) string {
 		fleet := i.load(t)
-		rendered, err := talos.Render(fleet.Clusters[0], fleet.Machines[1], bundle, talos.RenderOptions{Read: fleet.ReadRef})
+		rendered, err := render.Render(fleet.Clusters[0], fleet.Machines[1], bundle, render.Options{Read: fleet.ReadRef})
 		require.NoError(t, err)
 		return string(rendered.Bytes)
 	}

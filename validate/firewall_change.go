@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/machineconfig/ingress"
 	"ichor.maesh.dev/talos/machineconfig/transition"
+	"ichor.maesh.dev/talos/render"
 )
 
 // refusal says whether the agent refuses a closed port. A higher value is worse.
@@ -96,7 +96,7 @@ func (c *firewallChange) judge(m *schema.TalosMachine, try *renderTry, service i
 	if !c.hasBase {
 		return mayBeRefused
 	}
-	closedSince := func(earlier *talos.Settings) []ingress.Closure {
+	closedSince := func(earlier *render.Settings) []ingress.Closure {
 		closures := ingress.Needed(c.approved.Closes(m.Metadata.Name, earlier.Ingress, try.Settings.Ingress))
 		return slices.DeleteFunc(closures, func(closure ingress.Closure) bool { return closure.Service != service })
 	}
@@ -112,7 +112,7 @@ func (c *firewallChange) judge(m *schema.TalosMachine, try *renderTry, service i
 		return mayBeRefused
 	}
 	// The agent lets a machine return to its previous config.
-	if c.reverts.had(m, func(earlier *talos.Settings) bool { return len(closedSince(earlier)) == 0 }) {
+	if c.reverts.had(m, func(earlier *render.Settings) bool { return len(closedSince(earlier)) == 0 }) {
 		return mayBeRefused
 	}
 	return certainlyRefused

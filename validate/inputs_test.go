@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
 	"ichor.maesh.dev/test/support/fleettest"
 	"ichor.maesh.dev/validate"
 )
@@ -165,7 +165,7 @@ func TestRenderConfigs_EncryptedPatch(t *testing.T) {
 }
 
 func TestImportBundle_SOPS(t *testing.T) {
-	_, err := talos.ImportBundle([]byte("cluster: {id: 'ENC[AES256_GCM,data:AA]'}\nsops: {version: 3.9.0}"))
+	_, err := render.ImportBundle([]byte("cluster: {id: 'ENC[AES256_GCM,data:AA]'}\nsops: {version: 3.9.0}"))
 	require.ErrorContains(t, err, "sops decrypt FILE | ichor secrets import -")
 }
 

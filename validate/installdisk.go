@@ -4,15 +4,15 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
 )
 
 // RuleInstallDisk is the rule of a patch that selects another disk than spec.install.
 const RuleInstallDisk = "install-disk"
 
 // overriddenDisks returns the machines whose declared install disk a patch overrides.
-func (c *configs) overriddenDisks() map[*schema.TalosMachine]talos.InstallDisk {
-	found := map[*schema.TalosMachine]talos.InstallDisk{}
+func (c *configs) overriddenDisks() map[*schema.TalosMachine]render.InstallDisk {
+	found := map[*schema.TalosMachine]render.InstallDisk{}
 	for n, m := range c.fleet.Machines {
 		try := c.tries[n]
 		if try.Settings == nil || try.Settings.PatchedDisk == nil {
@@ -59,7 +59,7 @@ type knownDisks struct {
 
 type diskConflict struct{ uuid, selected, declared string }
 
-func conflictOf(m *schema.TalosMachine, disk talos.InstallDisk) diskConflict {
+func conflictOf(m *schema.TalosMachine, disk render.InstallDisk) diskConflict {
 	return diskConflict{strings.ToLower(m.Spec.UUID), disk.Selected.Name, disk.Declared.Name}
 }
 

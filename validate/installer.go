@@ -10,6 +10,7 @@ import (
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/machineconfig/installation"
 	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
+	"ichor.maesh.dev/talos/render"
 )
 
 // ruleInstaller only warns, because it cannot see the machines. The agent holds a harmful install.
@@ -81,7 +82,7 @@ func (r renderedMachine) reportOverride() {
 }
 
 // checkInstallerChange compares a machine's installer with the one that it had in the old cluster.
-func (r renderedMachine) checkInstallerChange(old *schema.TalosCluster, from talos.Installer, dead deadSet) {
+func (r renderedMachine) checkInstallerChange(old *schema.TalosCluster, from render.Installer, dead deadSet) {
 	warn := func(message string) {
 		r.groups.add(r.machine, ruleInstaller, Warning, installField(r.cluster, r.machine), r.Redact(message))
 	}
@@ -104,7 +105,7 @@ func (r renderedMachine) checkInstallerChange(old *schema.TalosCluster, from tal
 }
 
 // reachGRUB reports whether GRUB would boot with all arguments of the installer's schematic.
-func reachGRUB(installer talos.Installer) bool {
+func reachGRUB(installer render.Installer) bool {
 	fromConfig := strings.Fields(installer.Options.KernelArgs)
 	missing := func(arg string) bool { return !slices.Contains(fromConfig, arg) }
 	return installer.Options.ImageCmdline || !slices.ContainsFunc(installer.Boot.Args(), missing)

@@ -8,8 +8,9 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 	"ichor.maesh.dev/talos/machineconfig/talosrelease"
+	"ichor.maesh.dev/talos/render"
 )
 
 // Rules about patches and rendered configs.
@@ -30,7 +31,7 @@ const (
 // renderedMachine applies the rules to what patches make of a spec. The CEL rules of the same
 // names check the spec itself.
 type renderedMachine struct {
-	*talos.Settings
+	*render.Settings
 	cluster *schema.TalosCluster
 	machine *schema.TalosMachine
 	groups  *findingGroups
@@ -62,7 +63,7 @@ func (r renderedMachine) check(dead deadSet) {
 	}
 }
 
-func (r renderedMachine) add(rule string, severity Severity, found []*talos.RenderError) {
+func (r renderedMachine) add(rule string, severity Severity, found []*render.Error) {
 	for _, one := range found {
 		r.groups.add(r.machine, rule, severity, one.Position, one.Message)
 	}
@@ -73,7 +74,7 @@ func (r renderedMachine) report(rule string, severity Severity, values []string,
 	for _, value := range values {
 		if at, patched := r.Patched[value]; patched {
 			for n := range args {
-				if _, isComponent := args[n].(talos.Component); !isComponent {
+				if _, isComponent := args[n].(render.Component); !isComponent {
 					args[n] = r.Redact(fmt.Sprint(args[n]))
 				}
 			}
@@ -121,9 +122,9 @@ func (r renderedMachine) checkVersions(dead deadSet) {
 			r.report(rulePinnedImage, Warning, installer, "the patch pins the installer at %s, so talosVersion %s has no effect"+advice, version, spec.Target(r.machine.Spec).Version)
 		}
 	}
-	for _, component := range []talos.Component{talos.Kubelet, talos.APIServer, talos.ControllerManager, talos.Scheduler, talos.Proxy} {
+	for _, component := range []render.Component{render.Kubelet, render.APIServer, render.ControllerManager, render.Scheduler, render.Proxy} {
 		image := r.Images.Of(component)
-		release := talos.ReleaseOf(image)
+		release := imagename.ReleaseOf(image)
 		if image != "" && release == "" { // It is no error, because a running machine keeps its tag.
 			r.report(rulePinnedImage, Warning, []string{image}, "the patch sets the image of %s without a version, so it does not follow kubernetesVersion, "+
 				"and Talos refuses it in a first config; tag it %s, or remove it and use a registry mirror (docs/upgrades.md#a-private-registry)", component, spec.KubernetesVersion)

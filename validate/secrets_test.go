@@ -15,7 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/support/cputime"
 	"ichor.maesh.dev/validate"
 )
@@ -129,7 +129,7 @@ func TestASecretInADocumentOfOursIsToBeTakenOut(t *testing.T) {
 }
 
 func TestABundleInTheClearSaysHowItIsSealed(t *testing.T) {
-	bundle, err := talos.GenerateBundle("v1.6")
+	bundle, err := secretbundle.Generate("v1.6")
 	require.NoError(t, err)
 	text, err := bundle.Marshal()
 	require.NoError(t, err)

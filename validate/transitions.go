@@ -8,9 +8,9 @@ import (
 
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/machineconfig/meaning"
 	"ichor.maesh.dev/talos/machineconfig/transition"
+	"ichor.maesh.dev/talos/render"
 )
 
 const (
@@ -36,7 +36,7 @@ func transitions(name string, before, after *configs, history History) []Finding
 	was, is := before.installed(), after.installed()
 	sameEncrypted := sameEncryptedFiles(before.fleet, onlyCluster(after.fleet, name))
 	reverts := reversions{history: history, name: name, base: before}
-	known := map[[2]*talos.Settings][]transition.Danger{} // Most machines share their renderings.
+	known := map[[2]*render.Settings][]transition.Danger{} // Most machines share their renderings.
 	addresses := newAddressChanges(name, after)
 	stalled := before.ignoresControlPlane(name)
 	var groups findingGroups
@@ -50,7 +50,7 @@ func transitions(name string, before, after *configs, history History) []Finding
 			continue
 		}
 		renderedMachine{to.Settings, proposed, m, &groups}.checkInstallerChange(old, from.Settings.Installer, after.dead)
-		pair := [2]*talos.Settings{from.Settings, to.Settings}
+		pair := [2]*render.Settings{from.Settings, to.Settings}
 		if _, has := known[pair]; !has {
 			known[pair] = slices.Concat(transition.Find(from.Settings.Meaning, to.Settings.Meaning), upgradeOrder(old, proposed, from.Settings, to.Settings),
 				transition.OfUpgrade(from.Settings.TalosVersion, to.Settings.TalosVersion, from.Settings.Meaning, to.Settings.Meaning))
@@ -96,12 +96,12 @@ func transitions(name string, before, after *configs, history History) []Finding
 const unlessIssuerKept = "unless an encrypted patch keeps the issuer, "
 
 // oldIssuer completes the correction. Only validation can, because it knows whether the old value was encrypted.
-func oldIssuer(from *talos.Settings) string {
+func oldIssuer(from *render.Settings) string {
 	return "; the old issuer is " + from.Redact(transition.TokensOf(from.Meaning).Issuers[0])
 }
 
 // warnOfIssuer reports a new endpoint that arrives together with encrypted patches which cannot be read.
-func warnOfIssuer(groups *findingGroups, m *schema.TalosMachine, old, proposed *schema.TalosCluster, from, to *talos.Settings) {
+func warnOfIssuer(groups *findingGroups, m *schema.TalosMachine, old, proposed *schema.TalosCluster, from, to *render.Settings) {
 	if old.Spec.Endpoint == proposed.Spec.Endpoint {
 		return
 	}
@@ -171,13 +171,13 @@ const maxReversions = 10
 
 // undoes reports whether the machine had an earlier config from which to is not that danger.
 func (r *reversions) undoes(m *schema.TalosMachine, name string, to meaning.Settings) bool {
-	return r.had(m, func(from *talos.Settings) bool {
+	return r.had(m, func(from *render.Settings) bool {
 		return !slices.ContainsFunc(transition.Find(from.Meaning, to), func(d transition.Danger) bool { return d.Name == name })
 	})
 }
 
 // had reports whether one of the machine's earlier configs matches.
-func (r *reversions) had(m *schema.TalosMachine, matches func(*talos.Settings) bool) bool {
+func (r *reversions) had(m *schema.TalosMachine, matches func(*render.Settings) bool) bool {
 	if r.earlier == nil {
 		r.earlier = []map[string]*renderTry{}
 		for earlier := range r.history.configs(r.name, r.base.identities, r.base.depth) {

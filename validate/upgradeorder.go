@@ -7,23 +7,24 @@ import (
 
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 	"ichor.maesh.dev/talos/machineconfig/meaning"
 	"ichor.maesh.dev/talos/machineconfig/talosrelease"
 	"ichor.maesh.dev/talos/machineconfig/transition"
+	"ichor.maesh.dev/talos/render"
 )
 
 const ruleUpgradeOrder = "upgrade-order"
 
 // upgradeOrder finds a config change that does not arrive with the image that the same commit declares.
 // The agent decides that order in reconcile/engine/upgrade.
-func upgradeOrder(old, proposed *schema.TalosCluster, from, to *talos.Settings) []transition.Danger {
+func upgradeOrder(old, proposed *schema.TalosCluster, from, to *render.Settings) []transition.Danger {
 	if from.Images.Installer == to.Images.Installer {
 		return nil
 	}
-	contents := from.TalosVersion == to.TalosVersion || !isStock(from.Images.Installer) && talos.WithRelease(from.Images.Installer, to.TalosVersion) != to.Images.Installer ||
+	contents := from.TalosVersion == to.TalosVersion || !isStock(from.Images.Installer) && imagename.WithRelease(from.Images.Installer, to.TalosVersion) != to.Images.Installer ||
 		isStock(from.Images.Installer) != isStock(to.Images.Installer)
-	raisesKubernetes := minorVersion(talos.ReleaseOf(to.Images.Kubelet)) > minorVersion(talos.ReleaseOf(from.Images.Kubelet))
+	raisesKubernetes := minorVersion(imagename.ReleaseOf(to.Images.Kubelet)) > minorVersion(imagename.ReleaseOf(from.Images.Kubelet))
 	awaitsKubernetes := raisesKubernetes && slices.ContainsFunc(from.Meaning.Changes(to.Meaning), meaning.Change.ConfiguresKubernetes)
 	var cause, later string
 	switch {

@@ -28,7 +28,7 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/support/keptport"
 	"ichor.maesh.dev/test/support/s3gateway"
 	"ichor.maesh.dev/test/support/tier"
@@ -96,7 +96,7 @@ func (s *site) fill(config statefile.S3Config) *site {
 }
 
 func (s *site) passphrase(bundle []byte) string {
-	loaded, err := talos.LoadBundle(bundle)
+	loaded, err := secretbundle.Load(bundle)
 	require.NoError(s.t, err)
 	material := loaded.SealingMaterial()
 	passphrase, err := backup.NewPassphrase(material.ClusterID, material.ClusterSecret)
@@ -134,7 +134,7 @@ func (s *site) run(args ...string) (code int, stdout, stderr string) {
 // requireNoSecret holds that a text has no credential, passphrase or value of the bundle in it, in any form.
 func (s *site) requireNoSecret(text string) {
 	s.t.Helper()
-	material, err := talos.LoadBundle(s.bundle)
+	material, err := secretbundle.Load(s.bundle)
 	require.NoError(s.t, err)
 	secrets := []string{canarySecret, s.passphrase(s.bundle), material.SealingMaterial().ClusterSecret, material.SealingMaterial().EncryptionSecret, canaryToken}
 	for _, secret := range secrets {

@@ -15,7 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/support/s3gateway"
 )
 
@@ -32,7 +32,7 @@ func formsOf(secret string) []string {
 func TestNoWritingOfASecretThatAStoreRepeatsIsPrinted(t *testing.T) {
 	s := newSite(t, startServer(t, s3gateway.Options{}), "prod").fill(statefile.S3Config{})
 	s.keys(canaryAccess, canarySecret, canaryToken)
-	material, err := talos.LoadBundle(s.bundle)
+	material, err := secretbundle.Load(s.bundle)
 	require.NoError(t, err)
 	sealing := material.SealingMaterial()
 	var echoes []string

@@ -18,7 +18,7 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/support/etcdfile"
 	"ichor.maesh.dev/test/support/s3gateway"
 )
@@ -61,7 +61,7 @@ func snapshot(ts *testscript.TestScript, neg bool, args []string) {
 
 // storeSnapshot takes a snapshot of a made-up etcd and stores it.
 func storeSnapshot(config statefile.S3Config, bundleText []byte, at time.Time, work string, keys, valueSize int) error {
-	bundle, err := talos.LoadBundle(bundleText)
+	bundle, err := secretbundle.Load(bundleText)
 	if err != nil {
 		return err
 	}
@@ -122,7 +122,7 @@ func openBundle(ts *testscript.TestScript, neg bool, args []string) {
 }
 
 func newBundleText() ([]byte, error) {
-	bundle, err := talos.GenerateBundle("v1.6") // no RSA key to generate
+	bundle, err := secretbundle.Generate("v1.6") // no RSA key to generate
 	if err != nil {
 		return nil, err
 	}

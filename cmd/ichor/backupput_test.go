@@ -16,12 +16,12 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/s3gateway"
 )
 
-func encryptionKey(t *testing.T, bundle *talos.Bundle) []byte {
+func encryptionKey(t *testing.T, bundle *secretbundle.Bundle) []byte {
 	key, err := base64.StdEncoding.DecodeString(bundle.SealingMaterial().EncryptionSecret)
 	require.NoError(t, err)
 	return key
@@ -45,7 +45,7 @@ func snapshotWithSecret(provider string, key []byte) []byte {
 func TestBackupPut(t *testing.T) {
 	server := startServer(t, s3gateway.Options{})
 	s := newSite(t, server, "prod").fill(statefile.S3Config{})
-	bundle, err := talos.LoadBundle(s.bundle)
+	bundle, err := secretbundle.Load(s.bundle)
 	require.NoError(t, err)
 	own, foreign := snapshotWithSecret("secretbox", encryptionKey(t, bundle)), snapshotWithSecret("secretbox", make([]byte, 32))
 	const name = "etcd-20261128T090000Z.snapshot.age"
@@ -118,7 +118,7 @@ func TestBundle_DecryptsAESCBCSecret(t *testing.T) {
 	text = bytes.Replace(text, []byte("secretboxencryptionsecret"), []byte("aescbcencryptionsecret"), 1)
 	s := newSite(t, startServer(t, s3gateway.Options{}), "prod")
 	s.write("bundle.yaml", string(text))
-	bundle, err := talos.LoadBundle(text)
+	bundle, err := secretbundle.Load(text)
 	require.NoError(t, err)
 	put := func(key []byte) []string {
 		return []string{"put", s.write("etcd-20261128T090000Z.snapshot", string(snapshotWithSecret("aescbc", key))), "--spool", t.TempDir()}

@@ -29,6 +29,7 @@ import (
 	"ichor.maesh.dev/reconcile/setup"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 // checkedFlags matches the flags that check shares with the agent.
@@ -155,7 +156,7 @@ func (a *app) checkEnvironment(f *checkFlags) (env preflight.Environment, err er
 			}
 			return settings.signers.load()
 		},
-		Observe: func(ctx context.Context, bundle *talos.Bundle, target talos.Target) talos.Observation {
+		Observe: func(ctx context.Context, bundle *secretbundle.Bundle, target talos.Target) talos.Observation {
 			client := talos.NewClient(bundle, talos.ClientOptions{Clock: a.clock, Scrubber: scrubber, ReadOnly: true})
 			defer client.Close()
 			return client.Observe(ctx, target)

@@ -22,10 +22,11 @@ import (
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/bundles"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 // openCluster returns a cluster of a checkout and the bundle that issues a credential of an authority.
-func (a *app) openCluster(cmd *cobra.Command, folder, name string, files []string, nextCA bool, authority talos.Authority) (*schema.Fleet, *schema.TalosCluster, *talos.Bundle, error) {
+func (a *app) openCluster(cmd *cobra.Command, folder, name string, files []string, nextCA bool, authority secretbundle.Authority) (*schema.Fleet, *schema.TalosCluster, *secretbundle.Bundle, error) {
 	identities, err := sealed.LoadIdentities(files...)
 	if err != nil {
 		return nil, nil, nil, failure.New(err, "")
@@ -52,7 +53,7 @@ func (a *app) openCluster(cmd *cobra.Command, folder, name string, files []strin
 	case nextCA && !rotating:
 		return nil, nil, nil, failure.Refuse(cmp.Or(nextErr, fmt.Errorf("%s has no next %s CA", a.clean(name), authority.Title())), "omit --next-ca")
 	case nextCA:
-		bundle = bundle.At(talos.CAIssue)
+		bundle = bundle.At(secretbundle.CAIssue)
 	case rotating && !cmd.Flags().Changed("next-ca"):
 		bundle = a.bundleInUse(nodeproxy.Select(cmd.Context(), name), fleet.MachinesOf(name), bundle)
 	}
@@ -60,7 +61,7 @@ func (a *app) openCluster(cmd *cobra.Command, folder, name string, files []strin
 }
 
 // bundleInUse asks the control planes how far a rotation has come, which Git does not record.
-func (a *app) bundleInUse(ctx context.Context, machines []*schema.TalosMachine, declared *talos.Bundle) *talos.Bundle {
+func (a *app) bundleInUse(ctx context.Context, machines []*schema.TalosMachine, declared *secretbundle.Bundle) *secretbundle.Bundle {
 	client := talos.NewClient(declared, talos.ClientOptions{Clock: a.clock, ReadOnly: true})
 	defer func() { _ = client.Close() }()
 	var targets []talos.Target
@@ -76,7 +77,7 @@ func (a *app) bundleInUse(ctx context.Context, machines []*schema.TalosMachine, 
 	case !shown:
 		fmt.Fprintf(a.err, "warning: no control plane reports which %s CA is in use, so this uses the current one; if the rotation has completed, add --next-ca\n", ca)
 		return declared
-	case stage >= talos.CAIssue:
+	case stage >= secretbundle.CAIssue:
 		fmt.Fprintf(a.err, "Using the %s CA of the next secrets bundle, to which the control planes have switched\n", ca)
 	default:
 		fmt.Fprintf(a.err, "warning: this uses the current %s CA, and stops working when the rotation revokes it\n", ca)

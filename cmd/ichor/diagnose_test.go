@@ -24,6 +24,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/access"
 	"ichor.maesh.dev/cmd/ichor/internal/operate/diagnose"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/support/fleettest"
 	"ichor.maesh.dev/test/support/tier"
 	"ichor.maesh.dev/test/talossim"
@@ -80,7 +81,7 @@ func newDiagnosisBench(t *testing.T) *diagnosisBench {
 	require.NoError(t, session.ApplyConfig(ctx, talos.ApplyRequest{Config: rendered.Bytes, Mode: talos.ApplyNoReboot}))
 	session.Close()
 	b.await(func() bool { return client.Observe(ctx, target).Etcd.Service == "Preparing" })
-	session, err = client.Dial(ctx, target, talos.RoleAdmin)
+	session, err = client.Dial(ctx, target, secretbundle.RoleAdmin)
 	require.NoError(t, err)
 	defer session.Close()
 	require.NoError(t, session.Bootstrap(ctx))

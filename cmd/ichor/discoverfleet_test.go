@@ -10,6 +10,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/author/scaffold"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
 )
 
 func TestDiscover_OverridesTheClustersInstallerOnlyIfNeeded(t *testing.T) {
@@ -30,7 +31,7 @@ func TestDiscover_OverridesTheClustersInstallerOnlyIfNeeded(t *testing.T) {
 			test.cluster.write(t, dir)
 			fleet, problems := loadTree(dir)
 			require.Empty(t, problems)
-			on := talos.Installation{Known: true, Platform: test.platform, Schematic: test.schematic}
+			on := render.Installation{Known: true, Platform: test.platform, Schematic: test.schematic}
 			found := talos.Observation{Mode: talos.ModeMaintenance, Installation: on}
 			document := scaffold.Machine{Name: "w-1", Cluster: "lab", Role: schema.RoleWorker, Endpoint: "192.0.2.21"}
 			require.Equal(t, test.want, approval.OwnImage(fleet, document, found))

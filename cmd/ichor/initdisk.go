@@ -6,7 +6,7 @@ import (
 
 	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
 )
 
 // installDisks is where init declares the install disk. It declares none that a --patch would override.
@@ -18,7 +18,7 @@ type installDisks struct {
 
 func (f *initFlags) chooseDisks(patches schema.PatchesSpec, files map[string][]byte) (installDisks, error) {
 	selectsAnother := func(patch schema.Patch) bool {
-		disk := talos.DiskChoiceOfPatch(files[patch.File]).Name
+		disk := render.DiskChoiceOfPatch(files[patch.File]).Name
 		return disk != "" && disk != f.installDisk
 	}
 	own := map[schema.Role][]schema.Patch{schema.RoleControlPlane: patches.ControlPlane, schema.RoleWorker: patches.Worker}

@@ -19,7 +19,7 @@ import (
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/reconcile/compare"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 // kubeconfigFlags are the command line of kubeconfig.
@@ -63,7 +63,7 @@ user signs in with the kubelogin plugin, so the file can be shared.`,
 	flags.StringVar(&f.fleet, "fleet", ".", "checkout of the fleet repository")
 	flags.StringSliceVar(&f.identities, "age-identity", nil, "age identity or SSH key file that decrypts secrets (may be repeated)")
 	flags.StringVar(&f.user, "user", "", "Kubernetes user name, shown in audit logs (default: your login name)")
-	flags.StringSliceVar(&f.groups, "group", []string{talos.GroupMasters}, "Kubernetes group (may be repeated)")
+	flags.StringSliceVar(&f.groups, "group", []string{secretbundle.GroupMasters}, "Kubernetes group (may be repeated)")
 	flags.DurationVar(&f.life, "ttl", time.Hour, "lifetime of the certificate, at most 24h")
 	flags.BoolVar(&f.nextCA, "next-ca", false, "use the CA of the next secrets bundle, during a rotation (default: ask the control planes)")
 	flags.StringVar(&f.out, "out", "", "output file (default: standard output, unless it is a terminal)")
@@ -150,7 +150,7 @@ type kubernetesAccess struct {
 }
 
 func (a *app) issueKubernetes(cmd *cobra.Command, f *kubeconfigFlags, name string) (*kubernetesAccess, error) {
-	fleet, cluster, bundle, err := a.openCluster(cmd, f.fleet, name, f.identities, f.nextCA, talos.AuthorityKubernetes)
+	fleet, cluster, bundle, err := a.openCluster(cmd, f.fleet, name, f.identities, f.nextCA, secretbundle.AuthorityKubernetes)
 	if err != nil {
 		return nil, err
 	}
@@ -161,7 +161,7 @@ func (a *app) issueKubernetes(cmd *cobra.Command, f *kubeconfigFlags, name strin
 	return a.mintKubernetes(f, compare.New(fleet, cluster, bundle, identities, "").Endpoint(), bundle)
 }
 
-func (a *app) mintKubernetes(f *kubeconfigFlags, endpoint string, bundle *talos.Bundle) (*kubernetesAccess, error) {
+func (a *app) mintKubernetes(f *kubeconfigFlags, endpoint string, bundle *secretbundle.Bundle) (*kubernetesAccess, error) {
 	minted, err := bundle.MintKubernetes(f.user, f.groups, f.life, a.clock.Now())
 	if err != nil {
 		return nil, failure.New(err, "")

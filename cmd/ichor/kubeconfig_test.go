@@ -16,7 +16,7 @@ import (
 
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 func TestAKubeconfigOpensWithKubernetesOwnReaderAndIsOfTheClustersAuthority(t *testing.T) {
@@ -66,7 +66,7 @@ func clientCertificate(t *testing.T, config *rest.Config) *x509.Certificate {
 }
 
 // bundleFromCheckout opens the secrets bundle of a cluster in a directory.
-func bundleFromCheckout(dir, name string, identities *sealed.Identities) (*talos.Bundle, error) {
+func bundleFromCheckout(dir, name string, identities *sealed.Identities) (*secretbundle.Bundle, error) {
 	fleet, problems := loadTree(dir)
 	if fleet.Cluster(name) == nil {
 		return nil, fmt.Errorf("%s has no cluster %s: %v", dir, name, problems)

@@ -10,7 +10,7 @@ import (
 
 	"ichor.maesh.dev/backup/drill"
 	"ichor.maesh.dev/backup/revision"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/support/cienv"
 	"ichor.maesh.dev/test/support/s3gateway"
 	"ichor.maesh.dev/validate"
@@ -37,11 +37,11 @@ func TestMain(m *testing.M) {
 
 // generateQuickBundle gives the newest contracts an ECDSA service account key. An RSA key takes
 // seconds, and the tests create about a hundred clusters. Package talos tests the RSA key.
-func generateQuickBundle(contract string) (*talos.Bundle, error) {
+func generateQuickBundle(contract string) (*secretbundle.Bundle, error) {
 	if contract == "v1.13" || contract == "v1.14" {
 		contract = validate.StandInContract
 	}
-	return talos.GenerateBundle(contract)
+	return secretbundle.Generate(contract)
 }
 
 // peakFile names where the command, run by a test, leaves what the kernel knows of its memory.

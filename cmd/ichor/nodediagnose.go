@@ -11,7 +11,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/operate/diagnose"
 	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/reconcile/report/status"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 // nodeFlags select a machine for the commands that only read from it.
@@ -32,7 +32,7 @@ func (a *app) addNodeFlags(cmd *cobra.Command, f *nodeFlags) {
 }
 
 // withNode connects to a machine for the duration of use.
-func (f *nodeFlags) withNode(ctx context.Context, name string, role talos.Role, use func(*diagnose.Node) error) error {
+func (f *nodeFlags) withNode(ctx context.Context, name string, role secretbundle.Role, use func(*diagnose.Node) error) error {
 	fleet, machine, err := loadMachine(f.fleet, f.cluster, name, f.paths())
 	if err != nil && !access.Declares(fleet, f.cluster, name) {
 		applied, _, unread := revealApplied(ctx, &f.state, f.fleet, f.paths(), fleet, f.cluster, name)
@@ -90,7 +90,7 @@ commit declares. The cluster's secrets are hidden.`,
 			if len(args) == 2 {
 				options.Name = args[1]
 			}
-			return f.withNode(cmd.Context(), args[0], talos.RoleReader, func(n *diagnose.Node) error {
+			return f.withNode(cmd.Context(), args[0], secretbundle.RoleReader, func(n *diagnose.Node) error {
 				ctx, cancel := context.WithCancel(cmd.Context())
 				defer cancel()
 				var failed error
@@ -125,7 +125,7 @@ It needs no agent or state. Only the Node's conditions come from the Kubernetes 
 		Example: "  ichor node describe w-1\n  ichor node describe w-1 -o json",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return f.withNode(cmd.Context(), args[0], talos.RoleReader, func(n *diagnose.Node) error {
+			return f.withNode(cmd.Context(), args[0], secretbundle.RoleReader, func(n *diagnose.Node) error {
 				description, err := n.Describe(cmd.Context())
 				if err != nil {
 					return err

@@ -15,6 +15,7 @@ import (
 	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 type pcapFlags struct {
@@ -41,7 +42,7 @@ Packets cannot be redacted, so the file has mode 0600. Treat it as a secret.`,
 			if err := a.checkPcapFlags(f, cmd.Flags().Changed("bpf")); err != nil {
 				return err
 			}
-			return f.node.withNode(cmd.Context(), args[0], talos.RoleOperator, func(n *diagnose.Node) error { return a.capture(cmd.Context(), f, n) })
+			return f.node.withNode(cmd.Context(), args[0], secretbundle.RoleOperator, func(n *diagnose.Node) error { return a.capture(cmd.Context(), f, n) })
 		},
 	}
 	a.addNodeFlags(cmd, &f.node)

@@ -21,6 +21,7 @@ import (
 	"ichor.maesh.dev/reconcile/setup"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/validate"
 )
 
@@ -221,7 +222,7 @@ func (f *planFlags) look(ctx context.Context, a *app, scrubber *scrub.Scrubber) 
 			_ = client.Close()
 		}
 	}
-	look := &plan.Look{Nodes: func(bundle *talos.Bundle) plan.Nodes {
+	look := &plan.Look{Nodes: func(bundle *secretbundle.Bundle) plan.Nodes {
 		client := talos.NewClient(bundle, talos.ClientOptions{Clock: a.clock, Scrubber: scrubber, ReadOnly: true})
 		mu.Lock()
 		defer mu.Unlock()
@@ -245,7 +246,7 @@ func (f *planFlags) look(ctx context.Context, a *app, scrubber *scrub.Scrubber) 
 			return f.submissions(ctx, store, cluster, a.clock.Now())
 		}
 	}
-	look.State = func(ctx context.Context, cluster string, bundle *talos.Bundle) (*statefile.State, error) {
+	look.State = func(ctx context.Context, cluster string, bundle *secretbundle.Bundle) (*statefile.State, error) {
 		sealer, err := setup.Sealer(bundle)
 		if err != nil {
 			return nil, err

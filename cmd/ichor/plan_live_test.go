@@ -23,6 +23,7 @@ import (
 	"ichor.maesh.dev/reconcile/plan"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/support/fleettest"
 	"ichor.maesh.dev/test/support/tier"
 	"ichor.maesh.dev/test/talossim"
@@ -275,7 +276,7 @@ func (b *planBench) machinesInTrouble() {
 	defer cancel()
 	apply := func(name string, mode talos.ApplyMode, change func(string) string) {
 		target := talos.Target{Name: name, Endpoint: b.farm.Node(name).Endpoint()}
-		session, err := client.Dial(ctx, target, talos.RoleAdmin)
+		session, err := client.Dial(ctx, target, secretbundle.RoleAdmin)
 		require.NoError(t, err)
 		defer session.Close()
 		active, _, err := session.Configs(ctx)

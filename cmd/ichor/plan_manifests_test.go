@@ -18,7 +18,7 @@ import (
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 )
 
 func TestLong_Plan_ManifestSyncUndoesTheEditThatItNames(t *testing.T) {
@@ -57,5 +57,5 @@ func TestLong_Plan_ManifestSyncUndoesTheEditThatItNames(t *testing.T) {
 	})
 	proxy, err := daemonSets.Get(t.Context(), "kube-proxy", metav1.GetOptions{})
 	require.NoError(t, err)
-	require.Equal(t, "v1.36.2", talos.ReleaseOf(proxy.Spec.Template.Spec.Containers[0].Image))
+	require.Equal(t, "v1.36.2", imagename.ReleaseOf(proxy.Spec.Template.Spec.Containers[0].Image))
 }

@@ -14,6 +14,7 @@ import (
 	"ichor.maesh.dev/reconcile/setup"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 // stateObserver updates a stored state from the machines.
@@ -32,7 +33,7 @@ func (a *app) observer(store statefile.Store, state *stateFlags, open checkoutOp
 			return nil, nil, fmt.Errorf("%w; set --fleet to one", err)
 		}
 		config.Mark = statefile.LocationHash(store)
-		config.OpenState = func(cluster string, bundle *talos.Bundle) (gate.StateStore, error) {
+		config.OpenState = func(cluster string, bundle *secretbundle.Bundle) (gate.StateStore, error) {
 			sealer, err := setup.Sealer(bundle)
 			if err != nil {
 				return nil, err
@@ -57,7 +58,7 @@ func (a *app) observerConfig(state *stateFlags, scrubber *scrub.Scrubber) (recon
 		CacheDir:   cache,
 		Identities: func() (*sealed.Identities, error) { return identities, nil },
 		Clock:      a.clock, Clocks: statefile.SystemClocks(), Log: slog.New(slog.DiscardHandler), Scrubber: scrubber,
-		OpenNodes: func(bundle *talos.Bundle) gate.Nodes {
+		OpenNodes: func(bundle *secretbundle.Bundle) gate.Nodes {
 			return gate.NewNodes(talos.NewClient(bundle, talos.ClientOptions{Clock: a.clock, Scrubber: scrubber, ReadOnly: true}))
 		},
 		OpenKubernetes: reconcile.OpenKubernetes(a.clock.Now),

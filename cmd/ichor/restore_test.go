@@ -24,6 +24,8 @@ import (
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
+	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/support/etcdfile"
 	"ichor.maesh.dev/test/support/s3gateway"
 	"ichor.maesh.dev/test/support/tier"
@@ -33,7 +35,7 @@ import (
 // restoreBench is a fleet of simulated control planes in maintenance mode, its repository, and a bucket.
 type restoreBench struct {
 	*planBench
-	bundle  *talos.Bundle
+	bundle  *secretbundle.Bundle
 	network string
 	s3      string
 }
@@ -369,7 +371,7 @@ func (b *restoreBench) configure(name string) {
 			machine = m
 		}
 	}
-	rendered, err := talos.Render(cluster, machine, b.bundle, talos.RenderOptions{Read: tree.ReadRef})
+	rendered, err := render.Render(cluster, machine, b.bundle, render.Options{Read: tree.ReadRef})
 	require.NoError(b.t, err)
 	client := talos.NewClient(b.bundle, talos.ClientOptions{})
 	defer func() { _ = client.Close() }()

@@ -12,7 +12,7 @@ import (
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/support/fleettest"
 )
 
@@ -27,7 +27,7 @@ func (b *restoreBench) place() (*backup.Opened, backup.Owner) {
 	return destination, owner
 }
 
-func ownerOf(t *testing.T, bundle *talos.Bundle) backup.Owner {
+func ownerOf(t *testing.T, bundle *secretbundle.Bundle) backup.Owner {
 	t.Helper()
 	material := bundle.SealingMaterial()
 	owner, err := backup.NewOwner(material.ClusterID, material.ClusterSecret, material.EncryptionSecret)

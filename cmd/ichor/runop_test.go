@@ -28,7 +28,7 @@ import (
 	"ichor.maesh.dev/reconcile/setup"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/support/gittest"
 	"ichor.maesh.dev/test/support/tier"
 )
@@ -73,17 +73,17 @@ func newOpBench(t *testing.T) *opBench {
 	return b
 }
 
-func schemaID(bundle *talos.Bundle) string { return schema.ClusterID(bundle.ClusterID()) }
+func schemaID(bundle *secretbundle.Bundle) string { return schema.ClusterID(bundle.ClusterID()) }
 
 func opUUID(digit string) string { return "4c4c4544-0039-3510-8052-b4c04f4e373" + digit }
 
 // pushFleet makes the repository of prod: a control plane and a worker, and the sealed bundle.
-func (b *opBench) pushFleet() *talos.Bundle {
+func (b *opBench) pushFleet() *secretbundle.Bundle {
 	b.t.Helper()
 	identity, err := age.GenerateX25519Identity()
 	require.NoError(b.t, err)
 	require.NoError(b.t, os.WriteFile(b.identity, []byte(identity.String()+"\n"), 0o600))
-	bundle, err := talos.GenerateBundle("v1.6") // no RSA key to generate
+	bundle, err := secretbundle.Generate("v1.6") // no RSA key to generate
 	require.NoError(b.t, err)
 	text, err := bundle.Marshal()
 	require.NoError(b.t, err)

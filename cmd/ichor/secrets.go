@@ -20,11 +20,12 @@ import (
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 // generateBundle is a variable so that tests can avoid the slow RSA key.
-var generateBundle = talos.GenerateBundle
+var generateBundle = secretbundle.Generate
 
 // maxSecretFile bounds what is sealed or imported.
 const maxSecretFile = rekey.MaxFileSize
@@ -104,11 +105,11 @@ input.`,
 			if err != nil {
 				return failure.New(err, "")
 			}
-			bundle, err := talos.ImportBundle(plain)
+			bundle, err := render.ImportBundle(plain)
 			if err != nil {
 				return failure.Refuse(fmt.Errorf("%s: %w", args[0], err), "")
 			}
-			if err := a.writeBundle(f, bundle, talos.ContractOf(plain)); err != nil {
+			if err := a.writeBundle(f, bundle, render.ContractOf(plain)); err != nil {
 				return err
 			}
 			a.excludePlain(args[0], wasSealed)
@@ -177,7 +178,7 @@ type secretsAnswer struct {
 }
 
 // writeBundle seals a bundle and says what the cluster's YAML must say of it.
-func (a *app) writeBundle(f *secretsFlags, bundle *talos.Bundle, contract string) error {
+func (a *app) writeBundle(f *secretsFlags, bundle *secretbundle.Bundle, contract string) error {
 	text, err := bundle.Marshal()
 	if err != nil {
 		return failure.New(err, "")

@@ -14,8 +14,8 @@ import (
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/reconcile/setup"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/bundles"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 type rotateFlags struct {
@@ -38,7 +38,7 @@ checks that the rotation has completed. The agent refuses the commit until then.
   ichor cluster rotate-ca prod --follow
   ichor secrets rotate --finish --cluster prod     # then commit and merge`,
 		Args:      cobra.MaximumNArgs(1),
-		ValidArgs: []string{string(talos.AuthorityTalos), string(talos.AuthorityKubernetes)},
+		ValidArgs: []string{string(secretbundle.AuthorityTalos), string(secretbundle.AuthorityKubernetes)},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if f.finish == (len(args) == 1) {
 				return failure.New(errors.New("specify either a CA or --finish"), "use 'ichor secrets rotate talos', 'ichor secrets rotate kubernetes' or 'ichor secrets rotate --finish'")
@@ -54,7 +54,7 @@ checks that the rotation has completed. The agent refuses the commit until then.
 			if f.finish {
 				return a.finishRotation(cmd.Context(), f, files)
 			}
-			return a.prepareRotation(f, files, talos.Authority(args[0]))
+			return a.prepareRotation(f, files, secretbundle.Authority(args[0]))
 		},
 	}
 	flags := cmd.Flags()
@@ -66,7 +66,7 @@ checks that the rotation has completed. The agent refuses the commit until then.
 	return cmd
 }
 
-func (a *app) prepareRotation(f *rotateFlags, files *bundles.Files, authority talos.Authority) error {
+func (a *app) prepareRotation(f *rotateFlags, files *bundles.Files, authority secretbundle.Authority) error {
 	next, err := files.GenerateNext(authority, a.clock.Now())
 	if err != nil {
 		return err

@@ -13,7 +13,7 @@ import (
 	"ichor.maesh.dev/reconcile/setup"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 // sealerMaker returns what a cluster's state is verified with.
@@ -56,7 +56,7 @@ func (f *statusFlags) sealers(clusters []string) sealerMaker {
 }
 
 // decryptBundle decrypts the secrets bundle of a cluster.
-func decryptBundle(fleet *schema.Fleet, cluster *schema.TalosCluster, identities *sealed.Identities) (*talos.Bundle, error) {
+func decryptBundle(fleet *schema.Fleet, cluster *schema.TalosCluster, identities *sealed.Identities) (*secretbundle.Bundle, error) {
 	file, data, err := fleet.ReadRef(cluster.Source.File, cluster.Spec.Secrets)
 	if err != nil {
 		return nil, err
@@ -65,5 +65,5 @@ func decryptBundle(fleet *schema.Fleet, cluster *schema.TalosCluster, identities
 	if err != nil {
 		return nil, err
 	}
-	return talos.LoadBundle(plain)
+	return secretbundle.Load(plain)
 }

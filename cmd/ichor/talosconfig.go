@@ -10,7 +10,7 @@ import (
 
 	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 // talosconfigFlags are the command line of talosconfig.
@@ -56,11 +56,11 @@ func (a *app) talosconfig(cmd *cobra.Command, f *talosconfigFlags, name string) 
 	if err != nil {
 		return failure.New(err, "use reader, operator, etcd-backup or admin")
 	}
-	fleet, _, bundle, err := a.openCluster(cmd, f.fleet, name, f.identities, f.nextCA, talos.AuthorityTalos)
+	fleet, _, bundle, err := a.openCluster(cmd, f.fleet, name, f.identities, f.nextCA, secretbundle.AuthorityTalos)
 	if err != nil {
 		return err
 	}
-	options := talos.TalosconfigOptions{Cluster: name, Role: role, Life: f.life, Now: a.clock.Now()}
+	options := secretbundle.TalosconfigOptions{Cluster: name, Role: role, Life: f.life, Now: a.clock.Now()}
 	for _, machine := range fleet.MachinesOf(name) {
 		options.Nodes = append(options.Nodes, machine.Spec.Endpoint)
 		if machine.Spec.Role == schema.RoleControlPlane && machine.Spec.Approved {
@@ -84,16 +84,16 @@ func onlyCluster(text []byte, name string) bool {
 }
 
 // parseRole takes a role with or without Talos's own prefix.
-func parseRole(text string) (talos.Role, error) {
+func parseRole(text string) (secretbundle.Role, error) {
 	switch strings.TrimPrefix(text, "os:") {
 	case "reader":
-		return talos.RoleReader, nil
+		return secretbundle.RoleReader, nil
 	case "operator":
-		return talos.RoleOperator, nil
+		return secretbundle.RoleOperator, nil
 	case "etcd-backup", "etcd:backup":
-		return talos.RoleEtcdBackup, nil
+		return secretbundle.RoleEtcdBackup, nil
 	case "admin":
-		return talos.RoleAdmin, nil
+		return secretbundle.RoleAdmin, nil
 	}
 	return "", fmt.Errorf("unknown role %q", text)
 }

@@ -17,7 +17,7 @@ import (
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/compare"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 // downloadKubeconfig issues what 'ichor kubeconfig' does by default.
@@ -32,10 +32,10 @@ func (a *app) downloadKubeconfig(f *uiFlags) operator.Download {
 			return operator.File{}, err
 		}
 		name := cluster.Metadata.Name
-		if bundle.Rotation().Authority == talos.AuthorityKubernetes {
+		if bundle.Rotation().Authority == secretbundle.AuthorityKubernetes {
 			bundle = a.bundleInUse(ctx, w.Fleet.MachinesOf(name), bundle)
 		}
-		options := &kubeconfigFlags{user: whoIsHere(), groups: []string{talos.GroupMasters}, life: time.Hour}
+		options := &kubeconfigFlags{user: whoIsHere(), groups: []string{secretbundle.GroupMasters}, life: time.Hour}
 		issued, err := a.mintKubernetes(options, compare.New(w.Fleet, cluster, bundle, identities, "").Endpoint(), bundle)
 		if err != nil {
 			return operator.File{}, err

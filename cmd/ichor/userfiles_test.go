@@ -30,7 +30,7 @@ import (
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/schema/initialmanifest"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
 	"ichor.maesh.dev/test/support/fleettest"
 	"ichor.maesh.dev/validate"
 	"ichor.maesh.dev/web"
@@ -196,7 +196,7 @@ func userFiles(t *testing.T) map[string]userFile {
 				require.Len(t, checked.Findings, 1)
 				return "", firstFinding(checked.Findings)
 			}
-			rendered, err := talos.Render(fleet.Clusters[0], fleet.Machines[0], bundle, talos.RenderOptions{Read: fleet.ReadRef})
+			rendered, err := render.Render(fleet.Clusters[0], fleet.Machines[0], bundle, render.Options{Read: fleet.ReadRef})
 			require.NoError(t, err)
 			return string(rendered.Bytes), nil
 		}, []string{"RACK: east\n", "name: second\n"}},

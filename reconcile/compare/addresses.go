@@ -8,6 +8,7 @@ import (
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/machineconfig/meaning"
 	"ichor.maesh.dev/talos/machineconfig/transition"
+	"ichor.maesh.dev/talos/render"
 )
 
 // addressSources start the names of the settings that can give a machine another address or link.
@@ -32,7 +33,7 @@ func changesPathToRegistry(c meaning.Change) bool {
 }
 
 // misfit returns why the desired config does not fit the addresses and links that a machine shows, or "".
-func (c *Comparer) misfit(name string, v core.ConfigView, o talos.Observation, wanted *talos.Rendered) string {
+func (c *Comparer) misfit(name string, v core.ConfigView, o talos.Observation, wanted *render.Rendered) string {
 	// New addresses are only known once the config is active. A try can show them without harm.
 	triesAddresses := v.ChangesAddresses && !v.NeedsReboot
 	// That includes a mistake that the machine already has, because any change may be followed by a reboot.

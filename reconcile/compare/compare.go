@@ -24,10 +24,14 @@ import (
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/canonical"
 	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 	"ichor.maesh.dev/talos/machineconfig/kernelsettings"
 	"ichor.maesh.dev/talos/machineconfig/meaning"
+	"ichor.maesh.dev/talos/machineconfig/talosrelease"
 	"ichor.maesh.dev/talos/machineconfig/transition"
+	"ichor.maesh.dev/talos/render"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 // Comparer renders each machine's desired config and compares it with the observed ones. It caches
@@ -35,7 +39,7 @@ import (
 type Comparer struct {
 	fleet      *schema.Fleet
 	cluster    *schema.TalosCluster
-	bundle     *talos.Bundle
+	bundle     *secretbundle.Bundle
 	identities *sealed.Identities
 	mark       string
 	// largePatches is [talos.RenderOptions.LargePatches].
@@ -44,7 +48,7 @@ type Comparer struct {
 	assumedTalos *string
 	// shared and batch are set by ShareWork.
 	shared *sharedWork
-	batch  *talos.Batch
+	batch  *render.Batch
 
 	mu       sync.Mutex
 	rendered map[renderKey]renderResult
@@ -72,18 +76,18 @@ type Comparer struct {
 
 type renderKey struct {
 	machine      string
-	running      talos.Versions
+	running      render.Versions
 	talosVersion string
 	marked       bool
-	pin          talos.Versions
+	pin          render.Versions
 	// If keepsStage is set, the config keeps the machine's stage of a CA rotation.
-	stage      talos.CAStage
+	stage      secretbundle.CAStage
 	keepsStage bool
 }
 
 // renderResult is a config, the machine that it was rendered for, and the files that it was rendered from.
 type renderResult struct {
-	config  *talos.Rendered
+	config  *render.Rendered
 	err     error
 	machine *schema.TalosMachine
 	files   []renderedFile
@@ -98,12 +102,12 @@ type renderedFile struct {
 
 type viewKey struct {
 	machine, wanted, active, persistent, talosVersion, hostname string
-	installation                                                talos.Installation
+	installation                                                render.Installation
 }
 
 // New returns a Comparer for a cluster. The mark is the state annotation of its managed
 // machines.
-func New(fleet *schema.Fleet, cluster *schema.TalosCluster, bundle *talos.Bundle, identities *sealed.Identities, mark string) *Comparer {
+func New(fleet *schema.Fleet, cluster *schema.TalosCluster, bundle *secretbundle.Bundle, identities *sealed.Identities, mark string) *Comparer {
 	return &Comparer{fleet: fleet, cluster: cluster, bundle: bundle, identities: identities, mark: mark, state: &statefile.State{},
 		rendered: map[renderKey]renderResult{}, digests: map[[sha256.Size]byte]string{}, views: map[viewKey]core.ConfigView{},
 		settings: map[string]string{}, otherDisks: map[diskKey]string{}}
@@ -139,13 +143,13 @@ func (c *Comparer) stands(r renderResult, m *schema.TalosMachine) bool {
 }
 
 // Render returns a machine's desired config, keeping the versions in active.
-func (c *Comparer) Render(m *schema.TalosMachine, active config.Provider, marked bool) (*talos.Rendered, error) {
+func (c *Comparer) Render(m *schema.TalosMachine, active config.Provider, marked bool) (*render.Rendered, error) {
 	return c.render(m, c.keyFor(m, active, marked))
 }
 
 // keyFor keeps the versions and CAs of the active config, which only upgrades and rotations change.
 func (c *Comparer) keyFor(m *schema.TalosMachine, active config.Provider, marked bool) renderKey {
-	key := renderKey{machine: m.Metadata.Name, running: talos.VersionsOf(active), marked: marked}
+	key := renderKey{machine: m.Metadata.Name, running: render.VersionsOf(active), marked: marked}
 	if stage, known := c.bundle.Rotation().StageOf(active); known && !core.LeftAccepting(c.state, key.machine, stage) {
 		key.stage, key.keepsStage = stage, true
 	}
@@ -167,7 +171,7 @@ func (c *Comparer) AllowLargePatches() { c.largePatches = true }
 
 // Desired returns the config that the agent sends to an observed machine. Unlike Render, it takes
 // the Talos version that the machine reports into account.
-func (c *Comparer) Desired(m *schema.TalosMachine, o talos.Observation) (*talos.Rendered, error) {
+func (c *Comparer) Desired(m *schema.TalosMachine, o talos.Observation) (*render.Rendered, error) {
 	desired, err := c.renderPinned(m, o)
 	if err == nil && o.InContainer && o.Active != nil {
 		return desired.WithInstallOf(o.Active)
@@ -175,7 +179,7 @@ func (c *Comparer) Desired(m *schema.TalosMachine, o talos.Observation) (*talos.
 	return desired, err
 }
 
-func (c *Comparer) renderPinned(m *schema.TalosMachine, o talos.Observation) (*talos.Rendered, error) {
+func (c *Comparer) renderPinned(m *schema.TalosMachine, o talos.Observation) (*render.Rendered, error) {
 	key := c.keyFor(m, o.Active, true)
 	switch {
 	case o.Active == nil:
@@ -191,8 +195,8 @@ func (c *Comparer) renderPinned(m *schema.TalosMachine, o talos.Observation) (*t
 	}
 	key.running = upgrade.Unpin(key.running, pinned.Desired, c.state, key.machine)
 	if c.versionIsConfig || c.joinsLate(m) {
-		key.running = talos.Versions{Etcd: key.running.Etcd, CoreDNS: key.running.CoreDNS, Installer: key.running.Installer}
-		key.pin = talos.Versions{Installer: key.pin.Installer}
+		key.running = render.Versions{Etcd: key.running.Etcd, CoreDNS: key.running.CoreDNS, Installer: key.running.Installer}
+		key.pin = render.Versions{Installer: key.pin.Installer}
 	}
 	if c.joinsLate(m) {
 		installer := key.pin.Installer
@@ -207,7 +211,7 @@ func (c *Comparer) joinsLate(m *schema.TalosMachine) bool {
 	return c.join.Kubernetes != "" && upgrade.JoinsLate(c.state, m)
 }
 
-func (c *Comparer) render(m *schema.TalosMachine, key renderKey) (*talos.Rendered, error) {
+func (c *Comparer) render(m *schema.TalosMachine, key renderKey) (*render.Rendered, error) {
 	c.mu.Lock()
 	known, ok := c.rendered[key]
 	earlier, was := c.earlier[key]
@@ -219,7 +223,7 @@ func (c *Comparer) render(m *schema.TalosMachine, key renderKey) (*talos.Rendere
 	if was && c.stands(earlier, m) {
 		result.config, result.files = earlier.config, earlier.files
 	} else {
-		options := talos.RenderOptions{Identities: c.identities, Running: key.running, Pin: key.pin, TalosVersion: key.talosVersion, LargePatches: c.largePatches}
+		options := render.Options{Identities: c.identities, Running: key.running, Pin: key.pin, TalosVersion: key.talosVersion, LargePatches: c.largePatches}
 		options.Read = func(from string, ref schema.FileRef) (string, []byte, error) {
 			name, data, err := c.fleet.ReadRef(from, ref)
 			if err == nil {
@@ -247,7 +251,7 @@ func (c *Comparer) render(m *schema.TalosMachine, key renderKey) (*talos.Rendere
 // and may be removed all the same: whose it is counts.
 func (c *Comparer) seen(m *schema.TalosMachine, o talos.Observation) core.Seen {
 	if m == nil || o.Mode == talos.ModeUnknown || !m.Spec.Approved {
-		return core.Seen{Observation: o, Config: core.ConfigView{Owner: talos.StateAnnotationOf(o.Active)}}
+		return core.Seen{Observation: o, Config: core.ConfigView{Owner: render.StateAnnotationOf(o.Active)}}
 	}
 	view := c.View(m, o)
 	view.VersionIsConfig = c.versionIsConfig || c.joinsLate(m)
@@ -257,7 +261,7 @@ func (c *Comparer) seen(m *schema.TalosMachine, o talos.Observation) core.Seen {
 // View compares an observed machine with its desired config.
 func (c *Comparer) View(m *schema.TalosMachine, o talos.Observation) core.ConfigView {
 	var v core.ConfigView
-	v.Owner = talos.StateAnnotationOf(o.Active)
+	v.Owner = render.StateAnnotationOf(o.Active)
 	v.Active, v.Persistent = c.digest(o.Active), c.digest(o.Persistent)
 	v.ActiveSettings = c.settingsDigest(v.Active, o.Active)
 	wanted, err := c.Desired(m, o)
@@ -265,17 +269,17 @@ func (c *Comparer) View(m *schema.TalosMachine, o talos.Observation) core.Config
 		v.Problem = err.Error()
 		return v
 	}
-	v.Wanted, v.NeedsTalos = wanted.Digest, talos.OldestRelease(wanted.Config)
+	v.Wanted, v.NeedsTalos = wanted.Digest, talosrelease.OldestRelease(wanted.Config)
 	v.WantedSettings = c.settingsOf(wanted)
-	v.Installer, v.Images, v.Targets = wanted.Installer, talos.ImagesOf(o.Active), wanted.Desired
+	v.Installer, v.Images, v.Targets = wanted.Installer, render.ImagesOf(o.Active), wanted.Desired
 	v.OtherDisk = c.otherDisk(wanted, o.SystemDisk)
 	v.LinkProblem, v.LinkHarm = o.CheckLinks(m.Metadata.Name, wanted)
 	v.LinkHarm = v.LinkHarm && !transition.MissingLink.AllowedBy(c.cluster)
 	if o.Mode == talos.ModeMaintenance {
-		v.Targets = talos.ImagesOf(wanted.Config)
-		v.Installer.Version = cmp.Or(talos.ReleaseOf(v.Targets.Installer), v.Installer.Version)
+		v.Targets = render.ImagesOf(wanted.Config)
+		v.Installer.Version = cmp.Or(imagename.ReleaseOf(v.Targets.Installer), v.Installer.Version)
 		c.viewDisks(&v, m, wanted, o.Disks)
-		v.Problem = talos.FilesProblem(wanted.Config)
+		v.Problem = render.FilesProblem(wanted.Config)
 		if install := wanted.Config.UnattendedInstallConfig(); install != nil && o.Installation.Platform != imagename.Container {
 			v.InstallReboots = *cmp.Or(install.RebootAfterInstall(), new(install.InstallerImage() != ""))
 		}
@@ -324,10 +328,10 @@ func (c *Comparer) View(m *schema.TalosMachine, o talos.Observation) core.Config
 	return known
 }
 
-func (c *Comparer) compare(v *core.ConfigView, m *schema.TalosMachine, o talos.Observation, wanted *talos.Rendered) {
+func (c *Comparer) compare(v *core.ConfigView, m *schema.TalosMachine, o talos.Observation, wanted *render.Rendered) {
 	before, after := meaning.Of(o.Active), meaning.Of(wanted.Config)
 	always, withData := transition.Refusals(c.cluster, before, after)
-	v.Unsafe = cmp.Or(v.Unsafe, talos.FilesProblem(wanted.Config), always)
+	v.Unsafe = cmp.Or(v.Unsafe, render.FilesProblem(wanted.Config), always)
 	v.HarmsCluster = transition.ClusterWideRefusal(c.cluster, before, after, nil) != ""
 	if withData != "" {
 		v.Networks = core.NetworkChange{From: transition.NetworksOf(o.Active), To: transition.NetworksOf(wanted.Config), Refusal: withData}
@@ -338,14 +342,14 @@ func (c *Comparer) compare(v *core.ConfigView, m *schema.TalosMachine, o talos.O
 	v.ChangesAddresses = slices.ContainsFunc(changes, changesAddresses)
 	v.ChangesEtcdProcess = slices.ContainsFunc(changes, changesEtcdProcess)
 	v.ChangesTime = slices.ContainsFunc(changes, changesTime)
-	v.OnlyInstallOptions = talos.InstallOptionsOf(o.Active) != wanted.Installer.Options && !slices.ContainsFunc(changes, outsideInstall)
+	v.OnlyInstallOptions = render.InstallOptionsOf(o.Active) != wanted.Installer.Options && !slices.ContainsFunc(changes, outsideInstall)
 	v.Registries = strings.Join(before.ChangedRegistries(after), " ")
 	v.ChangesPulls = v.Registries != "" || slices.ContainsFunc(changes, changesPathToRegistry)
 	v.NodeGains = strings.Join(effect.AddedToNode(o.Active, wanted.Config), " ")
 	v.NodeLoses = strings.Join(effect.AddedToNode(wanted.Config, o.Active), " ")
 	v.Keys.Wanted, v.Keys.Change = keysOf(wanted.Config), changesKeys(o.Active, wanted.Config)
 	var err error
-	if v.Diff, err = talos.DiffSince(o.Active, wanted, c.shared.origin(o.Active)); err != nil {
+	if v.Diff, err = render.DiffSince(o.Active, wanted, c.shared.origin(o.Active)); err != nil {
 		v.Problem = err.Error()
 		return
 	}
@@ -375,17 +379,17 @@ func (c *Comparer) compare(v *core.ConfigView, m *schema.TalosMachine, o talos.O
 	v.ManagerStaged = v.ChangesManager && o.Persistent != nil && effect.ChangesControllerManager(o.Active, o.Persistent)
 	v.OldEndpoint = effect.ReplacedEndpoint(o.Active, wanted.Config)
 	v.RestartsAPIServer = effect.MayRestartAPIServer(o.Active, wanted.Config)
-	v.EtcdChanges = core.IsControlPlane(m) && talos.VersionsOf(wanted.Config).Etcd != talos.VersionsOf(o.Active).Etcd
-	if image := talos.ImagesOf(wanted.Config).Installer; image != v.Images.Installer {
-		edited, err := talos.SetImage(o.Active, talos.Talos, image)
+	v.EtcdChanges = core.IsControlPlane(m) && render.VersionsOf(wanted.Config).Etcd != render.VersionsOf(o.Active).Etcd
+	if image := render.ImagesOf(wanted.Config).Installer; image != v.Images.Installer {
+		edited, err := render.SetImage(o.Active, render.Talos, image)
 		v.OnlyInstaller = err == nil && edited.Digest == wanted.Digest
 	}
 	// An installer tag that an upgrade left behind does not prevent adoption.
-	if talos.VersionsOf(wanted.Config).Installer != talos.VersionsOf(o.Active).Installer {
+	if render.VersionsOf(wanted.Config).Installer != render.VersionsOf(o.Active).Installer {
 		wanted, err = c.Render(m, o.Active, true)
 	}
 	if err == nil {
-		v.BareSame, err = talos.Equivalent(o.Active, wanted.Config, m.Spec.Host())
+		v.BareSame, err = render.Equivalent(o.Active, wanted.Config, m.Spec.Host())
 	}
 	if err == nil && !v.BareSame {
 		v.BareFields, err = bareFields(o, wanted, m.Spec.Host())
@@ -396,12 +400,12 @@ func (c *Comparer) compare(v *core.ConfigView, m *schema.TalosMachine, o talos.O
 }
 
 // bareFields returns ConfigView.BareFields.
-func bareFields(o talos.Observation, wanted *talos.Rendered, host string) (string, error) {
-	active, err := talos.WithoutAdditions(o.Active, host)
+func bareFields(o talos.Observation, wanted *render.Rendered, host string) (string, error) {
+	active, err := render.WithoutAdditions(o.Active, host)
 	if err != nil {
 		return "", err
 	}
-	desired, err := talos.WithoutAdditions(wanted.Config, host)
+	desired, err := render.WithoutAdditions(wanted.Config, host)
 	if err != nil {
 		return "", err
 	}
@@ -413,7 +417,7 @@ func outsideInstall(c meaning.Change) bool {
 }
 
 // pendingUpgrade lists the versions and the schematic that the machine should run but does not.
-func pendingUpgrade(wanted *talos.Rendered, on talos.Installation) string {
+func pendingUpgrade(wanted *render.Rendered, on render.Installation) string {
 	pending := slices.Clip(wanted.Pending)
 	if wanted.Installer.SameSchematic(on) == fact.No {
 		pending = append(pending, fmt.Sprintf("schematic %.12s, desired %.12s", cmp.Or(on.Schematic, "none"), wanted.Installer.Schematic))
@@ -438,7 +442,7 @@ func (c *Comparer) digest(provider config.Provider) string {
 	digest := cmp.Or(c.digests[key], c.earlierDigests[key])
 	c.mu.Unlock()
 	if digest == "" {
-		if digest, err = talos.Digest(provider); err != nil {
+		if digest, err = canonical.Digest(provider); err != nil {
 			return ""
 		}
 	}

@@ -12,7 +12,8 @@ import (
 	"ichor.maesh.dev/reconcile/engine/ops"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
+	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/support/decidetest"
 	"ichor.maesh.dev/test/support/fleettest"
 )
@@ -38,7 +39,7 @@ func TestOnlyWhatACommitTouchesIsRenderedAgain(t *testing.T) {
 		folder + "machines/w-2.yaml":  machineDocument("prod", "w-2", "10.0.0.3", 3) + "  patches: [{file: own.yaml}]\n",
 		folder + "machines/own.yaml":  "machine: {sysctls: {vm.swappiness: \"1\"}}\n",
 	}
-	comparer := func(changed map[string]string, bundle *talos.Bundle, mark string) *Comparer {
+	comparer := func(changed map[string]string, bundle *secretbundle.Bundle, mark string) *Comparer {
 		tree := fstest.MapFS{folder + "secrets.age": {}}
 		both := maps.Clone(files)
 		maps.Copy(both, changed)
@@ -49,8 +50,8 @@ func TestOnlyWhatACommitTouchesIsRenderedAgain(t *testing.T) {
 		require.Empty(t, problems)
 		return New(fleet, fleet.Cluster("prod"), bundle, nil, mark)
 	}
-	configs := func(c *Comparer) map[string]*talos.Rendered {
-		found := map[string]*talos.Rendered{}
+	configs := func(c *Comparer) map[string]*render.Rendered {
+		found := map[string]*render.Rendered{}
 		for _, m := range c.fleet.MachinesOf("prod") {
 			rendered, err := c.Render(m, nil, true)
 			require.NoError(t, err)

@@ -9,10 +9,11 @@ import (
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/machineconfig/installdisk"
+	"ichor.maesh.dev/talos/render"
 )
 
 // viewDisks adds what the first config would do to the disks of a machine in maintenance mode.
-func (c *Comparer) viewDisks(v *core.ConfigView, m *schema.TalosMachine, wanted *talos.Rendered, disks []talos.Disk) {
+func (c *Comparer) viewDisks(v *core.ConfigView, m *schema.TalosMachine, wanted *render.Rendered, disks []talos.Disk) {
 	install := wanted.InstallDisk(c.cluster, m)
 	predicted := installdisk.Predict(m, install, disks)
 	v.DiskOutcome = predicted.Outcome
@@ -27,7 +28,7 @@ type diskKey struct{ config, path, serial string }
 
 // otherDisk returns the path of a system disk that the config would not choose, or "". It caches the
 // result, because every evaluation compiles the selector.
-func (c *Comparer) otherDisk(wanted *talos.Rendered, system *talos.Disk) string {
+func (c *Comparer) otherDisk(wanted *render.Rendered, system *talos.Disk) string {
 	if system == nil {
 		return ""
 	}
@@ -35,7 +36,7 @@ func (c *Comparer) otherDisk(wanted *talos.Rendered, system *talos.Disk) string 
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	other, known := c.otherDisks[key]
-	if !known && installdisk.Rejects(talos.DiskChoiceOf(wanted.Config), *system) {
+	if !known && installdisk.Rejects(render.DiskChoiceOf(wanted.Config), *system) {
 		other = system.Path
 	}
 	c.otherDisks[key] = other

@@ -11,6 +11,7 @@ import (
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
 )
 
 // Compare returns Input.Seen for the observed machines. The agent and the live plan both use it, so
@@ -41,7 +42,7 @@ func (c *Comparer) Compare(cluster core.Cluster, state *statefile.State, observe
 }
 
 // ConfigFor renders the config that an action sends.
-func (c *Comparer) ConfigFor(m *schema.TalosMachine, action core.Action, seen core.Seen) (*talos.Rendered, error) {
+func (c *Comparer) ConfigFor(m *schema.TalosMachine, action core.Action, seen core.Seen) (*render.Rendered, error) {
 	if p := c.previous[action.Machine]; (seen.Previous != nil || seen.Config.Earlier) && p.digest == action.Digest {
 		return p.compare.Desired(p.machine, seen.Observation)
 	}

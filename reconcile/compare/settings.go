@@ -12,12 +12,12 @@ import (
 
 	"github.com/siderolabs/talos/pkg/machinery/config"
 
-	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/machineconfig/meaning"
+	"ichor.maesh.dev/talos/render"
 )
 
 // settingsOf returns the digest of a rendered config without its versions, or "" if there is no config.
-func (c *Comparer) settingsOf(rendered *talos.Rendered) string {
+func (c *Comparer) settingsOf(rendered *render.Rendered) string {
 	if rendered == nil {
 		return ""
 	}
@@ -53,7 +53,7 @@ var listEntry = regexp.MustCompile(`^(.*?)(\[\d+\])(\..*)$`)
 
 // editDigests returns ConfigView.Edits. The digests are keyed, because they are stored and a value can be a secret.
 // The fields of a list's entry make one edit, whatever its position, because unrelated entries share fields such as op.
-func editDigests(changes []meaning.Change, wanted *talos.Rendered) string {
+func editDigests(changes []meaning.Change, wanted *render.Rendered) string {
 	edits := map[string]string{}
 	for _, change := range changes {
 		if !outsideInstall(change) {

@@ -8,20 +8,22 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 // sharedWork is what the comparers of an offline plan know of each other's configs. Its methods accept nil.
 type sharedWork struct {
 	mu       sync.Mutex
-	rendered map[config.Provider]*talos.Rendered
+	rendered map[config.Provider]*render.Rendered
 	views    map[sharedViewKey]core.ConfigView
 }
 
 // sharedViewKey has the inputs of Comparer.compare.
 type sharedViewKey struct {
-	change       talos.SharedChange
+	change       render.SharedChange
 	talosVersion string
-	installation talos.Installation
+	installation render.Installation
 	renames      bool
 }
 
@@ -30,18 +32,18 @@ type sharedViewKey struct {
 // must precede their other methods. A view's diff then shows the public values of base, and its context
 // lines can be those of another machine. base may be nil.
 func ShareWork(base, proposed *Comparer) {
-	shared := &sharedWork{rendered: map[config.Provider]*talos.Rendered{}, views: map[sharedViewKey]core.ConfigView{}}
+	shared := &sharedWork{rendered: map[config.Provider]*render.Rendered{}, views: map[sharedViewKey]core.ConfigView{}}
 	for _, c := range []*Comparer{base, proposed} {
 		if c != nil {
 			c.shared = shared
-			c.batch = talos.NewBatch(c.cluster, talos.RenderOptions{Read: c.fleet.ReadRef, Identities: c.identities, LargePatches: c.largePatches})
+			c.batch = render.NewBatch(c.cluster, render.Options{Read: c.fleet.ReadRef, Identities: c.identities, LargePatches: c.largePatches})
 		}
 	}
 }
 
-func (c *Comparer) renderConfig(m *schema.TalosMachine, bundle *talos.Bundle, options talos.RenderOptions) (*talos.Rendered, error) {
+func (c *Comparer) renderConfig(m *schema.TalosMachine, bundle *secretbundle.Bundle, options render.Options) (*render.Rendered, error) {
 	if c.shared == nil {
-		return talos.Render(c.cluster, m, bundle, options)
+		return render.Render(c.cluster, m, bundle, options)
 	}
 	rendered, err := c.batch.Render(m, bundle, options)
 	if err != nil {
@@ -54,7 +56,7 @@ func (c *Comparer) renderConfig(m *schema.TalosMachine, bundle *talos.Bundle, op
 }
 
 // origin returns the rendering that a config comes from, or nil.
-func (s *sharedWork) origin(provider config.Provider) *talos.Rendered {
+func (s *sharedWork) origin(provider config.Provider) *render.Rendered {
 	if s == nil {
 		return nil
 	}
@@ -64,7 +66,7 @@ func (s *sharedWork) origin(provider config.Provider) *talos.Rendered {
 }
 
 // compareOnce is compare, unless a machine with the same change has been compared.
-func (c *Comparer) compareOnce(v *core.ConfigView, m *schema.TalosMachine, o talos.Observation, wanted *talos.Rendered) {
+func (c *Comparer) compareOnce(v *core.ConfigView, m *schema.TalosMachine, o talos.Observation, wanted *render.Rendered) {
 	change, isShared := wanted.ChangeFrom(c.shared.origin(o.Active))
 	if !isShared {
 		c.compare(v, m, o, wanted)

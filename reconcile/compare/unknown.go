@@ -10,6 +10,7 @@ import (
 
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
 )
 
 // UnknownValues returns what logs must hide of the values that only a machine's active config has.
@@ -18,18 +19,18 @@ func (c *Comparer) UnknownValues(m *schema.TalosMachine, o talos.Observation) []
 	if err != nil {
 		return nil // The machine's status reports it.
 	}
-	values, _ := talos.UnknownSecrets(o.Active, wanted)
+	values, _ := render.UnknownSecrets(o.Active, wanted)
 	return values
 }
 
 var removesHidden = regexp.MustCompile(`(?m)^-.*\(hidden \d+\)`)
 
 // replacedValues returns ConfigView.Replaced. The digest is keyed, because it is stored.
-func replacedValues(diff string, active config.Provider, wanted *talos.Rendered) string {
+func replacedValues(diff string, active config.Provider, wanted *render.Rendered) string {
 	if !removesHidden.MatchString(diff) {
 		return ""
 	}
-	values, _ := talos.UnknownValues(active, wanted) // The diff had the same inputs.
+	values, _ := render.UnknownValues(active, wanted) // The diff had the same inputs.
 	mac := hmac.New(sha256.New, []byte(wanted.Config.Machine().Security().Token()))
 	fmt.Fprintf(mac, "%q", values)
 	return fmt.Sprintf("%.8x", mac.Sum(nil))

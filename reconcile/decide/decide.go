@@ -20,6 +20,7 @@ import (
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
 )
 
 // Decide returns the next plan for a cluster. It is pure and does not modify the input's state. The
@@ -165,7 +166,7 @@ func recordObservations(d *steps.Decision) {
 		if memory.Unhealthy == nil {
 			memory.KubeletRestarted = false // The call that it prepared may have been cancelled.
 		}
-		versions := talos.VersionsOf(seen.Active)
+		versions := render.VersionsOf(seen.Active)
 		kubernetes, _, _ := strings.Cut(cmp.Or(versions.APIServer, versions.Kubelet), "@")
 		keep(&memory.Kubernetes, kubernetes)
 		converge.TrackInstall(memory, seen)

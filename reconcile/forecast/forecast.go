@@ -13,7 +13,7 @@ import (
 	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
 	"ichor.maesh.dev/validate"
 )
 
@@ -227,7 +227,7 @@ func (f *forecaster) act(plan core.Plan) (acted, refused bool) {
 func (f *forecaster) noteWave(calls []core.Action) {
 	var wave []string
 	for _, a := range calls {
-		interrupts := a.Kind == core.ActTry || slices.Contains(core.EndsBoot, a.Kind) || a.Kind == core.ActSetImage && a.Component == talos.Kubelet
+		interrupts := a.Kind == core.ActTry || slices.Contains(core.EndsBoot, a.Kind) || a.Kind == core.ActSetImage && a.Component == render.Kubelet
 		if m := f.in.Cluster.Machine(a.Machine); interrupts && m != nil && !core.IsControlPlane(m) {
 			wave = append(wave, a.Machine)
 		}

@@ -14,6 +14,8 @@ import (
 	"ichor.maesh.dev/reconcile/engine/virtualip"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
+	"ichor.maesh.dev/talos/render"
 )
 
 // clusterModel holds the observed machines and applies the intended effect of each call. Machines
@@ -96,7 +98,7 @@ func (w *clusterModel) kubernetes() *core.KubernetesView {
 		}
 		node := kube.Node{Name: cmp.Or(s.Hostname, name), UID: "forecast-" + name, SystemUUID: s.UUID, BootID: s.BootID, CordonedBy: w.cordons[name]}
 		node.Unschedulable, node.Metadata = node.CordonedBy != "", w.metadata[name]
-		node.KubeletVersion = talos.ReleaseOf(s.Config.Images.Kubelet)
+		node.KubeletVersion = imagename.ReleaseOf(s.Config.Images.Kubelet)
 		if m := w.in.Cluster.Machine(name); m != nil {
 			node.Taints = steps.DeclaredNode(w.in.Cluster, m).Taints
 		}
@@ -203,7 +205,7 @@ func (w *clusterModel) configure(s *core.Seen, a core.Action) {
 		s.Addresses = append(slices.Clone(s.Addresses), m.Spec.Host())
 	}
 	s.TalosVersion = cmp.Or(s.Config.Installer.Version, s.TalosVersion, w.in.Cluster.Object.Spec.Target(m.Spec).Version)
-	s.Installation = talos.Installation{Known: true, Schematic: s.Config.Installer.Schematic}
+	s.Installation = render.Installation{Known: true, Schematic: s.Config.Installer.Schematic}
 	s.EphemeralMounted = fact.Yes
 	s.Config.Persistent, s.Config.Owner = a.Digest, w.in.Mark
 	if core.IsControlPlane(m) {

@@ -10,6 +10,8 @@ import (
 	"ichor.maesh.dev/reconcile/engine/upgrade"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/machineconfig/installation"
+	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
+	"ichor.maesh.dev/talos/render"
 )
 
 // applyUpgrade gives a call of an upgrade its effect.
@@ -35,13 +37,13 @@ func (w *clusterModel) applyUpgrade(s *core.Seen, a core.Action) {
 			c.Images = c.Images.With(component, image)
 		}
 		s.KubeletImage, s.ProxyImage, s.StaticPods = c.Images.Kubelet, c.Images.Proxy, nil
-		for _, pod := range []talos.Component{talos.APIServer, talos.ControllerManager, talos.Scheduler} {
-			if image := c.Images.Of(pod); image != "" && a.Component != talos.Talos && s.MachineType != "worker" {
+		for _, pod := range []render.Component{render.APIServer, render.ControllerManager, render.Scheduler} {
+			if image := c.Images.Of(pod); image != "" && a.Component != render.Talos && s.MachineType != "worker" {
 				s.StaticPods = append(s.StaticPods, talos.StaticPod{Name: string(pod), Image: image, Started: time.Unix(1, 0), Current: true, Ready: true})
 			}
 		}
-		s.APIServer = talos.Readyz{Ready: fact.Yes, Version: talos.ReleaseOf(c.Images.APIServer)}
-		if a.Component == talos.Talos && c.OnlyInstaller {
+		s.APIServer = talos.Readyz{Ready: fact.Yes, Version: imagename.ReleaseOf(c.Images.APIServer)}
+		if a.Component == render.Talos && c.OnlyInstaller {
 			c.Active, c.Persistent = c.Wanted, c.Wanted
 			arrive(c)
 		}

@@ -16,6 +16,7 @@ import (
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/connection"
 	"ichor.maesh.dev/talos/health"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 // adaptSession completes a released Session. A call that it lacks fails with errors.ErrUnsupported,
@@ -140,7 +141,7 @@ func (missing) InstallLog(context.Context, string) (talos.InstallLog, error) {
 	return talos.InstallLog{}, errMissing
 }
 
-func (missing) ProbeCAs(context.Context, talos.Target, int) (talos.CAStage, error) {
+func (missing) ProbeCAs(context.Context, talos.Target, int) (secretbundle.CAStage, error) {
 	return 0, errMissing
 }
 

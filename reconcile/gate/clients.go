@@ -7,11 +7,11 @@ import (
 	"k8s.io/client-go/rest"
 
 	"ichor.maesh.dev/kube"
+	"ichor.maesh.dev/kube/workload"
 	"ichor.maesh.dev/reconcile/healthgate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/health"
-
-	"ichor.maesh.dev/kube/workload"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 // The released interfaces Session, Nodes and Kubernetes cannot gain methods. The agent uses the
@@ -95,7 +95,7 @@ type (
 	}
 
 	caProbes interface {
-		ProbeCAs(ctx context.Context, target talos.Target, apiPort int) (talos.CAStage, error)
+		ProbeCAs(ctx context.Context, target talos.Target, apiPort int) (secretbundle.CAStage, error)
 	}
 	timeServers interface {
 		CheckTimeServers(ctx context.Context, target talos.Target) (problem string, err error)

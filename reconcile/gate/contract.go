@@ -5,7 +5,7 @@ import (
 
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/statefile/contract"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
 )
 
 // contractClass is what a confirmed plan must list for a call. The gate refuses a call without one.
@@ -49,7 +49,7 @@ func DisruptionsOf(a core.Action) (list []contract.Disruption) {
 // StepsOf returns the steps of a Kubernetes upgrade that a plan must list for a call. The
 // installer's image is none, because setting it only records an install.
 func StepsOf(a core.Action) (list []contract.Step) {
-	if CallSpecs[a.Kind].class != setsImage || a.Component == talos.Talos {
+	if CallSpecs[a.Kind].class != setsImage || a.Component == render.Talos {
 		return nil
 	}
 	for component := range core.ImagesOf(a) {

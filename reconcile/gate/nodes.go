@@ -11,6 +11,7 @@ import (
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/health"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 // NewNodes returns [Nodes] backed by the Talos API.
@@ -41,7 +42,7 @@ type etcdMember struct {
 func (m etcdMember) Name() string { return m.target.Name }
 
 func (m etcdMember) EtcdStatus(ctx context.Context) (backup.EtcdStatus, error) {
-	session, err := m.client.Dial(ctx, m.target, talos.RoleReader)
+	session, err := m.client.Dial(ctx, m.target, secretbundle.RoleReader)
 	if err != nil {
 		return backup.EtcdStatus{}, err
 	}
@@ -55,14 +56,14 @@ func (m etcdMember) EtcdStatus(ctx context.Context) (backup.EtcdStatus, error) {
 }
 
 func (m etcdMember) EtcdSnapshot(ctx context.Context) (io.ReadCloser, error) {
-	return m.stream(ctx, talos.RoleEtcdBackup, (*talos.Session).EtcdSnapshot)
+	return m.stream(ctx, secretbundle.RoleEtcdBackup, (*talos.Session).EtcdSnapshot)
 }
 
 func (m etcdMember) EtcdDatabase(ctx context.Context) (io.ReadCloser, error) {
-	return m.stream(ctx, talos.RoleAdmin, (*talos.Session).EtcdDatabase)
+	return m.stream(ctx, secretbundle.RoleAdmin, (*talos.Session).EtcdDatabase)
 }
 
-func (m etcdMember) stream(ctx context.Context, role talos.Role, open func(*talos.Session, context.Context) (io.ReadCloser, error)) (io.ReadCloser, error) {
+func (m etcdMember) stream(ctx context.Context, role secretbundle.Role, open func(*talos.Session, context.Context) (io.ReadCloser, error)) (io.ReadCloser, error) {
 	session, err := m.client.Dial(ctx, m.target, role)
 	if err != nil {
 		return nil, err
@@ -88,14 +89,14 @@ func (s *memberStream) Close() error {
 	return errors.Join(err, s.session.Close())
 }
 
-func (n clientNodes) ProbeCAs(ctx context.Context, target talos.Target, apiPort int) (talos.CAStage, error) {
+func (n clientNodes) ProbeCAs(ctx context.Context, target talos.Target, apiPort int) (secretbundle.CAStage, error) {
 	return n.client.ProbeCAs(ctx, target, apiPort)
 }
 
 func (n clientNodes) Close() error { return n.client.Close() }
 
 func (n clientNodes) CheckTimeServers(ctx context.Context, target talos.Target) (string, error) {
-	session, err := n.client.Dial(ctx, target, talos.RoleOperator)
+	session, err := n.client.Dial(ctx, target, secretbundle.RoleOperator)
 	if err != nil {
 		return "", errors.Join(talos.ErrNoConnection, err)
 	}
@@ -104,7 +105,7 @@ func (n clientNodes) CheckTimeServers(ctx context.Context, target talos.Target) 
 }
 
 func (n clientNodes) CheckRegistry(ctx context.Context, target talos.Target, image string) (string, error) {
-	session, err := n.client.Dial(ctx, target, talos.RoleOperator)
+	session, err := n.client.Dial(ctx, target, secretbundle.RoleOperator)
 	if err != nil {
 		return "", errors.Join(talos.ErrNoConnection, err)
 	}
@@ -113,7 +114,7 @@ func (n clientNodes) CheckRegistry(ctx context.Context, target talos.Target, ima
 }
 
 func (n clientNodes) SandboxImage(ctx context.Context, target talos.Target) (string, error) {
-	session, err := n.client.Dial(ctx, target, talos.RoleReader)
+	session, err := n.client.Dial(ctx, target, secretbundle.RoleReader)
 	if err != nil {
 		return "", err
 	}
@@ -122,7 +123,7 @@ func (n clientNodes) SandboxImage(ctx context.Context, target talos.Target) (str
 }
 
 func (n clientNodes) KernelValues(ctx context.Context, target talos.Target, names []string) (map[string]string, error) {
-	session, err := n.client.Dial(ctx, target, talos.RoleAdmin)
+	session, err := n.client.Dial(ctx, target, secretbundle.RoleAdmin)
 	if err != nil {
 		return nil, err
 	}
@@ -131,7 +132,7 @@ func (n clientNodes) KernelValues(ctx context.Context, target talos.Target, name
 }
 
 func (n clientNodes) LastLines(ctx context.Context, target talos.Target, log health.Log, count int) (lines []string, err error) {
-	session, err := n.client.Dial(ctx, target, talos.RoleReader)
+	session, err := n.client.Dial(ctx, target, secretbundle.RoleReader)
 	if err != nil {
 		return nil, err
 	}

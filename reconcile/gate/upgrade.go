@@ -12,6 +12,7 @@ import (
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/intent"
+	"ichor.maesh.dev/talos/render"
 )
 
 // errInstallerFailed marks an install that ran and exited with a non-zero code.
@@ -20,13 +21,13 @@ var errInstallerFailed = errors.New("the installer exited")
 func sendPull(ctx context.Context, d delivery) (err error) {
 	store := talos.CRIImages
 	switch d.Action.Component {
-	case talos.Talos, talos.Kubelet, talos.Etcd:
+	case render.Talos, render.Kubelet, render.Etcd:
 		store = talos.SystemImages
 	case core.RegistryProbe: // The pods' own copy must stay, because the registry may not answer.
 		store = talos.SystemImages
 	}
 	// A pinned installer cannot have changed, and its upgrade must not depend on the registry.
-	pinnedInstaller := d.Action.Component == talos.Talos && strings.Contains(d.Action.Image, "@")
+	pinnedInstaller := d.Action.Component == render.Talos && strings.Contains(d.Action.Image, "@")
 	pull := d.session.PullImage
 	if d.Action.Kind == core.ActRefreshImage && !pinnedInstaller {
 		pull = d.session.RefreshImage

@@ -23,7 +23,7 @@ import (
 	"ichor.maesh.dev/kube/storage"
 	"ichor.maesh.dev/kube/storage/live"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/kube/harness"
 )
 
@@ -52,14 +52,14 @@ func clientTLS(t *testing.T, ca, certificate, key []byte) *tls.Config {
 func startStorageCluster(t *testing.T) *storageCluster {
 	const address = "127.0.76.43"
 	harness.Servers(t)
-	bundle, err := talos.GenerateBundle("v1.13")
+	bundle, err := secretbundle.Generate("v1.13")
 	require.NoError(t, err)
 	text, err := bundle.Marshal()
 	require.NoError(t, err)
 	secrets := harness.ReadSecrets(t, text)
 	c := &storageCluster{t: t, etcd: harness.StartEtcd(t, secrets, address)}
 	server := harness.StartAPIServer(t, secrets, address, c.etcd)
-	certificate, key := secrets.Issue(t, "test", []string{talos.GroupMasters})
+	certificate, key := secrets.Issue(t, "test", []string{secretbundle.GroupMasters})
 	config := clientTLS(t, secrets.CA(), certificate, key)
 	c.url = server.URL()
 	c.http = &http.Client{Transport: &http.Transport{TLSClientConfig: config}}

@@ -5,7 +5,7 @@ import (
 
 	"ichor.maesh.dev/reconcile/decide"
 	"ichor.maesh.dev/reconcile/engine/core"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
 )
 
 // omitAdditions treats running machines as unchanged if adopting them only applies Ichor's own
@@ -23,7 +23,7 @@ func (c *clusterPlan) omitAdditions(in *core.Input) {
 		if err != nil {
 			continue
 		}
-		if same, _ := talos.Equivalent(seen.Active, desired.Config, m.Spec.Host()); same {
+		if same, _ := render.Equivalent(seen.Active, desired.Config, m.Spec.Host()); same {
 			view.Wanted, view.Diff = view.Active, ""
 			in.Seen[name], names = seen, append(names, name)
 		}

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
 )
 
 // AdoptedSettings lists every setting of a live plan that differs between the machines and Git,
@@ -14,7 +14,7 @@ import (
 func (c *Cluster) AdoptedSettings() (lines []string) {
 	settings := func(m Machine) []string {
 		all := strings.FieldsFunc(m.wantedSettings, func(r rune) bool { return r == '\n' })
-		return slices.DeleteFunc(all, func(line string) bool { return strings.Contains(line, talos.AnnotationState) })
+		return slices.DeleteFunc(all, func(line string) bool { return strings.Contains(line, render.AnnotationState) })
 	}
 	for _, group := range c.shared(settings, func(line string) string { return line }) {
 		for _, setting := range group.parts {

@@ -14,8 +14,9 @@ import (
 	"ichor.maesh.dev/reconcile/engine/converge"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/forecast"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 	"ichor.maesh.dev/talos/machineconfig/installdisk"
+	"ichor.maesh.dev/talos/render"
 )
 
 // maxAlike is how many consecutive machines or waves with the same steps get a line each.
@@ -65,7 +66,7 @@ func briefOf(s forecast.Step, in core.Input, sentence string) string {
 		reboot += " (etcd's POINT OF NO RETURN)"
 	}
 	seen := in.Seen[s.Machine]
-	version := cmp.Or(talos.ReleaseOf(a.Image), seen.Config.Installer.Version)
+	version := cmp.Or(imagename.ReleaseOf(a.Image), seen.Config.Installer.Version)
 	install := "install Talos " + version
 	if version == seen.TalosVersion {
 		install = "install another image of Talos " + version
@@ -114,13 +115,13 @@ func briefOf(s forecast.Step, in core.Input, sentence string) string {
 }
 
 func briefImages(a core.Action) string {
-	if a.Component == talos.Talos {
+	if a.Component == render.Talos {
 		return ""
 	}
 	var releases, moves []string
 	components := map[string][]string{}
 	for c, image := range core.ImagesOf(a) {
-		release := talos.ReleaseOf(image)
+		release := imagename.ReleaseOf(image)
 		if components[release] = append(components[release], strings.TrimPrefix(string(c), "kube-")); len(components[release]) == 1 {
 			releases = append(releases, release)
 		}

@@ -13,7 +13,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/upgrade"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
 )
 
 // describeDeferred explains the changes that will not be in effect after a machine's calls: those that
@@ -51,7 +51,7 @@ func (c *clusterPlan) describeDeferred(in core.Input, m *schema.TalosMachine, di
 }
 
 // bootsWithSystemd also knows the answer for an offline plan with Secure Boot, which GRUB does not support.
-func bootsWithSystemd(on talos.Installation) fact.Fact {
+func bootsWithSystemd(on render.Installation) fact.Fact {
 	if on.SecureBoot == fact.Yes {
 		return fact.Yes
 	}

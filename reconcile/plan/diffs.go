@@ -5,7 +5,7 @@ import (
 
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
 )
 
 // configChange describes how a machine's config changes.
@@ -30,11 +30,11 @@ func (c *clusterPlan) describeConfig(m *schema.TalosMachine, seen core.Seen) con
 	var text string
 	switch {
 	case c.options.ShowUnknown:
-		text, err = talos.DiffShowingUnknown(seen.Active, wanted, before)
+		text, err = render.DiffShowingUnknown(seen.Active, wanted, before)
 	case c.options.Look == nil && !isShared && seen.Config.Wanted == wanted.Digest:
 		text = seen.Config.Diff // An offline view is compared with the base too.
 	default:
-		text, err = talos.DiffSince(seen.Active, wanted, before)
+		text, err = render.DiffSince(seen.Active, wanted, before)
 	}
 	if err != nil {
 		return configChange{}
@@ -52,7 +52,7 @@ func (c *clusterPlan) describeConfig(m *schema.TalosMachine, seen core.Seen) con
 }
 
 // baseConfig returns the config that the base has for a machine's UUID, or nil.
-func (c *clusterPlan) baseConfig(m *schema.TalosMachine) *talos.Rendered {
+func (c *clusterPlan) baseConfig(m *schema.TalosMachine) *render.Rendered {
 	was := c.before.byUUID[strings.ToLower(m.Spec.UUID)]
 	if was == nil {
 		return nil

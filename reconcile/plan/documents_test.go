@@ -9,7 +9,7 @@ import (
 
 	"ichor.maesh.dev/reconcile/plan"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 func TestPlan_LiveWithoutBaseListsOnlyUnknownBackups(t *testing.T) {
@@ -24,8 +24,8 @@ spec:
 	fleet, _ := r.fleet()
 	for want, backups := range []map[string]*statefile.BackupState{{"hourly": {}}, nil} {
 		report, err := plan.Of(t.Context(), plan.Change{Proposed: fleet}, plan.Options{Now: time.Now(), Identities: r.identities, Look: &plan.Look{
-			Nodes: func(*talos.Bundle) plan.Nodes { return silentNodes{} },
-			State: func(context.Context, string, *talos.Bundle) (*statefile.State, error) {
+			Nodes: func(*secretbundle.Bundle) plan.Nodes { return silentNodes{} },
+			State: func(context.Context, string, *secretbundle.Bundle) (*statefile.State, error) {
 				return &statefile.State{Backups: backups}, nil
 			},
 		}})

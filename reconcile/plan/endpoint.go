@@ -8,7 +8,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/virtualip"
 	"ichor.maesh.dev/reconcile/forecast"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
 )
 
 // noteEndpoint says what reboots and restarts of API servers do to the cluster endpoint.
@@ -31,7 +31,7 @@ func (c *clusterPlan) noteEndpoint(in core.Input, f forecast.Forecast) {
 			continue
 		}
 		restarts := a.Kind == core.ActTry && in.Seen[a.Machine].Config.RestartsAPIServer ||
-			a.Kind == core.ActSetImage && (a.Component == talos.APIServer || a.Component == talos.Scheduler || a.Scheduler != "")
+			a.Kind == core.ActSetImage && (a.Component == render.APIServer || a.Component == render.Scheduler || a.Scheduler != "")
 		switch holds := slices.Contains(candidates, a.Machine); {
 		case !restarts:
 		case holds && len(candidates) > 1:

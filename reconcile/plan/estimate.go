@@ -13,6 +13,7 @@ import (
 	"ichor.maesh.dev/reconcile/healthgate"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
 )
 
 // These are the usual durations of Talos's own work on a virtual machine with a fast registry.
@@ -76,9 +77,9 @@ func bootsThroughFirmware(a core.Action, in core.Input) bool {
 func imagesDuration(a core.Action, quiet time.Duration) time.Duration {
 	images := maps.Collect(core.ImagesOf(a))
 	switch {
-	case images[talos.APIServer] != "", images[talos.Scheduler] != "":
+	case images[render.APIServer] != "", images[render.Scheduler] != "":
 		return apiServerTime + quiet
-	case images[talos.ControllerManager] != "", images[talos.Kubelet] != "":
+	case images[render.ControllerManager] != "", images[render.Kubelet] != "":
 		return otherRestartTime + quiet
 	}
 	return callTime

@@ -14,6 +14,7 @@ import (
 	"ichor.maesh.dev/reconcile/plan"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -65,8 +66,8 @@ func TestGates_LivePlanEvaluatesThem(t *testing.T) {
 	c := model.NewScripted("prod", time.Now)
 	c.Storage.Objects = map[string]string{"Pod": "{metadata: {name: pg}, up: true}"}
 	report, err := plan.Of(t.Context(), plan.Change{Proposed: fleet}, plan.Options{Now: time.Now(), Identities: r.identities, Look: &plan.Look{
-		Nodes: func(*talos.Bundle) plan.Nodes { return silentNodes{} },
-		Kubernetes: func(*talos.Bundle, []string) (gate.Kubernetes, error) {
+		Nodes: func(*secretbundle.Bundle) plan.Nodes { return silentNodes{} },
+		Kubernetes: func(*secretbundle.Bundle, []string) (gate.Kubernetes, error) {
 			return model.Kubernetes{Client: model.Client{Cluster: c}}, nil
 		},
 	}})

@@ -18,10 +18,12 @@ import (
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/connection"
+	"ichor.maesh.dev/talos/render"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 // look makes the input of what the machines run now and of what is remembered. close ends the connections.
-func (c *clusterPlan) look(ctx context.Context, in *core.Input, bundle *talos.Bundle) (closeNodes func(), err error) {
+func (c *clusterPlan) look(ctx context.Context, in *core.Input, bundle *secretbundle.Bundle) (closeNodes func(), err error) {
 	look := c.options.Look
 	known := false
 	if look.State != nil {
@@ -80,7 +82,7 @@ func (c *clusterPlan) remember(in *core.Input, seen map[string]talos.Observation
 	}
 	marks := map[string]bool{}
 	for name, o := range seen {
-		mark := talos.StateAnnotationOf(o.Active)
+		mark := render.StateAnnotationOf(o.Active)
 		if o.Mode != talos.ModeConfigured || mark == "" {
 			continue
 		}

@@ -7,6 +7,7 @@ import (
 
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/connection"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 // TalosNodes returns [Nodes] backed by the Talos API.
@@ -20,7 +21,7 @@ func (n talosNodes) Observe(ctx context.Context, target talos.Target) talos.Obse
 
 // DryRun checks the UUID and the configs on the connection that carries the dry run.
 func (n talosNodes) DryRun(ctx context.Context, target talos.Target, uuid string, config []byte, staged bool) error {
-	session, err := n.client.Dial(ctx, target, talos.RoleAdmin)
+	session, err := n.client.Dial(ctx, target, secretbundle.RoleAdmin)
 	if err != nil {
 		return fmt.Errorf("%w (%w)", err, connection.ErrNotSent)
 	}
@@ -47,7 +48,7 @@ func (n talosNodes) DryRun(ctx context.Context, target talos.Target, uuid string
 }
 
 func (n talosNodes) Manifests(ctx context.Context, target talos.Target) ([]talos.Manifest, error) {
-	session, err := n.client.Dial(ctx, target, talos.RoleAdmin)
+	session, err := n.client.Dial(ctx, target, secretbundle.RoleAdmin)
 	if err != nil {
 		return nil, err
 	}

@@ -25,6 +25,8 @@ import (
 	"ichor.maesh.dev/statefile/contract"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/machineconfig/installation"
+	"ichor.maesh.dev/talos/render"
+	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/validate"
 )
 
@@ -75,12 +77,12 @@ type Options struct {
 
 // Look provides read-only access to a cluster's machines and state for a live plan.
 type Look struct {
-	Nodes func(bundle *talos.Bundle) Nodes
+	Nodes func(bundle *secretbundle.Bundle) Nodes
 	// Kubernetes opens the Kubernetes API, as reconcile.OpenKubernetes does. It may be nil.
-	Kubernetes func(bundle *talos.Bundle, servers []string) (gate.Kubernetes, error)
+	Kubernetes func(bundle *secretbundle.Bundle, servers []string) (gate.Kubernetes, error)
 	// State, if set, returns a cluster's state, or nil if it has none. Mark is the state's location
 	// hash.
-	State func(ctx context.Context, cluster string, bundle *talos.Bundle) (*statefile.State, error)
+	State func(ctx context.Context, cluster string, bundle *secretbundle.Bundle) (*statefile.State, error)
 	Mark  string
 	// Submissions, if set, makes the plan forecast the operations that have not ended.
 	Submissions func(ctx context.Context, cluster string) (Submissions, error)
@@ -129,7 +131,7 @@ type planner struct {
 	options Options
 	stopped validate.Stopped
 	report  *Report
-	standIn *talos.Bundle
+	standIn *secretbundle.Bundle
 }
 
 // clusters are the clusters of both sides, in the order of the proposal.
@@ -222,7 +224,7 @@ type clusterPlan struct {
 	before, after side
 	hasBase       bool
 	// bundle is the one that the change has, and nodes reach the machines where they are looked at.
-	bundle *talos.Bundle
+	bundle *secretbundle.Bundle
 	nodes  Nodes
 	// state is the stored state in a live plan. stateUnknown is set if an agent has one that was not read.
 	state        *statefile.State
@@ -239,7 +241,7 @@ type clusterPlan struct {
 	// plainKeys has the keys that a config without encrypted patches has shown.
 	plainKeys map[string]bool
 	// sharedChanges has the description of each change that several machines get.
-	sharedChanges map[talos.SharedChange]configChange
+	sharedChanges map[render.SharedChange]configChange
 }
 
 // side is a cluster in one of the two fleets, with what renders its configs.
@@ -293,7 +295,7 @@ func (c *clusterPlan) plan(ctx context.Context, before *schema.TalosCluster) err
 	}
 	if c.options.Look == nil {
 		compare.ShareWork(c.before.compare, c.after.compare)
-		c.sharedChanges = map[talos.SharedChange]configChange{}
+		c.sharedChanges = map[render.SharedChange]configChange{}
 	}
 	c.after.cluster.RenderedEndpoint = c.after.compare.Endpoint()
 	c.noteClosed()
@@ -404,7 +406,7 @@ func waiting(m *schema.TalosMachine) talos.Observation {
 }
 
 // side makes one side, leaving out the sealed patches that can't be opened here unless the machines are looked at.
-func (c *clusterPlan) side(fleet *schema.Fleet, commit string, bundle *talos.Bundle, mark string) side {
+func (c *clusterPlan) side(fleet *schema.Fleet, commit string, bundle *secretbundle.Bundle, mark string) side {
 	s := side{cluster: forecast.ClusterOf(fleet, c.name, commit), closed: map[string][]string{}}
 	if c.options.Look == nil {
 		c.leaveOutSealed(fleet, &s)
@@ -427,13 +429,13 @@ func (c *clusterPlan) note(format string, args ...any) {
 
 // bundles opens the secrets bundle of both sides. Where it can't be opened, secrets that are made up stand for it on both sides, so
 // that nothing differs by them. blocked says that the agent would do nothing because of it.
-func (c *clusterPlan) bundles(before *schema.TalosCluster) (old, proposed *talos.Bundle, real, blocked bool, err error) {
+func (c *clusterPlan) bundles(before *schema.TalosCluster) (old, proposed *secretbundle.Bundle, real, blocked bool, err error) {
 	proposed, err = reconcile.OpenBundle(c.change.Proposed, c.change.Proposed.Cluster(c.name), c.options.Identities)
 	closed := sealed.LacksIdentity(err)
 	switch {
 	case closed:
 		if c.standIn == nil {
-			if c.standIn, err = talos.GenerateBundle(validate.StandInContract); err != nil {
+			if c.standIn, err = secretbundle.Generate(validate.StandInContract); err != nil {
 				return nil, nil, false, false, fmt.Errorf("generating placeholder secrets: %w", err)
 			}
 		}

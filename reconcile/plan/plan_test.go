@@ -20,7 +20,7 @@ import (
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/reconcile/plan"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/validate"
 )
 
@@ -30,7 +30,7 @@ type repository struct {
 	files      fstest.MapFS
 	identities *sealed.Identities
 	recipients []sealed.Recipient
-	bundle     *talos.Bundle
+	bundle     *secretbundle.Bundle
 }
 
 const approvedMachine = `apiVersion: ichor.maesh.dev/v1alpha1
@@ -75,8 +75,8 @@ spec:
 	return r
 }
 
-func (r *repository) newBundle(name string) *talos.Bundle {
-	bundle, err := talos.GenerateBundle(validate.StandInContract)
+func (r *repository) newBundle(name string) *secretbundle.Bundle {
+	bundle, err := secretbundle.Generate(validate.StandInContract)
 	require.NoError(r.t, err)
 	text, err := bundle.Marshal()
 	require.NoError(r.t, err)

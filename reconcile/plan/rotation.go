@@ -6,20 +6,20 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/forecast"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/bundles"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 // rotationBundles explains a change of CAs in Git, and returns the bundles to render both sides
 // with. Such a change never rolls out: a signed operation does that, or the agent refuses it.
-func (c *clusterPlan) rotationBundles(old, proposed *talos.Bundle) (before, after *talos.Bundle, refused bool) {
+func (c *clusterPlan) rotationBundles(old, proposed *secretbundle.Bundle) (before, after *secretbundle.Bundle, refused bool) {
 	was, is := old.Rotation(), proposed.Rotation()
 	switch {
 	case maps.Equal(old.CAs(), proposed.CAs()):
-		if was != is && was != (talos.Rotation{}) {
+		if was != is && was != (secretbundle.Rotation{}) {
 			c.note("this removes the next secrets bundle; Ichor refuses that once a rotation to it has started")
 		}
-		if was != is && is != (talos.Rotation{}) {
+		if was != is && is != (secretbundle.Rotation{}) {
 			c.note("this adds a new %s CA, which no machine uses until you run 'ichor cluster rotate-ca'", is.Authority.Title())
 		}
 		return old, proposed, false
@@ -36,7 +36,7 @@ func (c *clusterPlan) rotationBundles(old, proposed *talos.Bundle) (before, afte
 }
 
 // checkRotationBundles returns why the agent would refuse the bundles in Git during a rotation.
-func checkRotationBundles(declared *talos.Bundle, state *statefile.State) error {
+func checkRotationBundles(declared *secretbundle.Bundle, state *statefile.State) error {
 	if state.Rotation == nil || isCancelled(state.Rotation, state) {
 		return nil
 	}

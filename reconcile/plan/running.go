@@ -9,6 +9,7 @@ import (
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/machineconfig/meaning"
+	"ichor.maesh.dev/talos/render"
 	"ichor.maesh.dev/validate"
 )
 
@@ -67,6 +68,6 @@ func keepsSettings(comparer *compare.Comparer, m *schema.TalosMachine, seen talo
 		return false
 	}
 	return !slices.ContainsFunc(meaning.AsWritten(seen.Active, wanted.Config), func(change meaning.Change) bool {
-		return !strings.Contains(change.Setting, talos.AnnotationState)
+		return !strings.Contains(change.Setting, render.AnnotationState)
 	})
 }

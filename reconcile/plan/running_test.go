@@ -11,6 +11,7 @@ import (
 	"ichor.maesh.dev/reconcile/plan"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/validate"
 )
 
@@ -42,7 +43,7 @@ func (r *repository) plannedWithoutState(nodes runningNodes) *plan.Report {
 	configs, err := validate.RenderConfigs(fleet, r.identities)
 	require.NoError(r.t, err)
 	report, err := plan.Of(r.t.Context(), plan.Change{Proposed: fleet, Findings: configs.Findings}, plan.Options{Now: time.Now(), Identities: r.identities,
-		Look: &plan.Look{Nodes: func(*talos.Bundle) plan.Nodes { return nodes }}})
+		Look: &plan.Look{Nodes: func(*secretbundle.Bundle) plan.Nodes { return nodes }}})
 	require.NoError(r.t, err)
 	return report
 }
@@ -92,8 +93,8 @@ func TestPlan_RemovedMachineIsNoPendingWork(t *testing.T) {
 		state.Machines[name] = &statefile.MachineState{UUID: seen.UUID, Managed: true, Removed: name == "w-2"}
 	}
 	delete(nodes, "w-2")
-	look := &plan.Look{Mark: "lost", Nodes: func(*talos.Bundle) plan.Nodes { return nodes },
-		State: func(context.Context, string, *talos.Bundle) (*statefile.State, error) { return state, nil }}
+	look := &plan.Look{Mark: "lost", Nodes: func(*secretbundle.Bundle) plan.Nodes { return nodes },
+		State: func(context.Context, string, *secretbundle.Bundle) (*statefile.State, error) { return state, nil }}
 	report, err := plan.Of(t.Context(), plan.Change{Proposed: fleet}, plan.Options{Now: time.Now(), Identities: r.identities, Look: look})
 	require.NoError(t, err)
 	require.Equal(t, "nothing Removed", outcomes(report)["w-2"])

@@ -14,9 +14,9 @@ import (
 	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/report/settingtext"
-	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/machineconfig/meaning"
 	"ichor.maesh.dev/talos/machineconfig/transition"
+	"ichor.maesh.dev/talos/render"
 )
 
 // maxSettings bounds the settings that are listed for a group of machines. The diff has all.
@@ -27,13 +27,13 @@ type settingLines struct{ full, wanted []string }
 
 // settings describes the changes of a machine's settings, and notes their dangers if
 // validation has no base to find them with. diff is the redacted diff of the same configs.
-func (c *clusterPlan) settings(host string, seen core.Seen, wanted, before *talos.Rendered, diff string) settingLines {
+func (c *clusterPlan) settings(host string, seen core.Seen, wanted, before *render.Rendered, diff string) settingLines {
 	if !c.hasBase {
 		c.noteDangers(host, meaning.Of(seen.Active), meaning.Of(wanted.Config))
 	}
 	// Only a name outside the diff's context needs the whole config. Without it, more names are hidden.
 	whole := sync.OnceValue(func() string {
-		text, _ := talos.DiffSince(nil, wanted, before)
+		text, _ := render.DiffSince(nil, wanted, before)
 		return text
 	})
 	inConfig := func(key string) bool {
@@ -68,7 +68,7 @@ func (c *clusterPlan) noteDangers(host string, from, to meaning.Settings) {
 var removesHidden = regexp.MustCompile(`(?m)^-.*\(hidden \d+\)`)
 
 // noteUnknown names the flag that shows a running value, if it would show one that the diff replaces.
-func (c *clusterPlan) noteUnknown(diff string, active config.Provider, wanted, before *talos.Rendered) {
+func (c *clusterPlan) noteUnknown(diff string, active config.Provider, wanted, before *render.Rendered) {
 	const note = "running values that no plain file in Git has are hidden; 'ichor plan --live --show-unknown' shows them"
 	if c.options.Look == nil || c.options.ShowUnknown || slices.Contains(c.out.Notes, note) {
 		return
@@ -76,7 +76,7 @@ func (c *clusterPlan) noteUnknown(diff string, active config.Provider, wanted, b
 	if !removesHidden.MatchString(diff) {
 		return
 	}
-	if shown, err := talos.DiffShowingUnknown(active, wanted, before); err == nil && shown != diff {
+	if shown, err := render.DiffShowingUnknown(active, wanted, before); err == nil && shown != diff {
 		c.note(note)
 	}
 }

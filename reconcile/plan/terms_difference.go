@@ -15,6 +15,7 @@ import (
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/contract"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
 )
 
 // difference is what one machine needs to match Git.
@@ -23,7 +24,7 @@ type difference struct {
 	install bool
 	// config is set if the active or the stored config differs, and reboot if that takes a reboot.
 	config, reboot bool
-	components     []talos.Component
+	components     []render.Component
 }
 
 // differenceOf compares a machine with Git. A version counts only if an upgrade was requested,

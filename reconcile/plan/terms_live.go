@@ -7,6 +7,8 @@ import (
 	"ichor.maesh.dev/reconcile/forecast"
 	"ichor.maesh.dev/statefile/contract"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
+	"ichor.maesh.dev/talos/render"
 )
 
 // describeLiveChanges lists the configs and Kubernetes steps that a run may need although no
@@ -14,7 +16,7 @@ import (
 func (c *clusterPlan) describeLiveChanges(in core.Input, f forecast.Forecast) {
 	for _, flight := range in.State.AllFlights() {
 		if step := flight.Component; step != nil {
-			var components []talos.Component
+			var components []render.Component
 			for _, change := range core.ImageChanges(step) {
 				components = append(components, change.Component)
 			}
@@ -26,7 +28,7 @@ func (c *clusterPlan) describeLiveChanges(in core.Input, f forecast.Forecast) {
 		if _, paused := core.Paused(m.Metadata); paused || !m.Spec.Approved {
 			continue
 		}
-		joinsAt := talos.ReleaseOf(in.Seen[name].Config.Targets.Kubelet)
+		joinsAt := imagename.ReleaseOf(in.Seen[name].Config.Targets.Kubelet)
 		joinsBehind := joinsAt != "" && joinsAt != in.Cluster.Object.Spec.KubernetesVersion
 		if in.Seen[name].Mode == talos.ModeMaintenance && (len(c.out.Terms.Steps) > 0 || joinsBehind) {
 			c.mayUpgrade("after it has joined", name, componentsOf(core.IsControlPlane(m)))
@@ -37,27 +39,27 @@ func (c *clusterPlan) describeLiveChanges(in core.Input, f forecast.Forecast) {
 	}
 }
 
-func componentsOf(controlPlane bool) []talos.Component {
+func componentsOf(controlPlane bool) []render.Component {
 	if controlPlane {
 		return core.KubernetesComponents
 	}
-	return []talos.Component{talos.Kubelet}
+	return []render.Component{render.Kubelet}
 }
 
 // outdated returns the components whose images differ from their targets.
-func outdated(images, targets talos.Images) []talos.Component {
-	return slices.DeleteFunc(slices.Clone(core.KubernetesComponents), func(c talos.Component) bool { return images.Of(c) == targets.Of(c) })
+func outdated(images, targets render.Images) []render.Component {
+	return slices.DeleteFunc(slices.Clone(core.KubernetesComponents), func(c render.Component) bool { return images.Of(c) == targets.Of(c) })
 }
 
 // mayUpgrade permits the steps that the plan does not list yet, and says so.
-func (c *clusterPlan) mayUpgrade(when, machine string, components []talos.Component) {
+func (c *clusterPlan) mayUpgrade(when, machine string, components []render.Component) {
 	if c.listSteps(machine, components) {
 		c.note("this run may upgrade Kubernetes on %s, %s", machine, when)
 	}
 }
 
 // listSteps permits the upgrade of components, and reports whether any was not listed yet.
-func (c *clusterPlan) listSteps(machine string, components []talos.Component) bool {
+func (c *clusterPlan) listSteps(machine string, components []render.Component) bool {
 	terms := &c.out.Terms
 	listed := len(terms.Steps)
 	for _, component := range components {

@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/reconcile/engine/core"
-	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/machineconfig/talosrelease"
+	"ichor.maesh.dev/talos/render"
 )
 
 // noteRegistryTest says that the workload check pulls an image, which a user may not expect.
@@ -33,7 +33,7 @@ func (c *clusterPlan) noteUntestedTime(in core.Input) {
 	}
 }
 
-func mayUseNTS(r *talos.Rendered) bool {
+func mayUseNTS(r *render.Rendered) bool {
 	byDefault := talosrelease.AtLeast(r.Installer.Version, "v1.14")
 	clock := r.Config.NetworkTimeSyncConfig()
 	if clock == nil {

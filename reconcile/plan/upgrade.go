@@ -17,7 +17,8 @@ import (
 	"ichor.maesh.dev/reconcile/forecast"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
+	"ichor.maesh.dev/talos/render"
 )
 
 // upgradeSentence describes a call of an upgrade.
@@ -35,7 +36,7 @@ func upgradeSentence(s forecast.Step, in core.Input) string {
 	case core.ActForfeit:
 		return s.Machine + " hands over etcd leadership"
 	case core.ActSetImage:
-		if a.Component == talos.Talos {
+		if a.Component == render.Talos {
 			return s.Machine + " records the new installer in its config"
 		}
 		text = imagesSentence(*a, seen.Config.Images)
@@ -45,7 +46,7 @@ func upgradeSentence(s forecast.Step, in core.Input) string {
 		if a.Facts[upgrade.FactBeforeInstall] != "" {
 			return s.Machine + " reboots, because a boot permits only one install"
 		}
-		text = fmt.Sprintf("%s reboots into Talos %s", s.Machine, cmp.Or(talos.ReleaseOf(a.Image), seen.Config.Installer.Version))
+		text = fmt.Sprintf("%s reboots into Talos %s", s.Machine, cmp.Or(imagename.ReleaseOf(a.Image), seen.Config.Installer.Version))
 	}
 	if s.PointOfNoReturn {
 		text += "; POINT OF NO RETURN: the previous etcd can no longer read the data"
@@ -54,11 +55,11 @@ func upgradeSentence(s forecast.Step, in core.Input) string {
 }
 
 // imagesSentence describes a call that changes Kubernetes components.
-func imagesSentence(a core.Action, running talos.Images) string {
+func imagesSentence(a core.Action, running render.Images) string {
 	var moves []string
 	components := map[string][]string{}
 	for c, image := range core.ImagesOf(a) {
-		move := fmt.Sprintf("from %s to %s", talos.ReleaseOf(running.Of(c)), talos.ReleaseOf(image))
+		move := fmt.Sprintf("from %s to %s", imagename.ReleaseOf(running.Of(c)), imagename.ReleaseOf(image))
 		if components[move] = append(components[move], string(c)); len(components[move]) == 1 {
 			moves = append(moves, move)
 		}
@@ -70,7 +71,7 @@ func imagesSentence(a core.Action, running talos.Images) string {
 		}
 		moves[n] = fmt.Sprintf("%s on %s %s %s", list(components[move]), a.Machine, verb, move)
 	}
-	if a.Component != talos.APIServer && (a.Component == talos.Scheduler || a.Scheduler != "") {
+	if a.Component != render.APIServer && (a.Component == render.Scheduler || a.Scheduler != "") {
 		moves = append(moves, "Talos also restarts the API server there")
 	}
 	return strings.Join(moves, "; ")

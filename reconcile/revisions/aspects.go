@@ -9,7 +9,7 @@ import (
 
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
 )
 
 // Change says which aspects of a cluster a commit has changed.
@@ -194,7 +194,7 @@ func (c *Contents) configOf(o *schema.TalosCluster, m *schema.TalosMachine) []an
 	}
 	addPatches := func(source *schema.Source, patches []schema.Patch) {
 		for _, patch := range patches {
-			if !talos.PatchApplies(o, m, patch) {
+			if !render.PatchApplies(o, m, patch) {
 				continue
 			}
 			inputs = append(inputs, patch.Inline, patch.Expand)

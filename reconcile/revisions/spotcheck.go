@@ -6,7 +6,7 @@ import (
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
 	"ichor.maesh.dev/validate"
 )
 
@@ -40,7 +40,7 @@ func (c *Contents) sampleOfChange(earlier *Contents, name string) map[string]boo
 	add := func(m *schema.TalosMachine, source *schema.Source, patches []schema.Patch) {
 		for _, patch := range patches {
 			u := use{beside(source, patch.File), m.Spec.Role}
-			if patch.File == "" || seen[u] || !talos.PatchApplies(cluster.Object, m, patch) {
+			if patch.File == "" || seen[u] || !render.PatchApplies(cluster.Object, m, patch) {
 				continue
 			}
 			seen[u] = true

@@ -20,6 +20,7 @@ import (
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
 )
 
 // ReclaimFacts are the live facts that a reclaim is drafted from.
@@ -70,7 +71,7 @@ func DraftReclaim(target *Target, disks []string, facts ReclaimFacts) (*ReclaimD
 	if _, err := reclaim.Resolve(*d.Reclaim, seen.Disks); err != nil {
 		d.Blockers = append(d.Blockers, err.Error())
 	}
-	if owner := talos.StateAnnotationOf(seen.Active); owner != "" && facts.Mark != "" && owner != facts.Mark {
+	if owner := render.StateAnnotationOf(seen.Active); owner != "" && facts.Mark != "" && owner != facts.Mark {
 		d.Blockers = append(d.Blockers, fmt.Sprintf("%s is managed by another Ichor instance (state ID %s); reclaim it there", name, owner))
 	}
 	return d, nil

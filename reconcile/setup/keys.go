@@ -13,7 +13,7 @@ import (
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 // LoadIdentities reads age identity files. An empty list is not an error.
@@ -71,7 +71,7 @@ func ReadS3Keys(file string, identities *sealed.Identities) (*statefile.S3Creden
 }
 
 // Sealer returns the sealer that authenticates a cluster's state.
-func Sealer(bundle *talos.Bundle) (*statefile.Sealer, error) {
+func Sealer(bundle *secretbundle.Bundle) (*statefile.Sealer, error) {
 	material := bundle.SealingMaterial()
 	return statefile.NewSealer(material.ClusterID, material.EncryptionSecret, "")
 }

@@ -17,7 +17,7 @@ import (
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 // Settings say what to open. Most are flags of 'ichor agent'.
@@ -68,7 +68,7 @@ type Resources struct {
 }
 
 // OpenState opens a cluster's state for writing.
-func (r *Resources) OpenState(cluster string, bundle *talos.Bundle) (*statefile.Cluster, error) {
+func (r *Resources) OpenState(cluster string, bundle *secretbundle.Bundle) (*statefile.Cluster, error) {
 	sealer, err := Sealer(bundle)
 	if err != nil {
 		return nil, err

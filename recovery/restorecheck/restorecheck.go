@@ -19,7 +19,9 @@ import (
 	"ichor.maesh.dev/backup/revision"
 	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 	"ichor.maesh.dev/talos/machineconfig/talosrelease"
+	"ichor.maesh.dev/talos/render"
 )
 
 // Node has the releases, such as v3.6 and v1.36, that a control plane runs after a restore. They
@@ -43,7 +45,7 @@ func Configured(o talos.Observation) Node {
 }
 
 // Installed returns the releases of a machine in maintenance mode once it has the config.
-func Installed(o talos.Observation, first *talos.Rendered) Node {
+func Installed(o talos.Observation, first *render.Rendered) Node {
 	booted, installed := nodeOf(first.Config, o.TalosVersion), nodeOf(first.Config, first.Installer.Version)
 	switch o.Preinstalled {
 	case fact.Yes:
@@ -55,11 +57,11 @@ func Installed(o talos.Observation, first *talos.Rendered) Node {
 }
 
 func nodeOf(c config.Provider, talosVersion string) Node {
-	tags := talos.VersionsOf(c)
+	tags := render.VersionsOf(c)
 	if tags.Etcd == "" && talosVersion != "" {
 		tags.Etcd = talosrelease.Etcd(talosVersion)
 	}
-	return Node{Etcd: release(tags.Etcd), Kubernetes: release(tags.APIServer), Talos: talosVersion, APIServer: talos.ReleaseOf(talos.ImagesOf(c).APIServer)}
+	return Node{Etcd: release(tags.Etcd), Kubernetes: release(tags.APIServer), Talos: talosVersion, APIServer: imagename.ReleaseOf(render.ImagesOf(c).APIServer)}
 }
 
 // or describes a machine that may run either etcd.

@@ -9,6 +9,7 @@ import (
 
 	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
 )
 
 func TestCheck(t *testing.T) {
@@ -59,7 +60,7 @@ func TestNode(t *testing.T) {
 	want.Etcd, want.MayUpgrade = "v3.6", true
 	require.Equal(t, want, Configured(o))
 
-	first := &talos.Rendered{Config: with(""), Installer: talos.Installer{Version: "v1.14.1"}}
+	first := &render.Rendered{Config: with(""), Installer: render.Installer{Version: "v1.14.1"}}
 	for preinstalled, want := range map[fact.Fact]string{fact.Yes: "v3.6", fact.No: "v3.7", fact.Unknown: "v3.6"} {
 		require.Equal(t, want, Installed(talos.Observation{TalosVersion: "v1.13.6", Preinstalled: preinstalled}, first).Etcd)
 	}

@@ -19,7 +19,7 @@ import (
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/schema/plainvalues"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/support/fleettest"
 )
 
@@ -84,7 +84,7 @@ func TestPublish_ACredentialInAPlainFileStaysHidden(t *testing.T) {
 }
 
 func TestPublish_NoKeyOfABundleBecomesPublic(t *testing.T) {
-	bundle, err := talos.GenerateBundle("v1.14")
+	bundle, err := secretbundle.Generate("v1.14")
 	require.NoError(t, err)
 	text, err := bundle.Marshal()
 	require.NoError(t, err)

@@ -2,11 +2,11 @@ package bundles
 
 import (
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 // Authorities returns the bundle's CAs, by the names of [talos.Bundle.CAs].
-func Authorities(b *talos.Bundle) statefile.Authorities {
+func Authorities(b *secretbundle.Bundle) statefile.Authorities {
 	fingerprints, all := b.CAs(), statefile.Authorities{}
 	for name, certificate := range b.CACertificates() {
 		all[name] = statefile.Authority{SHA256: fingerprints[name], NotBefore: certificate.NotBefore.UTC(), NotAfter: certificate.NotAfter.UTC()}

@@ -15,10 +15,11 @@ import (
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 // Open decrypts a cluster's current bundle.
-func Open(fleet *schema.Fleet, cluster *schema.TalosCluster, identities *sealed.Identities) (*talos.Bundle, error) {
+func Open(fleet *schema.Fleet, cluster *schema.TalosCluster, identities *sealed.Identities) (*secretbundle.Bundle, error) {
 	name, bundle, err := load(fleet, cluster, cluster.Spec.Secrets, identities)
 	if err != nil {
 		return nil, err
@@ -32,7 +33,7 @@ func Open(fleet *schema.Fleet, cluster *schema.TalosCluster, identities *sealed.
 
 // WithNext adds the cluster's next bundle, if it has one, to the current bundle. If the next bundle
 // is unusable, it returns current with the error: that must stop a rotation and nothing else.
-func WithNext(current *talos.Bundle, fleet *schema.Fleet, cluster *schema.TalosCluster, identities *sealed.Identities) (*talos.Bundle, error) {
+func WithNext(current *secretbundle.Bundle, fleet *schema.Fleet, cluster *schema.TalosCluster, identities *sealed.Identities) (*secretbundle.Bundle, error) {
 	name, next, err := load(fleet, cluster, cluster.Spec.NextSecrets(), identities)
 	if errors.Is(err, fs.ErrNotExist) {
 		return current, nil
@@ -48,7 +49,7 @@ func WithNext(current *talos.Bundle, fleet *schema.Fleet, cluster *schema.TalosC
 	return both, nil
 }
 
-func load(fleet *schema.Fleet, cluster *schema.TalosCluster, ref schema.FileRef, identities *sealed.Identities) (string, *talos.Bundle, error) {
+func load(fleet *schema.Fleet, cluster *schema.TalosCluster, ref schema.FileRef, identities *sealed.Identities) (string, *secretbundle.Bundle, error) {
 	name, data, err := fleet.ReadRef(cluster.Source.File, ref)
 	if err != nil {
 		return name, nil, err
@@ -60,7 +61,7 @@ func load(fleet *schema.Fleet, cluster *schema.TalosCluster, ref schema.FileRef,
 	if !encrypted {
 		return name, nil, fmt.Errorf("cannot use %s: it is not encrypted; encrypt it with 'ichor secrets seal' and rotate every secret in it", name)
 	}
-	bundle, err := talos.LoadBundle(plain)
+	bundle, err := secretbundle.Load(plain)
 	if err != nil {
 		return name, nil, fmt.Errorf("%s: %w", name, err)
 	}
@@ -69,7 +70,7 @@ func load(fleet *schema.Fleet, cluster *schema.TalosCluster, ref schema.FileRef,
 
 // Select returns the form of a declared bundle that reaches and configures the machines in a state.
 // It fails if the bundle lacks a CA that they use.
-func Select(declared *talos.Bundle, state *statefile.State) (*talos.Bundle, error) {
+func Select(declared *secretbundle.Bundle, state *statefile.State) (*secretbundle.Bundle, error) {
 	if r := state.Rotation; r != nil && r.Phase != statefile.RotationDone {
 		if declared.Rotation() != RotationOf(r) {
 			return nil, fmt.Errorf("the %s CA is being rotated from %.12s to %.12s, and Git lacks one of the two secrets bundles; restore both files until the rotation has completed",
@@ -77,7 +78,7 @@ func Select(declared *talos.Bundle, state *statefile.State) (*talos.Bundle, erro
 		}
 		return declared.At(StageOf(r.Phase)), nil
 	}
-	for _, bundle := range []*talos.Bundle{declared, declared.Rotated()} {
+	for _, bundle := range []*secretbundle.Bundle{declared, declared.Rotated()} {
 		if len(state.Cluster.CAs) == 0 || maps.Equal(state.Cluster.CAs, bundle.CAs()) {
 			return bundle, nil
 		}
@@ -87,24 +88,24 @@ func Select(declared *talos.Bundle, state *statefile.State) (*talos.Bundle, erro
 }
 
 // RotationOf returns the CAs of a rotation in the state.
-func RotationOf(r *statefile.CARotation) talos.Rotation {
-	return talos.Rotation{Authority: talos.Authority(r.Authority), From: r.From, To: r.To}
+func RotationOf(r *statefile.CARotation) secretbundle.Rotation {
+	return secretbundle.Rotation{Authority: secretbundle.Authority(r.Authority), From: r.From, To: r.To}
 }
 
 // StageOf returns the stage that a phase brings machines to.
-func StageOf(phase statefile.RotationPhase) talos.CAStage {
+func StageOf(phase statefile.RotationPhase) secretbundle.CAStage {
 	switch phase {
 	case statefile.RotationAccept:
-		return talos.CAAccept
+		return secretbundle.CAAccept
 	case statefile.RotationIssue, statefile.RotationRestart:
-		return talos.CAIssue
+		return secretbundle.CAIssue
 	}
-	return talos.CADrop
+	return secretbundle.CADrop
 }
 
 // ShownStage returns the furthest stage of a rotation in the machines' configs, and false if none
 // shows a stage. It stands in for Select when the state is not available.
-func ShownStage(rotation talos.Rotation, observed map[string]talos.Observation) (furthest talos.CAStage, shown bool) {
+func ShownStage(rotation secretbundle.Rotation, observed map[string]talos.Observation) (furthest secretbundle.CAStage, shown bool) {
 	for _, o := range observed {
 		if stage, known := rotation.StageOf(o.Active); known {
 			furthest, shown = max(furthest, stage), true

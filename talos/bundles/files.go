@@ -13,7 +13,7 @@ import (
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 // Files are a cluster's bundles in a checkout.
@@ -22,7 +22,7 @@ type Files struct {
 	// Current and Next are paths. Next may not exist.
 	Current, Next string
 	// Bundle includes the next bundle, unless nextErr says why that is unusable.
-	Bundle  *talos.Bundle
+	Bundle  *secretbundle.Bundle
 	nextErr error
 }
 
@@ -54,7 +54,7 @@ func OpenFiles(checkout string, roots []string, name string, identities *sealed.
 }
 
 // GenerateNext returns a next bundle. It refuses if there is one, which machines may already use.
-func (f *Files) GenerateNext(authority talos.Authority, now time.Time) (*talos.Bundle, error) {
+func (f *Files) GenerateNext(authority secretbundle.Authority, now time.Time) (*secretbundle.Bundle, error) {
 	if _, err := os.Lstat(f.Next); err == nil {
 		return nil, failure.Refuse(fmt.Errorf("%s already exists, and machines may use its CA", f.Next),
 			"complete that rotation with 'ichor cluster rotate-ca' and 'ichor secrets rotate --finish'; delete the file only if it never started")
@@ -73,7 +73,7 @@ func (f *Files) Finish(state *statefile.State) error {
 	switch {
 	case f.nextErr != nil:
 		return failure.Refuse(f.nextErr, "")
-	case rotation == talos.Rotation{}:
+	case rotation == secretbundle.Rotation{}:
 		return failure.Refuse(fmt.Errorf("there is no rotation to finish: %s does not exist", f.Next), "")
 	case state == nil:
 	case state.Rotation != nil && state.Rotation.Phase != statefile.RotationDone:

@@ -11,7 +11,7 @@ import (
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 func TestLong_RebuildAWipedCluster(t *testing.T) {
@@ -42,7 +42,7 @@ func TestLong_RebuildAWipedCluster(t *testing.T) {
 }
 
 // openBundle decrypts the secrets that 'ichor init' has generated.
-func (l laptop) openBundle() *talos.Bundle {
+func (l laptop) openBundle() *secretbundle.Bundle {
 	identities, err := sealed.LoadIdentities(strings.TrimSpace(l.run(0, "grep -rl ^AGE-SECRET-KEY ~ | head -n 1")))
 	require.NoError(l.t, err)
 	fleet, _ := schema.Load(os.DirFS(l.path("fleet")), []string{"."})

@@ -15,6 +15,7 @@ import (
 
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/support/fleettest"
 	"ichor.maesh.dev/test/support/tier"
 )
@@ -47,7 +48,7 @@ func (r *restorable) talosctlWith(flags ...string) (errs []error) {
 	return errs
 }
 
-func (r *restorable) wipeAll(bundle *talos.Bundle) {
+func (r *restorable) wipeAll(bundle *secretbundle.Bundle) {
 	client := talos.NewClient(bundle, talos.ClientOptions{})
 	defer client.Close()
 	for _, node := range r.farm.Nodes() {
@@ -56,7 +57,7 @@ func (r *restorable) wipeAll(bundle *talos.Bundle) {
 			if client.Observe(ctx, target).Mode == talos.ModeMaintenance {
 				return nil
 			}
-			session, err := client.Dial(ctx, target, talos.RoleAdmin)
+			session, err := client.Dial(ctx, target, secretbundle.RoleAdmin)
 			if err != nil {
 				return err
 			}
@@ -67,18 +68,18 @@ func (r *restorable) wipeAll(bundle *talos.Bundle) {
 }
 
 // nextBundle decrypts the next bundle in the checkout.
-func (r *restorable) nextBundle() *talos.Bundle {
+func (r *restorable) nextBundle() *secretbundle.Bundle {
 	data, err := os.ReadFile(filepath.Join(r.checked, clusterDir, "secrets.next.age"))
 	require.NoError(r.t, err)
 	plain, _, err := r.identity.Identities.Open("secrets.next.age", data)
 	require.NoError(r.t, err)
-	bundle, err := talos.LoadBundle(plain)
+	bundle, err := secretbundle.Load(plain)
 	require.NoError(r.t, err)
 	return bundle
 }
 
 // requireOnlyClientCA checks the CAs that the controller manager and the scheduler accept.
-func (r *restorable) requireOnlyClientCA(bundle *talos.Bundle) {
+func (r *restorable) requireOnlyClientCA(bundle *secretbundle.Bundle) {
 	r.t.Helper()
 	var configMap struct{ Data map[string]string }
 	require.NoError(r.t, r.with("cp-1", func(ctx context.Context, c *clientv3.Client) error {

@@ -15,7 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/support/fleettest"
 	"ichor.maesh.dev/test/support/gittest"
 	"ichor.maesh.dev/test/support/s3gateway"
@@ -54,7 +54,7 @@ type world struct {
 	folder string
 
 	identity fleettest.Key
-	bundle   *talos.Bundle
+	bundle   *secretbundle.Bundle
 	plain    []byte
 	files    gittest.Files
 	// patch is the value in the sealed patch.

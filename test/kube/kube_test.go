@@ -17,7 +17,7 @@ import (
 
 	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/kube"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/kube/harness"
 )
 
@@ -62,7 +62,7 @@ func credentials(t *testing.T, w *world) {
 	_, err := client.Nodes(within(t))
 	require.NoError(t, err)
 
-	other, err := talos.GenerateBundle("v1.6")
+	other, err := secretbundle.Generate("v1.6")
 	require.NoError(t, err)
 	_, err = clientOf(t, other, w.bundle.KubernetesCA(), time.Now, w.server.Address()).Nodes(within(t))
 	require.ErrorContains(t, err, "the API server rejected Ichor's client certificate")

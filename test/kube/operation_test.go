@@ -33,6 +33,7 @@ import (
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/kube/harness"
 	"ichor.maesh.dev/test/talossim"
 	"ichor.maesh.dev/validate"
@@ -185,13 +186,13 @@ func startAgent(t *testing.T, w *world, farm *talossim.Farm, endpoint string, co
 		Identities:     func() (*sealed.Identities, error) { return identities, nil },
 		Signers:        func() (*operation.AllowedSigners, error) { return signers, nil },
 		OpenKubernetes: reconcile.OpenKubernetes(time.Now),
-		OpenNodes: func(bundle *talos.Bundle) gate.Nodes {
+		OpenNodes: func(bundle *secretbundle.Bundle) gate.Nodes {
 			return gate.NewNodes(talos.NewClient(bundle, talos.ClientOptions{Scrubber: scrubber}))
 		},
 		Inbox: func(ctx context.Context, cluster string) ([]statefile.InboxFile, bool, error) {
 			return statefile.ReadInbox(ctx, store, cluster, time.Time{})
 		},
-		OpenState: func(cluster string, bundle *talos.Bundle) (gate.StateStore, error) {
+		OpenState: func(cluster string, bundle *secretbundle.Bundle) (gate.StateStore, error) {
 			material := bundle.SealingMaterial()
 			sealer, err := statefile.NewSealer(material.ClusterID, material.EncryptionSecret, "")
 			if err != nil {

@@ -18,6 +18,7 @@ import (
 	"ichor.maesh.dev/backup/revision"
 	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/kube/harness"
 	"ichor.maesh.dev/test/talossim"
 )
@@ -101,7 +102,7 @@ func takeSnapshot(t *testing.T, client *talos.Client, target talos.Target) strin
 	path := filepath.Join(t.TempDir(), "snapshot")
 	file, err := os.Create(path)
 	require.NoError(t, err)
-	err = dialled(t, client, target, talos.RoleEtcdBackup, func(s *talos.Session) error {
+	err = dialled(t, client, target, secretbundle.RoleEtcdBackup, func(s *talos.Session) error {
 		stream, err := s.EtcdSnapshot(within(t))
 		if err != nil {
 			return err
@@ -131,7 +132,7 @@ func restore(t *testing.T, client *talos.Client, node *talossim.Node, target tal
 	t.Helper()
 	boot := node.BootID()
 	call := func(do func(*talos.Session) error) error {
-		return dialled(t, client, target, talos.RoleAdmin, do)
+		return dialled(t, client, target, secretbundle.RoleAdmin, do)
 	}
 	if err := call(func(s *talos.Session) error {
 		return s.Reset(within(t), talos.ResetRequest{Partitions: []string{"EPHEMERAL"}, Reboot: true})

@@ -13,7 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/kube/harness"
 )
 
@@ -22,12 +22,12 @@ func TestLong_Rotation_KubernetesCA(t *testing.T) {
 	const endpoint = "127.0.75.199"
 	w := withSecrets(t)
 	var err error
-	w.next, err = w.bundle.GenerateNext(talos.AuthorityKubernetes, time.Now())
+	w.next, err = w.bundle.GenerateNext(secretbundle.AuthorityKubernetes, time.Now())
 	require.NoError(t, err)
 	both, err := w.bundle.WithNext(w.next)
 	require.NoError(t, err)
 	// The controllers and kubelets of the harness get a CA of their own, to outlive the rotation.
-	own, err := w.bundle.GenerateNext(talos.AuthorityKubernetes, time.Now())
+	own, err := w.bundle.GenerateNext(secretbundle.AuthorityKubernetes, time.Now())
 	require.NoError(t, err)
 	text, err := own.Marshal()
 	require.NoError(t, err)

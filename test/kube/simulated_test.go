@@ -14,6 +14,8 @@ import (
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
+	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/kube/harness"
 	"ichor.maesh.dev/test/support/fleettest"
 	"ichor.maesh.dev/test/support/tier"
@@ -48,7 +50,7 @@ func (w *world) startFarm(t *testing.T, first, endpoint string, controlPlanes, w
 	w.servers = append(w.servers, cluster.Spec.Endpoint)
 	target := talos.Target{Name: farm.Nodes()[0].Name(), Endpoint: farm.Nodes()[0].Address(), ControlPlane: true}
 	harness.Eventually(t, "the bootstrap", func() error {
-		return dialled(t, client, target, talos.RoleAdmin, func(s *talos.Session) error { return s.Bootstrap(within(t)) })
+		return dialled(t, client, target, secretbundle.RoleAdmin, func(s *talos.Session) error { return s.Bootstrap(within(t)) })
 	})
 	simulated := harness.StartSimulated(t, farm, w.secrets, endpoint)
 	w.api, w.kubelets = simulated.API, simulated.Kubelets
@@ -60,7 +62,7 @@ func (w *world) startFarm(t *testing.T, first, endpoint string, controlPlanes, w
 }
 
 // dialled does something over a connection of its own to a machine.
-func dialled(t *testing.T, client *talos.Client, target talos.Target, role talos.Role, do func(*talos.Session) error) error {
+func dialled(t *testing.T, client *talos.Client, target talos.Target, role secretbundle.Role, do func(*talos.Session) error) error {
 	t.Helper()
 	session, err := client.Dial(within(t), target, role)
 	if err != nil {
@@ -72,7 +74,7 @@ func dialled(t *testing.T, client *talos.Client, target talos.Target, role talos
 
 // joined says whether etcd has so many started voters.
 func joined(t *testing.T, client *talos.Client, target talos.Target, count int) error {
-	return dialled(t, client, target, talos.RoleReader, func(s *talos.Session) error {
+	return dialled(t, client, target, secretbundle.RoleReader, func(s *talos.Session) error {
 		members, err := s.Members(within(t))
 		if err == nil && (len(members) != count || slices.ContainsFunc(members, func(m talos.EtcdMember) bool { return m.Learner || m.Name == "" })) {
 			err = fmt.Errorf("members %+v", members)
@@ -82,12 +84,12 @@ func joined(t *testing.T, client *talos.Client, target talos.Target, count int) 
 }
 
 // configure gives a machine in maintenance mode its first config.
-func configure(t *testing.T, client *talos.Client, cluster *schema.TalosCluster, node *talossim.Node, bundle *talos.Bundle) {
+func configure(t *testing.T, client *talos.Client, cluster *schema.TalosCluster, node *talossim.Node, bundle *secretbundle.Bundle) {
 	t.Helper()
 	machine := &schema.TalosMachine{Metadata: schema.ObjectMeta{Name: node.Name()}, Spec: schema.MachineSpec{
 		ClusterRef: schema.ClusterRef{Name: "prod"}, Role: schema.Role(node.Role()), Endpoint: node.Address(), UUID: node.UUID(), Hostname: node.Name(), Approved: true,
 	}}
-	rendered, err := talos.Render(cluster, machine, bundle, talos.RenderOptions{})
+	rendered, err := render.Render(cluster, machine, bundle, render.Options{})
 	require.NoError(t, err)
 	target := talos.Target{Name: node.Name(), Endpoint: node.Address()}
 	harness.Eventually(t, node.Name()+" takes its config", func() error {
@@ -198,7 +200,7 @@ func TestARebootIsDrainedFor(t *testing.T) {
 	talosClient := talos.NewClient(w.bundle, talos.ClientOptions{})
 	t.Cleanup(func() { _ = talosClient.Close() })
 	before := node.BootID
-	require.NoError(t, dialled(t, talosClient, talos.Target{Name: "w-1", Endpoint: farm.Node("w-1").Address()}, talos.RoleOperator, func(s *talos.Session) error {
+	require.NoError(t, dialled(t, talosClient, talos.Target{Name: "w-1", Endpoint: farm.Node("w-1").Address()}, secretbundle.RoleOperator, func(s *talos.Session) error {
 		if err := s.Reboot(within(t), talos.RebootDefault); err != nil {
 			t.Logf("the reboot cut off its own answer, and is seen below: %v", err)
 		}

@@ -22,15 +22,15 @@ import (
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/kube/harness"
 )
 
 // world is a Kubernetes with the authorities of a generated Talos secrets bundle.
 type world struct {
-	bundle *talos.Bundle
+	bundle *secretbundle.Bundle
 	// next, if set, is the next secrets bundle in Git.
-	next    *talos.Bundle
+	next    *secretbundle.Bundle
 	secrets *harness.Secrets
 	etcd    harness.Etcd
 	server  *harness.APIServer
@@ -46,7 +46,7 @@ type world struct {
 }
 
 // sharedBundle is generated once, because its RSA key takes seconds.
-var sharedBundle = sync.OnceValues(func() (*talos.Bundle, error) { return talos.GenerateBundle("v1.13") })
+var sharedBundle = sync.OnceValues(func() (*secretbundle.Bundle, error) { return secretbundle.Generate("v1.13") })
 
 // withSecrets is a world with secrets and nothing else.
 func withSecrets(t *testing.T) *world {
@@ -81,11 +81,11 @@ func (w *world) client(t *testing.T, servers ...string) *kube.Client {
 }
 
 // clientOf makes a client with certificates of a bundle, minted at the time that a clock shows, for servers of an authority.
-func clientOf(t *testing.T, bundle *talos.Bundle, authority []byte, clock func() time.Time, servers ...string) *kube.Client {
+func clientOf(t *testing.T, bundle *secretbundle.Bundle, authority []byte, clock func() time.Time, servers ...string) *kube.Client {
 	t.Helper()
 	client, err := kube.New(kube.Options{Servers: servers, CA: authority, Timeout: time.Minute,
 		Certificate: func() (tls.Certificate, error) {
-			return bundle.MintKubernetes("ichor", []string{talos.GroupMasters}, 10*time.Minute, clock())
+			return bundle.MintKubernetes("ichor", []string{secretbundle.GroupMasters}, 10*time.Minute, clock())
 		}})
 	require.NoError(t, err)
 	return client

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/kube"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
 )
 
 // Addons are the objects of initial manifests, and kube-proxy.
@@ -57,7 +57,7 @@ func (k Kubernetes) CreateObject(ctx context.Context, o kube.NewObject) (created
 // recreateKubeProxy does what Talos does while any control plane enables kube-proxy.
 func (c *Cluster) recreateKubeProxy() {
 	enables := func(m *Machine) bool {
-		return m.ControlPlane() && m.Active != nil && m.Active.Provider != nil && talos.KubeProxyEnabled(m.Active.Provider)
+		return m.ControlPlane() && m.Active != nil && m.Active.Provider != nil && render.KubeProxyEnabled(m.Active.Provider)
 	}
 	if c.Addons.KubeProxy.UID == "" && c.find(enables) != nil {
 		c.Addons.KubeProxy.UID = fmt.Sprint("kube-proxy-", c.Addons.Deletions)

@@ -7,6 +7,8 @@ import (
 
 	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
+	"ichor.maesh.dev/talos/render"
 )
 
 // The delays of an API server's restart.
@@ -89,7 +91,7 @@ func (m *Machine) ServingRelease() string {
 	if !m.Serves() {
 		return ""
 	}
-	return talos.ReleaseOf(m.API.image)
+	return imagename.ReleaseOf(m.API.image)
 }
 
 func (m *Machine) observeAPIServer(o *talos.Observation) {
@@ -100,17 +102,17 @@ func (m *Machine) observeAPIServer(o *talos.Observation) {
 	pod.Name, pod.Revision, pod.Current = "kube-apiserver", strconv.Itoa(m.API.Revision), !pod.Started.Before(m.API.changed)
 	o.StaticPods, o.APIServer = []talos.StaticPod{pod}, talos.Readyz{Ready: fact.No, Detail: "nothing listens"}
 	if m.Serves() {
-		o.APIServer = talos.Readyz{Ready: fact.Yes, Version: talos.ReleaseOf(m.API.image)}
+		o.APIServer = talos.Readyz{Ready: fact.Yes, Version: imagename.ReleaseOf(m.API.image)}
 	}
 	if m.Cluster.imageFault(m.Active.Images.Kubelet) == ImageNeverReady { // Talos drops the pods' statuses without a kubelet.
 		o.StaticPods = []talos.StaticPod{{Name: pod.Name, Revision: pod.Revision}}
 		return
 	}
 	// The other static pods restart at once.
-	for _, c := range []talos.Component{talos.ControllerManager, talos.Scheduler} {
+	for _, c := range []render.Component{render.ControllerManager, render.Scheduler} {
 		image := m.Active.Images.Of(c)
 		o.StaticPods = append(o.StaticPods, talos.StaticPod{Name: string(c), Image: image, Started: time.Unix(1, 0), Current: true,
-			Ready: m.Cluster.imageFault(image) != ImageNeverReady && (c != talos.ControllerManager || !m.Cluster.Plugins || m.managerRuns())})
+			Ready: m.Cluster.imageFault(image) != ImageNeverReady && (c != render.ControllerManager || !m.Cluster.Plugins || m.managerRuns())})
 	}
 }
 

@@ -9,7 +9,7 @@ import (
 	"golang.org/x/mod/semver"
 
 	"ichor.maesh.dev/schema/schematic"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 )
 
 // installErrors holds the installer's last line for the faults that make it fail.
@@ -115,7 +115,7 @@ func (m *Machine) overwrittenBy(version string) int {
 
 // InstallKeepsRunning reports whether the installer of an image would leave the running system on the disk.
 func (m *Machine) InstallKeepsRunning(image string) bool {
-	return m.overwrittenBy(talos.ReleaseOf(image)) != m.booted && m.entries[m.booted] == nil
+	return m.overwrittenBy(imagename.ReleaseOf(image)) != m.booted && m.entries[m.booted] == nil
 }
 
 // RunsDefault reports whether the running system is the default entry, and is still on the disk.
@@ -137,7 +137,7 @@ func (m *Machine) Rollback() {
 
 // newEntry returns what an installer writes when it reads the config c.
 func (m *Machine) newEntry(image storedImage, c *Config, kernelArgs []string) *bootEntry {
-	e := &bootEntry{image: image.name, version: talos.ReleaseOf(image.name), fault: image.fault}
+	e := &bootEntry{image: image.name, version: imagename.ReleaseOf(image.name), fault: image.fault}
 	e.slot = m.overwrittenBy(e.version)
 	m.installs++
 	e.file = fmt.Sprintf("talos-%s~%d.efi", e.version, m.installs)

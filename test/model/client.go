@@ -11,6 +11,7 @@ import (
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/connection"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 var (
@@ -40,7 +41,7 @@ type Call struct {
 type Client struct {
 	Cluster *Cluster
 	// Bundle, if set, limits the client to servers whose CA it has.
-	Bundle *talos.Bundle
+	Bundle *secretbundle.Bundle
 	// Reach runs before each request and can delay or fail it. For Kubernetes, m is nil.
 	Reach func(ctx context.Context, m *Machine, what string) error
 	// Around wraps each mutating call. For Kubernetes, s is nil.
@@ -108,7 +109,7 @@ func (c Client) connect(ctx context.Context, target talos.Target, what string, t
 	}
 	c.awaitAnswer(ctx, m)
 	return c.request(ctx, m, what, timeout, func() error {
-		if m.Answers() && m.Stage != StageMaintenance && !c.reaches(talos.AuthorityTalos, m.TalosCAs()) {
+		if m.Answers() && m.Stage != StageMaintenance && !c.reaches(secretbundle.AuthorityTalos, m.TalosCAs()) {
 			return errUnknownAuthority
 		}
 		return do(m)

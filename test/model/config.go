@@ -15,6 +15,10 @@ import (
 
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/machineconfig/addressing"
+	"ichor.maesh.dev/talos/machineconfig/canonical"
+	"ichor.maesh.dev/talos/machineconfig/meaning"
+	"ichor.maesh.dev/talos/render"
+	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/support/uplink"
 )
 
@@ -39,7 +43,7 @@ type Config struct {
 	Bytes    []byte
 	Provider config.Provider
 	Digest   string
-	Images   talos.Images
+	Images   render.Images
 
 	// apiServer changes when the API server's pod must restart.
 	apiServer               string
@@ -81,13 +85,13 @@ func ParseConfig(data []byte) (*Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	digest, err := talos.Digest(provider)
+	digest, err := canonical.Digest(provider)
 	if err != nil {
 		return nil, err
 	}
 	parsed := &Config{Bytes: data, Provider: provider, Digest: digest, apiServer: fmt.Sprint(provider.K8sAPIServerConfig().ExtraArgs())}
-	parsed.Images = talos.ImagesOf(provider)
-	parsed.talosCAs, parsed.kubernetesCAs = talos.CAsOf(provider, talos.AuthorityTalos), talos.CAsOf(provider, talos.AuthorityKubernetes)
+	parsed.Images = render.ImagesOf(provider)
+	parsed.talosCAs, parsed.kubernetesCAs = secretbundle.CAsOf(provider, secretbundle.AuthorityTalos), secretbundle.CAsOf(provider, secretbundle.AuthorityKubernetes)
 	// Talos versions the files of the API server and the scheduler together.
 	parsed.apiServer += fmt.Sprint(parsed.Images.APIServer, parsed.Images.Scheduler, parsed.kubernetesCAs)
 	for _, link := range provider.NetworkCommonLinkConfigs() {
@@ -155,7 +159,7 @@ func (m *Machine) validate(request talos.ApplyRequest) (*Config, error) {
 	case m.GoingDown():
 		return nil, refusal("the machine is " + m.Stage)
 	case m.Stage != StageMaintenance && m.Active.Digest != parsed.Digest && request.Mode != talos.ApplyStaged && m.Version < "v1.14": // Later versions accept anything.
-		if needs, why, err := talos.NeedsReboot(m.Active.Provider, parsed.Provider); err != nil || needs {
+		if needs, why, err := meaning.NeedsReboot(m.Active.Provider, parsed.Provider); err != nil || needs {
 			m.LoggedConfigs = append(m.LoggedConfigs, string(m.Active.Bytes), string(parsed.Bytes))
 			return nil, refusal(fmt.Sprintf("this config change can't be applied in immediate mode: %v", why))
 		}

@@ -3,7 +3,7 @@ package model
 import (
 	"slices"
 
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 )
 
 // trackFirstServer follows a new etcd until its first API server serves.
@@ -21,7 +21,7 @@ func (m *Machine) trackFirstServer() {
 		if e.stillborn == nil {
 			e.stillborn = map[string]bool{}
 		}
-		e.stillborn[talos.ReleaseOf(m.Active.Images.APIServer)] = true
+		e.stillborn[imagename.ReleaseOf(m.Active.Images.APIServer)] = true
 	}
 }
 

@@ -3,7 +3,7 @@ package model
 import (
 	"strings"
 
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
 )
 
 // Harm returns the setting or image by which a config breaks a machine that runs it, or "".
@@ -19,7 +19,7 @@ func (c *Cluster) Harm(config *Config) string {
 	if config.hasRemovedFlag() {
 		return FlagRemovedIn136
 	}
-	for _, component := range []talos.Component{talos.APIServer, talos.ControllerManager, talos.Scheduler, talos.Kubelet} {
+	for _, component := range []render.Component{render.APIServer, render.ControllerManager, render.Scheduler, render.Kubelet} {
 		if image := config.Images.Of(component); c.imageFault(image) == ImageNeverReady {
 			return image
 		}

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 	"ichor.maesh.dev/talos/machineconfig/talosrelease"
 	"ichor.maesh.dev/test/support/uplink"
 )
@@ -70,7 +71,7 @@ type storedImage struct {
 }
 
 func (i storedImage) digestName() string {
-	return fmt.Sprintf("%s@sha256:%064x", strings.TrimSuffix(i.name, ":"+talos.TagOf(i.name)), Draw(0, i.name, i.fault))
+	return fmt.Sprintf("%s@sha256:%064x", strings.TrimSuffix(i.name, ":"+imagename.TagOf(i.name)), Draw(0, i.name, i.fault))
 }
 
 // imageStore is containerd's store on EPHEMERAL.

@@ -11,7 +11,8 @@ import (
 	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/kube"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 // Node is a machine's Kubernetes Node.
@@ -122,7 +123,7 @@ func (m *Machine) heartbeat() {
 		n.ReadyReason = "KubeletNotReady: cni plugin not initialized"
 	}
 	if image := m.Active.Images.Kubelet; !strings.HasSuffix(image, n.KubeletVersion) && image != "" {
-		n.KubeletVersion = talos.ReleaseOf(image)
+		n.KubeletVersion = imagename.ReleaseOf(image)
 	}
 	if n.ReadyReason != "" {
 		n.Ready = fact.No
@@ -151,7 +152,7 @@ func (k Kubernetes) call(ctx context.Context, what string, do func() error) erro
 				return err
 			}
 		}
-		if k.Bundle != nil && k.Cluster.find(func(m *Machine) bool { return m.Serves() && k.reaches(talos.AuthorityKubernetes, m.API.CAs) }) == nil {
+		if k.Bundle != nil && k.Cluster.find(func(m *Machine) bool { return m.Serves() && k.reaches(secretbundle.AuthorityKubernetes, m.API.CAs) }) == nil {
 			return unavailable(errUnknownAuthority.Error())
 		}
 		return do()

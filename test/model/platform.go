@@ -9,7 +9,7 @@ import (
 	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/schema/schematic"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
 )
 
 // Schematic is what the factory builds into the images with one ID.
@@ -44,7 +44,7 @@ func (m *Machine) takeHostname() {
 	if m.AutoHostname == nil || m.Active == nil {
 		return
 	}
-	name := cmp.Or(talos.NodeName(m.Active.Provider), m.AutoHostname())
+	name := cmp.Or(render.NodeName(m.Active.Provider), m.AutoHostname())
 	if name == m.Hostname {
 		return
 	}
@@ -62,15 +62,15 @@ func (m *Machine) takeHostname() {
 }
 
 // bootImage is the part of the installation that maintenance mode shows too.
-func (m *Machine) bootImage() talos.Installation {
+func (m *Machine) bootImage() render.Installation {
 	contents, known := m.Cluster.Schematics[m.Schematic]
-	return talos.Installation{
+	return render.Installation{
 		Known: true, Schematic: m.Schematic, SecureBoot: factOf(m.SecureBoot), SDBoot: factOf(m.SDBoot && !m.flagMissing), Platform: cmp.Or(m.Cloud, "metal"),
 		Boot: schematic.Boot{Known: known, Overlay: contents.Overlay, KernelArgs: strings.Join(contents.KernelArgs, "\n")},
 	}
 }
 
-func (m *Machine) installation() talos.Installation {
+func (m *Machine) installation() render.Installation {
 	on := m.bootImage()
 	on.SDBoot = m.observeEntries().SystemdBoot(on.SDBoot)
 	on.Cmdline = "talos.platform=" + on.Platform + " " + m.KernelArgs

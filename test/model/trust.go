@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 // trust is the certificate state of a machine. Lists of CAs are fingerprints, the issuing one first.
@@ -21,8 +22,8 @@ type trust struct {
 }
 
 // CAs returns the CAs of an authority in the config.
-func (c *Config) CAs(a talos.Authority) []string {
-	if a == talos.AuthorityTalos {
+func (c *Config) CAs(a secretbundle.Authority) []string {
+	if a == secretbundle.AuthorityTalos {
 		return c.talosCAs
 	}
 	return c.kubernetesCAs
@@ -79,18 +80,18 @@ func (m *Machine) kubeletAuthenticated() bool {
 }
 
 // reaches reports whether the client trusts a server with these CAs.
-func (c Client) reaches(a talos.Authority, server []string) bool {
+func (c Client) reaches(a secretbundle.Authority, server []string) bool {
 	return c.Bundle == nil || len(server) == 0 || c.Bundle.Trusts(a, server[0])
 }
 
 var errUnknownAuthority = errors.New("its certificate is signed by an unknown CA")
 
 // ProbeCAs is that of talos.Client.
-func (c Client) ProbeCAs(ctx context.Context, target talos.Target, _ int) (stage talos.CAStage, err error) {
+func (c Client) ProbeCAs(ctx context.Context, target talos.Target, _ int) (stage secretbundle.CAStage, err error) {
 	rotation := c.Bundle.Rotation()
 	err = c.connect(ctx, target, "probe", 4*time.Second, func(m *Machine) error {
 		cas, up := m.TalosCAs(), m.Up()
-		if rotation.Authority == talos.AuthorityKubernetes {
+		if rotation.Authority == secretbundle.AuthorityKubernetes {
 			cas, up = m.API.CAs, m.Serves()
 		}
 		if !up {
@@ -99,11 +100,11 @@ func (c Client) ProbeCAs(ctx context.Context, target talos.Target, _ int) (stage
 		switch {
 		case !slices.Contains(cas, rotation.To):
 		case cas[0] != rotation.To:
-			stage = talos.CAAccept
+			stage = secretbundle.CAAccept
 		case slices.Contains(cas, rotation.From):
-			stage = talos.CAIssue
+			stage = secretbundle.CAIssue
 		default:
-			stage = talos.CADrop
+			stage = secretbundle.CADrop
 		}
 		return nil
 	})

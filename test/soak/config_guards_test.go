@@ -7,7 +7,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
+	"ichor.maesh.dev/talos/render"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -37,7 +38,7 @@ func TestDeletedImage_IsNotApplied(t *testing.T) {
 	play(t, 1, 0, func(s *scenario) {
 		s.commit(withoutProxyImage)
 		time.Sleep(5 * time.Minute)
-		require.Equal(s.t, "v1.33.4", s.each(releasesOf(talos.Proxy)))
+		require.Equal(s.t, "v1.33.4", s.each(releasesOf(render.Proxy)))
 		require.NotNil(s.t, s.state().Revision.Refused)
 	}, startingAt("v1.13.6", "v1.33.4"))
 }
@@ -57,7 +58,7 @@ func TestDeletedImage_ExistingFleetKeepsWorking(t *testing.T) {
 			s.patchByHand(s.machine("cp-1"), "cluster: {proxy: {image: 'registry.k8s.io/kube-proxy:v1.33.4'}}")
 		})
 		time.Sleep(5 * time.Minute)
-		require.Equal(s.t, "v1.33.4", s.each(func(m *model.Machine) string { return talos.ReleaseOf(m.Active.Images.Proxy) }))
+		require.Equal(s.t, "v1.33.4", s.each(func(m *model.Machine) string { return imagename.ReleaseOf(m.Active.Images.Proxy) }))
 		s.awaitStatus("cp-1", "^ChangeRefused: .*kube-proxy has no image")
 	}, withBackups, startingAt("v1.13.6", "v1.33.4"), func(s *scenario) { s.fleet.bad["clusters/prod/controlplane.yaml"] = withoutProxyImage })
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -155,7 +155,7 @@ func TestKeys_ChangeThatWasNeverAppliedRebootsNothing(t *testing.T) {
 		s.freezeFor(2 * time.Hour)
 		s.pushKeys(nodeKey, tpmKey)
 		s.sleep(5 * time.Minute)
-		s.awaitOperation(s.signRotation(s.cluster, talos.AuthorityTalos), statefile.OperationCompleted)
+		s.awaitOperation(s.signRotation(s.cluster, secretbundle.AuthorityTalos), statefile.OperationCompleted)
 		s.pushKeys(nodeKey)
 		s.sleep(3 * time.Hour)
 		require.Empty(s.t, s.calls("reboot"))

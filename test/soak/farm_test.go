@@ -18,6 +18,7 @@ import (
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/talossim"
 	"ichor.maesh.dev/test/talossim/safety"
@@ -124,10 +125,10 @@ func (r *farmRun) adapt(p *process, config reconcile.Config) reconcile.Config {
 	config.PollInterval = time.Second
 	config.TrustedNetworks = []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}
 	config.Timing = core.DefaultTiming().Scaled(farmScale)
-	config.OpenNodes = func(bundle *talos.Bundle) gate.Nodes {
+	config.OpenNodes = func(bundle *secretbundle.Bundle) gate.Nodes {
 		return farmNodes{Nodes: gate.NewNodes(talos.NewClient(bundle, talos.ClientOptions{Scrubber: config.Scrubber})), p: p}
 	}
-	config.OpenKubernetes = func(bundle *talos.Bundle, servers []string) (gate.Kubernetes, error) {
+	config.OpenKubernetes = func(bundle *secretbundle.Bundle, servers []string) (gate.Kubernetes, error) {
 		if p.isDead() {
 			return nil, model.ErrKilled
 		}

@@ -9,6 +9,7 @@ import (
 	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -20,7 +21,7 @@ func startingBroken(version string) func(*scenario) {
 	}
 }
 
-func kubeletInConfig(m *model.Machine) string { return talos.ReleaseOf(m.Active.Images.Kubelet) }
+func kubeletInConfig(m *model.Machine) string { return imagename.ReleaseOf(m.Active.Images.Kubelet) }
 
 func correctFirstVersion(s *scenario, arm func()) {
 	s.sleep(15 * time.Minute)

@@ -8,14 +8,14 @@ import (
 
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 func TestFreeze_RotationBringsNoWaitingChange(t *testing.T) {
 	t.Parallel()
 	rotate := func(s *scenario, setting string) {
 		s.sleep(5 * time.Minute)
-		name := s.signRotation(s.cluster, talos.AuthorityTalos)
+		name := s.signRotation(s.cluster, secretbundle.AuthorityTalos)
 		s.sleep(time.Hour)
 		op := s.operationNamed(name)
 		require.Empty(s.t, s.having(setting))

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -329,7 +329,7 @@ func TestFailure_SurvivesObserveMode(t *testing.T) {
 	}
 	t.Run("a revert repairs the API server", func(t *testing.T) {
 		play(t, 3, 0, func(s *scenario) {
-			s.breakImage(string(talos.APIServer)+":v1.36.3", model.ImageNeverReady)
+			s.breakImage(string(render.APIServer)+":v1.36.3", model.ImageNeverReady)
 			s.bump("v1.13.6", "v1.36.3")
 			s.awaitCluster("^UpgradeStopped")
 			toggle(s)
@@ -339,13 +339,13 @@ func TestFailure_SurvivesObserveMode(t *testing.T) {
 	})
 	t.Run("no second controller manager breaks", func(t *testing.T) {
 		play(t, 3, 0, func(s *scenario) {
-			s.breakImage(string(talos.ControllerManager)+":v1.36.3", model.ImageNeverReady)
+			s.breakImage(string(render.ControllerManager)+":v1.36.3", model.ImageNeverReady)
 			s.bump("v1.13.6", "v1.36.3")
 			s.awaitCluster("^UpgradeStopped")
 			toggle(s)
 			_, notices := s.notices(time.Hour)
 			require.NotRegexp(s.t, "Resolved: .*(is not healthy|failed)", notices)
-			require.Equal(s.t, 1, strings.Count(s.each(releasesOf(talos.ControllerManager)), "v1.36.3"))
+			require.Equal(s.t, 1, strings.Count(s.each(releasesOf(render.ControllerManager)), "v1.36.3"))
 		})
 	})
 	t.Run("no second worker gets the installer", func(t *testing.T) {

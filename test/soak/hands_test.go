@@ -10,7 +10,7 @@ import (
 
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 // handOver moves to the other computer, adopts the cluster as the status says, and waits until it is at rest.
@@ -261,7 +261,7 @@ func TestHands_ReturnsAfterARotation(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
 		s.handOver()
-		s.awaitRotated(s.signRotation(s.cluster, talos.AuthorityTalos))
+		s.awaitRotated(s.signRotation(s.cluster, secretbundle.AuthorityTalos))
 		require.Empty(s.t, s.followStatus(time.Hour))
 
 		s.switchComputer()

@@ -11,6 +11,7 @@ import (
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -40,11 +41,11 @@ func (r *run) readCluster(c *wantedCluster, _ *model.Machine) func() {
 func (w *World) planAccess(c *cluster) *plan.Look {
 	return &plan.Look{
 		Mark:  w.stateID(),
-		Nodes: func(bundle *talos.Bundle) plan.Nodes { return readerNodes{w.reader(c, bundle)} },
-		Kubernetes: func(bundle *talos.Bundle, servers []string) (gate.Kubernetes, error) {
+		Nodes: func(bundle *secretbundle.Bundle) plan.Nodes { return readerNodes{w.reader(c, bundle)} },
+		Kubernetes: func(bundle *secretbundle.Bundle, servers []string) (gate.Kubernetes, error) {
 			return model.Kubernetes{Client: w.reader(c, bundle), Servers: servers}, nil
 		},
-		State: func(context.Context, string, *talos.Bundle) (state *statefile.State, err error) {
+		State: func(context.Context, string, *secretbundle.Bundle) (state *statefile.State, err error) {
 			w.mu.Lock()
 			defer w.mu.Unlock()
 			data, err := json.Marshal(w.stateOf(c.Name)) // The plan changes its copy.
@@ -57,7 +58,7 @@ func (w *World) planAccess(c *cluster) *plan.Look {
 }
 
 // reader is the client of a command that only reads. Any effect of it breaks a rule.
-func (w *World) reader(c *cluster, bundle *talos.Bundle) model.Client {
+func (w *World) reader(c *cluster, bundle *secretbundle.Bundle) model.Client {
 	return model.Client{Cluster: c.Cluster, Bundle: bundle, Accepted: func(call model.Call, effect func()) {
 		w.monitor.violate(ruleReadOnly, "a command that only reads changed %s/%s: %s %s", c.Name, call.Machine.Name, call.Method, call.Note)
 		effect()

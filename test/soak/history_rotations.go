@@ -7,7 +7,7 @@ import (
 
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/support/fleettest"
 )
 
@@ -15,19 +15,19 @@ const kindRotation = string(schema.OperationCARotation)
 
 // nextBundle is one step in the sequence of a cluster's secrets bundles.
 type nextBundle struct {
-	talos.Rotation
-	bundle    *talos.Bundle
+	secretbundle.Rotation
+	bundle    *secretbundle.Bundle
 	encrypted string
 }
 
 // newRotations prepares the rotation of each CA in turn.
-func newRotations(key fleettest.Key, bundle *talos.Bundle, order ...talos.Authority) (steps []nextBundle) {
+func newRotations(key fleettest.Key, bundle *secretbundle.Bundle, order ...secretbundle.Authority) (steps []nextBundle) {
 	for _, authority := range order {
 		next, err := bundle.GenerateNext(authority, epoch)
 		if err != nil {
 			panic(err)
 		}
-		rotation := talos.Rotation{Authority: authority, From: bundle.CAs()[authority.Key()], To: next.CAs()[authority.Key()]}
+		rotation := secretbundle.Rotation{Authority: authority, From: bundle.CAs()[authority.Key()], To: next.CAs()[authority.Key()]}
 		steps, bundle = append(steps, nextBundle{rotation, next, key.EncryptBundle(next)}), next
 	}
 	return steps
@@ -54,12 +54,12 @@ func (r rotations) write(files map[string]string, dir string) {
 	}
 }
 
-func rotationBody(cluster string, r talos.Rotation) string {
+func rotationBody(cluster string, r secretbundle.Rotation) string {
 	return fmt.Sprintf("  kind: ca-rotation\n  caRotation:\n    authority: %s\n    from: %q\n    to: %q\n    confirm: %s\n", r.Authority, r.From, r.To, cluster)
 }
 
 // signRotation commits the next bundle together with its operation.
-func (r *run) signRotation(c *wantedCluster, first talos.Authority) string {
+func (r *run) signRotation(c *wantedCluster, first secretbundle.Authority) string {
 	if c.rotations.steps == nil {
 		c.rotations.steps = c.c.keys.rotations[first]
 	}
@@ -76,7 +76,7 @@ func (r *run) rotate() bool {
 	if c.rotations.steps != nil && c.rotations.finished == len(c.rotations.steps) {
 		return false
 	}
-	r.signRotation(c, talos.Authority(r.oneOf("first", string(talos.AuthorityTalos), string(talos.AuthorityKubernetes))))
+	r.signRotation(c, secretbundle.Authority(r.oneOf("first", string(secretbundle.AuthorityTalos), string(secretbundle.AuthorityKubernetes))))
 	r.w.befell("rotation signed")
 	return true
 }

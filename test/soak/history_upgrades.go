@@ -12,7 +12,7 @@ import (
 
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -117,7 +117,7 @@ func (r *run) seeToBootEntries(c *wantedCluster, state *statefile.State) {
 
 // behind returns a message if a machine runs an older version than Git declares.
 func (c *wantedCluster) behind(m *model.Machine) string {
-	kubelet := talos.ReleaseOf(m.Active.Images.Kubelet)
+	kubelet := imagename.ReleaseOf(m.Active.Images.Kubelet)
 	if want := c.declared(); semver.Compare(m.Version, want.talos) < 0 || semver.Compare(kubelet, want.kubernetes) < 0 {
 		return fmt.Sprintf("%s runs Talos %s and kubelet %s", m.Name, m.Version, kubelet)
 	}

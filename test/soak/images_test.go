@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -17,7 +17,7 @@ func images(etcd, coreDNS string) string {
 	return fmt.Sprintf("cluster: {etcd: {image: 'example.com/etcd:%s'}, coreDNS: {image: 'example.com/coredns:%s'}}", etcd, coreDNS)
 }
 
-func etcdImageOf(m *model.Machine) string { return talos.TagOf(m.Active.Images.Etcd) }
+func etcdImageOf(m *model.Machine) string { return imagename.TagOf(m.Active.Images.Etcd) }
 
 func TestImages_FollowPatches(t *testing.T) {
 	t.Parallel()

@@ -11,7 +11,8 @@ import (
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
+	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -35,7 +36,7 @@ func TestFailure_SurvivesACARotation(t *testing.T) {
 				}
 				s.await("the boot", func(*statefile.State) bool { return s.machine("w-1").Active.Has(model.FlagStopsKubelet) })
 				s.sleep(3 * time.Minute)
-				s.signRotation(s.cluster, talos.AuthorityTalos)
+				s.signRotation(s.cluster, secretbundle.AuthorityTalos)
 				s.sleep(40 * time.Minute)
 				require.NotContains(s.t, s.having(model.FlagStopsKubelet), "w-2")
 				require.Equal(s.t, reboots == "manual", s.machine("w-1").Active.Has(model.FlagStopsKubelet))
@@ -162,7 +163,7 @@ func TestUpgrade_ContinuesBesideAWorkerThatDiedInItsDrain(t *testing.T) {
 		s.die("w-1")
 		s.bump("v1.13.6", "v1.36.3")
 		s.await("the API server", func(*statefile.State) bool {
-			return talos.ReleaseOf(s.machine("cp-1").Active.Images.APIServer) == "v1.36.3"
+			return imagename.ReleaseOf(s.machine("cp-1").Active.Images.APIServer) == "v1.36.3"
 		})
 	})
 }
@@ -181,7 +182,7 @@ func TestCanary_NothingIsStagedWithoutRoom(t *testing.T) {
 func TestRotation_SignedAgainDuringARollout(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 2, func(s *scenario) {
-		op := s.stopAt(s.signRotation(s.cluster, talos.AuthorityKubernetes), statefile.RotationAccept, "w-2")
+		op := s.stopAt(s.signRotation(s.cluster, secretbundle.AuthorityKubernetes), statefile.RotationAccept, "w-2")
 		s.powerOn("w-2")
 		release := s.holdDrain("w-1")
 		s.commit(fileWith("good"))

@@ -12,7 +12,7 @@ import (
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/support/fleettest"
 	"ichor.maesh.dev/validate"
 )
@@ -32,7 +32,7 @@ type Keys struct {
 
 // ClusterKeys are the secrets of one cluster.
 type ClusterKeys struct {
-	Bundle *talos.Bundle
+	Bundle *secretbundle.Bundle
 	ID     string
 	Sealer *statefile.Sealer
 	// Owner is whose its snapshots are.
@@ -40,7 +40,7 @@ type ClusterKeys struct {
 	// Sealed is the text of its secrets.age.
 	Sealed string
 	// rotations are two sequences of bundles that follow Bundle, by the CA that is rotated first.
-	rotations map[talos.Authority][]nextBundle
+	rotations map[secretbundle.Authority][]nextBundle
 }
 
 // clusterNames are the clusters that a history may have.
@@ -76,11 +76,11 @@ func allowing(signers ...ssh.Signer) (*operation.AllowedSigners, error) {
 	return operation.ParseAllowedSigners("allowed_signers", []byte(text))
 }
 
-func newClusterKeys(key fleettest.Key, bundle *talos.Bundle) *ClusterKeys {
+func newClusterKeys(key fleettest.Key, bundle *secretbundle.Bundle) *ClusterKeys {
 	return &ClusterKeys{Bundle: bundle, ID: fleettest.ID(bundle), Sealer: fleettest.Sealer(bundle), Owner: fleettest.Owner(bundle), Sealed: key.EncryptBundle(bundle),
-		rotations: map[talos.Authority][]nextBundle{
-			talos.AuthorityTalos:      newRotations(key, bundle, talos.AuthorityTalos, talos.AuthorityKubernetes),
-			talos.AuthorityKubernetes: newRotations(key, bundle, talos.AuthorityKubernetes, talos.AuthorityTalos),
+		rotations: map[secretbundle.Authority][]nextBundle{
+			secretbundle.AuthorityTalos:      newRotations(key, bundle, secretbundle.AuthorityTalos, secretbundle.AuthorityKubernetes),
+			secretbundle.AuthorityKubernetes: newRotations(key, bundle, secretbundle.AuthorityKubernetes, secretbundle.AuthorityTalos),
 		}}
 }
 

@@ -13,6 +13,8 @@ import (
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
+	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/validate"
 )
@@ -49,7 +51,7 @@ func TestLivePlan_LeavesTheTimerOfATry(t *testing.T) {
 			s.fleet.bad = map[string]string{"clusters/prod/all.yaml": patch}
 			fleet, _ := schema.Load(s.fleet.tree(), []string{"."})
 			report, err := plan.Of(s.t.Context(), plan.Change{Proposed: fleet}, plan.Options{Now: time.Now(), Identities: s.keys.Identities,
-				Look: &plan.Look{Nodes: func(*talos.Bundle) plan.Nodes { return nodes }}})
+				Look: &plan.Look{Nodes: func(*secretbundle.Bundle) plan.Nodes { return nodes }}})
 			require.NoError(s.t, err)
 			require.Equal(s.t, outcome, report.Clusters[0].Machines[0].Outcome)
 			return report.Clusters[0].Machines[0].Live.DryRun
@@ -80,7 +82,9 @@ func TestLivePlan_NamesAFailingMachine(t *testing.T) {
 		s.sleep(3 * time.Minute)
 		fleet, _ := schema.Load(s.fleet.tree(), []string{"."})
 		report, err := plan.Of(s.t.Context(), plan.Change{Proposed: fleet}, plan.Options{Now: time.Now(), Identities: s.keys.Identities,
-			Look: &plan.Look{Nodes: func(*talos.Bundle) plan.Nodes { return unguardedNodes{model.Client{Cluster: s.cluster.c.Cluster}} }}})
+			Look: &plan.Look{Nodes: func(*secretbundle.Bundle) plan.Nodes {
+				return unguardedNodes{model.Client{Cluster: s.cluster.c.Cluster}}
+			}}})
 		require.NoError(s.t, err)
 		require.Contains(s.t, strings.Join(report.Clusters[0].Notes, "\n"), "w-1 is not healthy")
 	})
@@ -94,8 +98,8 @@ func (s *scenario) livePlan(base *schema.Fleet) *plan.Report {
 	require.NoError(s.t, err)
 	client := model.Client{Cluster: s.cluster.c.Cluster}
 	look := &plan.Look{
-		Nodes: func(*talos.Bundle) plan.Nodes { return unguardedNodes{client} },
-		Kubernetes: func(*talos.Bundle, []string) (gate.Kubernetes, error) {
+		Nodes: func(*secretbundle.Bundle) plan.Nodes { return unguardedNodes{client} },
+		Kubernetes: func(*secretbundle.Bundle, []string) (gate.Kubernetes, error) {
 			return model.Kubernetes{Client: client}, nil
 		},
 	}
@@ -144,7 +148,7 @@ func TestLivePlan_DoesNotCallAStartingMachineFailed(t *testing.T) {
 			m.Misread = func(o *talos.Observation) {
 				if o.TalosVersion == "v1.13.7" {
 					o.Stage = "running"
-					o.StaticPods = []talos.StaticPod{{Name: string(talos.APIServer)}}
+					o.StaticPods = []talos.StaticPod{{Name: string(render.APIServer)}}
 				}
 			}
 		})
@@ -185,7 +189,7 @@ func TestLivePlan_DoesNotCallAStartingConfigFailed(t *testing.T) {
 					m.Misread = func(o *talos.Observation) {
 						if m.Active != nil && m.Active.Digest != before {
 							o.Stage = "running"
-							o.StaticPods = []talos.StaticPod{{Name: string(talos.APIServer)}}
+							o.StaticPods = []talos.StaticPod{{Name: string(render.APIServer)}}
 						}
 					}
 				})

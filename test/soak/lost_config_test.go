@@ -11,7 +11,7 @@ import (
 	"ichor.maesh.dev/reconcile/forecast"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -183,7 +183,7 @@ func TestLostConfig_LostStateWithoutABackup(t *testing.T) {
 
 func TestLostConfig_DuringARotation(t *testing.T) {
 	t.Parallel()
-	for _, authority := range []talos.Authority{talos.AuthorityTalos, talos.AuthorityKubernetes} {
+	for _, authority := range []secretbundle.Authority{secretbundle.AuthorityTalos, secretbundle.AuthorityKubernetes} {
 		for _, phase := range []statefile.RotationPhase{statefile.RotationAccept, statefile.RotationIssue, statefile.RotationDrop} {
 			t.Run(string(authority)+"/"+string(phase), func(t *testing.T) {
 				t.Parallel()
@@ -261,7 +261,7 @@ func TestLostConfig_FallsBackToTheLastSuccess(t *testing.T) {
 			s.loseConfig("cp-1")
 		},
 		"a rotation": func(s *scenario) {
-			s.signRotation(s.cluster, talos.AuthorityKubernetes)
+			s.signRotation(s.cluster, secretbundle.AuthorityKubernetes)
 			s.awaitTurn(statefile.RotationIssue, "cp-1")
 			s.loseConfig("cp-1")
 			s.commit(refused)

@@ -11,7 +11,7 @@ import (
 
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -98,7 +98,7 @@ func hasLine(m *model.Machine, line string) bool {
 
 // checkInstall is checkConfigCanary for a Talos version.
 func (v *clusterReports) checkInstall(m *model.Machine, image string, signed bool) {
-	version, t := talos.ReleaseOf(image), v.track(m)
+	version, t := imagename.ReleaseOf(image), v.track(m)
 	t.installsSchematic = hasNewSchematic(m, image)
 	if !signed {
 		v.checkPausedFailures(m, version)
@@ -178,7 +178,7 @@ func (v *clusterReports) countSoak() {
 		var running []string
 		for _, m := range v.applied.machines {
 			if m.Active != nil && !v.retired(m) {
-				running = append(running, []string{m.Version, talos.ReleaseOf(m.Active.Images.Kubelet)}[n])
+				running = append(running, []string{m.Version, imagename.ReleaseOf(m.Active.Images.Kubelet)}[n])
 			}
 		}
 		if running = slices.Compact(running); len(running) == 1 && semver.Compare(running[0], declared) <= 0 {
@@ -194,10 +194,10 @@ func (v *clusterReports) checkPromotion(call taken) {
 	if !v.applied.follows || !m.ControlPlane() || m.Active == nil {
 		return
 	}
-	version, runs := talos.ReleaseOf(call.Note), func(m *model.Machine) string { return m.Version }
+	version, runs := imagename.ReleaseOf(call.Note), func(m *model.Machine) string { return m.Version }
 	switch {
 	case call.Action == "config-confirm" && call.Config != nil:
-		version, runs = talos.ReleaseOf(call.Config.Images.APIServer), func(m *model.Machine) string { return talos.ReleaseOf(m.Active.Images.APIServer) }
+		version, runs = imagename.ReleaseOf(call.Config.Images.APIServer), func(m *model.Machine) string { return imagename.ReleaseOf(m.Active.Images.APIServer) }
 	case call.Action != "install":
 		return
 	}

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -57,7 +57,7 @@ func (v *clusterReports) checkRepair(m *model.Machine, able bool) {
 // reverted reports whether Git no longer has a harm.
 func (v *clusterReports) reverted(harm string) bool {
 	if strings.Contains(harm, "/") { // An image stays wanted with any version that is not lower.
-		return lower(v.applied.versions.kubernetes, talos.ReleaseOf(harm))
+		return lower(v.applied.versions.kubernetes, imagename.ReleaseOf(harm))
 	}
 	return !strings.Contains(v.applied.text, harm)
 }

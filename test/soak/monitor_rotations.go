@@ -5,11 +5,11 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/model"
 )
 
-var authorities = []talos.Authority{talos.AuthorityTalos, talos.AuthorityKubernetes}
+var authorities = []secretbundle.Authority{secretbundle.AuthorityTalos, secretbundle.AuthorityKubernetes}
 
 // managed returns the machines that the state manages and that still have a config.
 func managed(c *model.Cluster, state *statefile.State) []*model.Machine {
@@ -43,7 +43,7 @@ func (o *monitor) unrotated(cluster string, state *statefile.State) string {
 	for _, m := range managed(o.w.cluster(cluster).Cluster, state) {
 		for _, a := range authorities {
 			shown := [][]string{m.Active.CAs(a), m.Persistent.CAs(a)}
-			if a == talos.AuthorityTalos {
+			if a == secretbundle.AuthorityTalos {
 				shown = append(shown, m.TalosCAs())
 			} else if m.Serves() {
 				shown = append(shown, m.API.CAs)

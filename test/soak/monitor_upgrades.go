@@ -8,7 +8,8 @@ import (
 
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
+	"ichor.maesh.dev/talos/render"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -23,15 +24,15 @@ func (o *monitor) upgrades(t taken, i *meant, state *statefile.State, what strin
 		if needed := model.SettingFor(t.Note); needed != "" && !m.Persistent.Has(needed) {
 			o.violate(ruleInstall, "%s would boot an image without the config that it needs", what)
 		}
-		if i.Operation == "" && semver.Compare(talos.ReleaseOf(t.Note), m.Version) < 0 {
+		if i.Operation == "" && semver.Compare(imagename.ReleaseOf(t.Note), m.Version) < 0 {
 			o.violate(ruleSignature, "%s is an unsigned downgrade", what)
 		}
 	}
 	if t.Config == nil {
 		return
 	}
-	for _, c := range []talos.Component{talos.ControllerManager, talos.Kubelet} {
-		if client, server := talos.ReleaseOf(t.Config.Images.Of(c)), m.ServingRelease(); server != "" && semver.Compare(semver.MajorMinor(client), server) > 0 {
+	for _, c := range []render.Component{render.ControllerManager, render.Kubelet} {
+		if client, server := imagename.ReleaseOf(t.Config.Images.Of(c)), m.ServingRelease(); server != "" && semver.Compare(semver.MajorMinor(client), server) > 0 {
 			o.violate(ruleVersionSkew, "%s sets %s %s while its own API server serves as %s", what, c, client, server)
 		}
 	}
@@ -39,31 +40,31 @@ func (o *monitor) upgrades(t taken, i *meant, state *statefile.State, what strin
 		if other.Active == nil || other.Etcd == nil || !other.Etcd.Has(other.Member) {
 			continue
 		}
-		server := talos.ReleaseOf(other.Active.Images.APIServer)
+		server := imagename.ReleaseOf(other.Active.Images.APIServer)
 		if other == m {
-			server = talos.ReleaseOf(t.Config.Images.APIServer)
+			server = imagename.ReleaseOf(t.Config.Images.APIServer)
 		}
 		if other != m && m.Cluster.NeverServed(server) {
 			continue
 		}
 		// Through KubePrism, each of these may reach any API server.
-		for _, c := range []talos.Component{talos.ControllerManager, talos.Scheduler, talos.Kubelet} {
+		for _, c := range []render.Component{render.ControllerManager, render.Scheduler, render.Kubelet} {
 			if other != m && !m.ControlPlane() && m.Active != nil && t.Config.Images.Of(c) == m.Active.Images.Of(c) {
 				continue // A worker that has missed a restore's downgrade keeps its kubelet in other changes.
 			}
-			if client := talos.ReleaseOf(t.Config.Images.Of(c)); semver.Compare(semver.MajorMinor(client), server) > 0 {
+			if client := imagename.ReleaseOf(t.Config.Images.Of(c)); semver.Compare(semver.MajorMinor(client), server) > 0 {
 				o.violate(ruleVersionSkew, "%s sets %s %s, and the API server on %s is at %s", what, c, client, other.Name, server)
 			}
 		}
 	}
-	if m.Active != nil && m.Cluster.NeverServed(talos.ReleaseOf(m.Active.Images.Kubelet)) {
+	if m.Active != nil && m.Cluster.NeverServed(imagename.ReleaseOf(m.Active.Images.Kubelet)) {
 		return
 	}
-	for _, c := range []talos.Component{talos.APIServer, talos.ControllerManager, talos.Scheduler, talos.Kubelet} {
+	for _, c := range []render.Component{render.APIServer, render.ControllerManager, render.Scheduler, render.Kubelet} {
 		u := state.Upgrade
 		unfinished := u != nil && u.Component != nil && u.Component.Machine == m.Name ||
 			slices.ContainsFunc(state.Flights, func(f statefile.Flight) bool { return f.Component != nil && f.Component.Machine == m.Name })
-		if m.Active != nil && !unfinished && semver.Compare(talos.ReleaseOf(t.Config.Images.Of(c)), talos.ReleaseOf(m.Active.Images.Of(c))) < 0 {
+		if m.Active != nil && !unfinished && semver.Compare(imagename.ReleaseOf(t.Config.Images.Of(c)), imagename.ReleaseOf(m.Active.Images.Of(c))) < 0 {
 			o.violate(ruleVersionSkew, "%s downgrades %s", what, c)
 		}
 	}
@@ -81,7 +82,7 @@ func (o *monitor) downgrades(m *recovery.Marker, t taken, what string) {
 	}
 	for _, restored := range m.Machines {
 		stored := c.Machine(restored.Name).Persistent
-		if stored != nil && semver.Compare(semver.MajorMinor(talos.ReleaseOf(stored.Images.APIServer)), m.Downgrade) > 0 {
+		if stored != nil && semver.Compare(semver.MajorMinor(imagename.ReleaseOf(stored.Images.APIServer)), m.Downgrade) > 0 {
 			o.violate(ruleVersionSkew, "%s recovers while %s has the API server %s", what, restored.Name, stored.Images.APIServer)
 		}
 	}

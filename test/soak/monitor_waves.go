@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -52,7 +52,7 @@ func (o *monitor) workers(t taken, i *meant, what string) {
 			if together = append(together, other.Name); c.zoneOf(other.Name) != c.zoneOf(m.Name) {
 				o.violate(ruleWaves, "%s was accepted while %s was interrupted in another zone", what, other.Name)
 			}
-		case other.Version == talos.ReleaseOf(t.Note):
+		case other.Version == imagename.ReleaseOf(t.Note):
 			finished++
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -22,7 +23,7 @@ type route struct {
 	// restore marks the calls of a restore, whose intents are in the marker.
 	restore bool
 	// bundle has the CAs that the process trusts.
-	bundle *talos.Bundle
+	bundle *secretbundle.Bundle
 }
 
 // session is a connection as a sabotage sees it.

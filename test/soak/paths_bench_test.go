@@ -13,7 +13,7 @@ import (
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/gate"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -32,8 +32,8 @@ func skipKubeletPath(s *scenario) {
 		open := c.OpenKubernetes
 		c.Timing = core.DefaultTiming()
 		nodes := c.OpenNodes
-		c.OpenNodes = func(bundle *talos.Bundle) gate.Nodes { return withoutProbes{nodes(bundle)} }
-		c.OpenKubernetes = func(bundle *talos.Bundle, servers []string) (gate.Kubernetes, error) {
+		c.OpenNodes = func(bundle *secretbundle.Bundle) gate.Nodes { return withoutProbes{nodes(bundle)} }
+		c.OpenKubernetes = func(bundle *secretbundle.Bundle, servers []string) (gate.Kubernetes, error) {
 			api, err := open(bundle, servers)
 			return withoutKubeletPath{api.(model.Kubernetes)}, err
 		}

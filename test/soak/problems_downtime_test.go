@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -194,7 +194,7 @@ func TestProblems_WaitingChangeDoesNotProlongAFirstStart(t *testing.T) {
 func TestProblems_RotationExcusesNoReboot(t *testing.T) {
 	t.Parallel()
 	play(t, 3, 0, func(s *scenario) {
-		s.signRotation(s.cluster, talos.AuthorityKubernetes)
+		s.signRotation(s.cluster, secretbundle.AuthorityKubernetes)
 		s.awaitStatus("cp-1", "is accepting the new Kubernetes CA")
 		s.sleep(5 * time.Second)
 		agent := s.hosts[0].process
@@ -230,7 +230,7 @@ func TestProblems_RestartOfComponentsHidesNoHungEtcd(t *testing.T) {
 	t.Parallel()
 	for name, restart := range map[string]func(*scenario){
 		"CA rotation": func(s *scenario) {
-			s.signRotation(s.cluster, talos.AuthorityKubernetes)
+			s.signRotation(s.cluster, secretbundle.AuthorityKubernetes)
 			s.awaitTurn(statefile.RotationIssue, "cp-1")
 		},
 		"Kubernetes upgrade": func(s *scenario) {

@@ -24,7 +24,7 @@ import (
 	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/fleettest"
 	"ichor.maesh.dev/test/support/storetest"
@@ -348,13 +348,13 @@ func (p *process) config() reconcile.Config {
 		TrustedNetworks: []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")}, Scrubber: scrubber, Log: slog.New(scrubber.Handler(slog.NewTextHandler(p.log, nil))),
 		Identities: func() (*sealed.Identities, error) { return w.keys.Identities, nil },
 		Signers:    func() (*operation.AllowedSigners, error) { return w.keys.Signers, nil },
-		OpenState: func(name string, bundle *talos.Bundle) (gate.StateStore, error) {
+		OpenState: func(name string, bundle *secretbundle.Bundle) (gate.StateStore, error) {
 			return statefile.OpenCluster(store, statefile.Options{Name: name, Sealer: fleettest.Sealer(bundle), WriterID: p.id, Clock: wall})
 		},
-		OpenNodes: func(bundle *talos.Bundle) gate.Nodes {
+		OpenNodes: func(bundle *secretbundle.Bundle) gate.Nodes {
 			return nodesOf[gate.Session](route{p: p, c: w.clusterOf(bundle), bundle: bundle})
 		},
-		OpenKubernetes: func(bundle *talos.Bundle, servers []string) (gate.Kubernetes, error) {
+		OpenKubernetes: func(bundle *secretbundle.Bundle, servers []string) (gate.Kubernetes, error) {
 			return model.Kubernetes{Client: route{p: p, c: w.clusterOf(bundle), bundle: bundle}.client(), Servers: servers}, nil
 		},
 		Backups: p.backups(), NodeName: h.nodeName(),
@@ -382,7 +382,7 @@ func (p *process) backups() *reconcile.Backups {
 	return &reconcile.Backups{Opener: p, Spool: spool, Limits: keeper.NewLimits(1)}
 }
 
-func (w *World) clusterOf(bundle *talos.Bundle) *cluster {
+func (w *World) clusterOf(bundle *secretbundle.Bundle) *cluster {
 	for _, c := range w.clusters {
 		if c.keys.ID == schema.ClusterID(bundle.ClusterID()) {
 			return c

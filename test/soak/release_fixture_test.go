@@ -11,6 +11,7 @@ import (
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -120,7 +121,7 @@ func startFixtureRun(t *testing.T, r *run) (stop func()) {
 // describeCall names a call and its machine, and the components whose image it changes.
 func describeCall(m *model.Machine, call taken) string {
 	text := call.Action + " " + m.Name
-	for _, c := range []talos.Component{talos.APIServer, talos.ControllerManager, talos.Scheduler, talos.Kubelet} {
+	for _, c := range []render.Component{render.APIServer, render.ControllerManager, render.Scheduler, render.Kubelet} {
 		if call.Config != nil && m.Active != nil && call.Config.Images.Of(c) != m.Active.Images.Of(c) {
 			text += " " + string(c)
 		}

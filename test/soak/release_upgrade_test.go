@@ -21,7 +21,8 @@ import (
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
+	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/fleettest"
 )
@@ -71,7 +72,7 @@ func testUpgrade(t *testing.T, keys *Keys, p *checkpoint) {
 		for _, m := range c.Machines {
 			require.Empty(t, m.NotReady(), m.Name)
 			if m.ControlPlane() {
-				require.Equal(t, talos.ReleaseOf(m.Active.Images.APIServer), talos.ReleaseOf(m.Active.Images.Proxy), m.Name)
+				require.Equal(t, imagename.ReleaseOf(m.Active.Images.APIServer), imagename.ReleaseOf(m.Active.Images.Proxy), m.Name)
 			}
 			require.False(t, m.Node.Unschedulable, "%s is still cordoned", m.Name)
 		}
@@ -158,7 +159,7 @@ func readReleaseFixture(t *testing.T, path string) (*releaseFixture, *Keys) {
 	var f releaseFixture
 	require.NoError(t, json.NewDecoder(decoder).Decode(&f))
 
-	bundle, err := talos.LoadBundle([]byte(f.Bundle))
+	bundle, err := secretbundle.Load([]byte(f.Bundle))
 	require.NoError(t, err)
 	keys := *sharedKeys(t)
 	f.useKeys(t, &keys, newClusterKeys(fleettest.NewKey(), bundle))

@@ -13,7 +13,7 @@ import (
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/fleettest"
 )
@@ -41,7 +41,7 @@ func (c interruptibleStore) Get(ctx context.Context, key, known string) (*statef
 
 func withInterruptibleStore(s *scenario) {
 	s.w.spoil = func(p *process, c *reconcile.Config) {
-		c.OpenState = func(name string, b *talos.Bundle) (gate.StateStore, error) {
+		c.OpenState = func(name string, b *secretbundle.Bundle) (gate.StateStore, error) {
 			return statefile.OpenCluster(interruptibleStore{p.store()}, statefile.Options{Name: name, Sealer: fleettest.Sealer(b), WriterID: p.id, Clock: hostClock{h: p.host}})
 		}
 	}

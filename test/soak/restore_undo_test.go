@@ -10,7 +10,7 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -43,7 +43,7 @@ func (s *scenario) signUndo() {
 // requireUndone requires the old version of every component, the old data, and a cluster at rest.
 func (s *scenario) requireUndone() {
 	s.requireResult(statefile.ResultSuccess)
-	all := releasesOf(talos.APIServer, talos.ControllerManager, talos.Scheduler, talos.Proxy, talos.Kubelet)
+	all := releasesOf(render.APIServer, render.ControllerManager, render.Scheduler, render.Proxy, render.Kubelet)
 	require.NotContains(s.t, s.each(all), "v1.36")
 	for _, version := range strings.Fields(s.each((*model.Machine).ServingRelease)) {
 		require.Equal(s.t, undoFrom, version)
@@ -76,7 +76,7 @@ func TestRestore_OfNewerDataDowngradesNothing(t *testing.T) {
 		s.awaitOperation("op-1", statefile.OperationCompleted)
 		require.True(s.t, s.restore(s.cluster, 0, ""))
 		s.awaitOperation("op-2", statefile.OperationCompleted)
-		require.Equal(s.t, undoTo+" "+undoTo, s.each(releasesOf(talos.Kubelet)))
+		require.Equal(s.t, undoTo+" "+undoTo, s.each(releasesOf(render.Kubelet)))
 		require.Equal(s.t, undoTo, s.each((*model.Machine).ServingRelease))
 	}, withBackups, startingAt(undoTalos, undoFrom))
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 func TestLivePlan_SignedRotationRuns(t *testing.T) {
@@ -31,7 +31,7 @@ func TestLivePlan_SignedRotationRuns(t *testing.T) {
 func TestLivePlan_RotationWithoutAState(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 1, func(s *scenario) {
-		s.signRotation(s.cluster, talos.AuthorityKubernetes)
+		s.signRotation(s.cluster, secretbundle.AuthorityKubernetes)
 		s.awaitTurn(statefile.RotationDrop, "w-1")
 		s.hosts[0].process.kill("with its state")
 		require.NoError(s.t, s.w.store.Delete(s.t.Context(), "prod/state.json"))
@@ -54,7 +54,7 @@ func TestLivePlan_CancelledRotationIsUndoneInOneRun(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
 		s.apply(nil)
-		name := s.signRotation(s.cluster, talos.AuthorityKubernetes)
+		name := s.signRotation(s.cluster, secretbundle.AuthorityKubernetes)
 		s.interruptAccept()
 		s.signPause(name)
 		s.apply(nil)
@@ -73,7 +73,7 @@ func TestLivePlan_RefusesToRemoveTheBundleOfARotation(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
 		s.apply(nil)
-		s.signRotation(s.cluster, talos.AuthorityKubernetes)
+		s.signRotation(s.cluster, secretbundle.AuthorityKubernetes)
 		s.interruptAccept()
 		s.cluster.rotations.pending = false
 		s.push("revert the next bundle")

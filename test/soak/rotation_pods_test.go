@@ -12,7 +12,7 @@ import (
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -58,7 +58,7 @@ func TestRotation_SignedKubeletCertificates(t *testing.T) {
 	t.Parallel()
 	for _, controlPlanes := range []int{1, 3} {
 		play(t, controlPlanes, 1, func(s *scenario) {
-			s.awaitRotated(s.signRotation(s.cluster, talos.AuthorityKubernetes))
+			s.awaitRotated(s.signRotation(s.cluster, secretbundle.AuthorityKubernetes))
 			s.requireOnlyNewCA()
 			require.Equal(s.t, controlPlanes-1, s.fewestServing)
 		}, withSignedKubelets)
@@ -69,7 +69,7 @@ func TestRotation_UnapprovedCertificateStopsAtFirstMachine(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 2, func(s *scenario) {
 		s.locked(func() { s.cluster.c.ApproverDown = true })
-		name := s.signRotation(s.cluster, talos.AuthorityKubernetes)
+		name := s.signRotation(s.cluster, secretbundle.AuthorityKubernetes)
 		op := s.awaitOperation(name, statefile.OperationPaused)
 		require.Contains(s.t, op.FailureReason, "the kubelet on w-1 has no serving certificate")
 		require.False(s.t, s.podsCutOff())
@@ -86,7 +86,7 @@ func TestRotation_UnapprovedCertificateStopsAtFirstMachine(t *testing.T) {
 func TestRotation_SignedPauseWaitsForPods(t *testing.T) {
 	t.Parallel()
 	play(t, 3, 1, func(s *scenario) {
-		name := s.signRotation(s.cluster, talos.AuthorityKubernetes)
+		name := s.signRotation(s.cluster, secretbundle.AuthorityKubernetes)
 		s.awaitTurn(statefile.RotationIssue, "cp-1")
 		s.sleep(10 * time.Second)
 		s.signPause(name)
@@ -103,7 +103,7 @@ func TestRotation_FailedMachineDoesNotCutOffPods(t *testing.T) {
 	for _, victim := range []string{"cp-1", "cp-2", "cp-3", "w-1"} {
 		t.Run(victim, func(t *testing.T) {
 			play(t, 3, 1, func(s *scenario) {
-				name := s.signRotation(s.cluster, talos.AuthorityKubernetes)
+				name := s.signRotation(s.cluster, secretbundle.AuthorityKubernetes)
 				s.awaitTurn(statefile.RotationIssue, "cp-2")
 				s.locked(func() { m := s.machine(victim); m.PowerOff(); m.TouchedAt = time.Now() })
 				s.sleep(40 * time.Minute)
@@ -124,7 +124,7 @@ func TestRotation_FailedMachineDoesNotCutOffPods(t *testing.T) {
 func TestRotation_RemovalWhileSwitching(t *testing.T) {
 	t.Parallel()
 	play(t, 3, 1, func(s *scenario) {
-		name := s.signRotation(s.cluster, talos.AuthorityKubernetes)
+		name := s.signRotation(s.cluster, secretbundle.AuthorityKubernetes)
 		s.awaitTurn(statefile.RotationIssue, "cp-2")
 		s.locked(func() { m := s.machine("cp-3"); m.PowerOff(); m.Persistent, m.TouchedAt = nil, time.Now() })
 		s.awaitCluster("cp-3 has not finished switching .* the system pods were restarted.* continues by itself")
@@ -139,7 +139,7 @@ func TestRotation_RemovalWhileSwitching(t *testing.T) {
 func TestRotation_RefusedSwitchIsRetried(t *testing.T) {
 	t.Parallel()
 	play(t, 3, 0, func(s *scenario) {
-		name := s.signRotation(s.cluster, talos.AuthorityKubernetes)
+		name := s.signRotation(s.cluster, secretbundle.AuthorityKubernetes)
 		s.awaitTurn(statefile.RotationIssue, "cp-1")
 		s.locked(func() {
 			s.machine("cp-2").Inject(model.Fault{Method: "ApplyConfiguration", Kind: model.Fail, Code: codes.InvalidArgument, Text: "disk full", Times: 3})
@@ -154,7 +154,7 @@ func TestRotation_StuckRestartIsRetried(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
 		s.locked(func() { s.cluster.c.RolloutStuck = "kube-proxy" })
-		name := s.signRotation(s.cluster, talos.AuthorityKubernetes)
+		name := s.signRotation(s.cluster, secretbundle.AuthorityKubernetes)
 		s.awaitCluster("cut off from the API: kube-proxy has not rolled out")
 		s.sleep(time.Hour)
 		require.Nil(s.t, s.state().Lock, "repairs can run")
@@ -172,7 +172,7 @@ func TestRotation_LongPhaseDoesNotPause(t *testing.T) {
 				m.Delays[model.DelayHeartbeat] = 8 * time.Minute
 			}
 		})
-		name := s.signRotation(s.cluster, talos.AuthorityKubernetes)
+		name := s.signRotation(s.cluster, secretbundle.AuthorityKubernetes)
 		s.awaitTurn(statefile.RotationIssue, "cp-1")
 		s.awaitRotated(name)
 	})
@@ -183,7 +183,7 @@ func TestRotation_PausedInIssueByEarlierRelease(t *testing.T) {
 	t.Parallel()
 	for _, controlPlanes := range []int{1, 3} {
 		play(t, controlPlanes, 1, func(s *scenario) {
-			name := s.signRotation(s.cluster, talos.AuthorityKubernetes)
+			name := s.signRotation(s.cluster, secretbundle.AuthorityKubernetes)
 			s.awaitTurn(statefile.RotationIssue, "cp-1")
 			s.sleep(20 * time.Second)
 			s.hosts[0].process.kill("for an upgrade")
@@ -207,7 +207,7 @@ func TestRotation_PausedInIssueByEarlierRelease(t *testing.T) {
 func TestRotation_LostStateInLastTurn(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
-		s.signRotation(s.cluster, talos.AuthorityKubernetes)
+		s.signRotation(s.cluster, secretbundle.AuthorityKubernetes)
 		s.awaitTurn(statefile.RotationDrop, "cp-1")
 		s.sleep(10 * time.Second)
 		s.loseState()
@@ -220,7 +220,7 @@ func TestRotation_LostStateInLastTurn(t *testing.T) {
 func TestRotation_RestoreBringsBackNoOldCA(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
-		s.awaitRotated(s.signRotation(s.cluster, talos.AuthorityKubernetes))
+		s.awaitRotated(s.signRotation(s.cluster, secretbundle.AuthorityKubernetes))
 		_, snapshots := s.listed(s.cluster.c)
 		earlier := slices.IndexFunc(snapshots, func(one backup.Snapshot) bool { return one.CAs.Kubernetes == s.cluster.rotations.steps[0].From })
 		// The newest snapshot stands for one from the middle of the rotation.

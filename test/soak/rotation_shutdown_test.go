@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 func TestRotation_PausedAdmitsShutdown(t *testing.T) {
@@ -35,7 +35,7 @@ func TestRotation_PausedAdmitsShutdown(t *testing.T) {
 					s.powerUpAll()
 					s.awaitOperation(shutdown, statefile.OperationCompleted)
 					s.awaitRotated(name)
-					if authority == talos.AuthorityKubernetes {
+					if authority == secretbundle.AuthorityKubernetes {
 						s.requireOnlyNewCA()
 					}
 				}, withBackups)
@@ -48,7 +48,7 @@ func TestRotation_PausedAdmitsShutdown(t *testing.T) {
 func TestRotation_StalledAdmitsShutdown(t *testing.T) {
 	t.Parallel()
 	play(t, 3, 1, func(s *scenario) {
-		name := s.signRotation(s.cluster, talos.AuthorityKubernetes)
+		name := s.signRotation(s.cluster, secretbundle.AuthorityKubernetes)
 		s.awaitTurn(statefile.RotationIssue, "cp-2")
 		s.locked(func() { m := s.machine("cp-3"); m.PowerOff(); m.TouchedAt = time.Now() })
 		s.awaitCluster("the rotation continues by itself")
@@ -66,7 +66,7 @@ func TestRotation_StalledAdmitsShutdown(t *testing.T) {
 func TestRotation_WithoutOperationAdmitsShutdown(t *testing.T) {
 	t.Parallel()
 	play(t, 3, 1, func(s *scenario) {
-		s.signRotation(s.cluster, talos.AuthorityKubernetes)
+		s.signRotation(s.cluster, secretbundle.AuthorityKubernetes)
 		s.awaitTurn(statefile.RotationIssue, "cp-2")
 		s.loseState()
 		s.awaitCluster("^RotationUnfinished")

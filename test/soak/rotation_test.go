@@ -14,7 +14,7 @@ import (
 	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/crashmatrix"
 )
@@ -96,7 +96,7 @@ func TestRotation_BothCAsInTurn(t *testing.T) {
 	for _, contract := range []string{"v1.13", "v1.14"} {
 		play(t, 3, 2, func(s *scenario) {
 			boots := s.each(bootOf)
-			op := s.awaitRotated(s.signRotation(s.cluster, talos.AuthorityTalos))
+			op := s.awaitRotated(s.signRotation(s.cluster, secretbundle.AuthorityTalos))
 			require.Contains(s.t, op.Message, "rotated the Talos CA on 5 machines")
 			all := []string{"cp-1", "cp-2", "cp-3", "w-1", "w-2"}
 			require.Equal(s.t, slices.Concat(all, all, all), s.calls("try-cas"))
@@ -137,7 +137,7 @@ func TestRotation_NextBundleAloneChangesNothing(t *testing.T) {
 	t.Parallel()
 	for _, broken := range []bool{false, true} {
 		play(t, 1, 1, func(s *scenario) {
-			s.fleet.bad[nextFile] = s.cluster.c.keys.rotations[talos.AuthorityTalos][0].encrypted
+			s.fleet.bad[nextFile] = s.cluster.c.keys.rotations[secretbundle.AuthorityTalos][0].encrypted
 			if broken {
 				s.fleet.bad[nextFile] = s.keys.Clusters[1].Sealed
 			}
@@ -156,10 +156,10 @@ func TestRotation_StopsBeforeAnyChange(t *testing.T) {
 		"w-1 .*every machine must take part": func(s *scenario) { s.locked(s.machine("w-1").PowerOff) },
 		"has a different cluster ID":         func(s *scenario) { s.fleet.bad[nextFile] = s.keys.Clusters[1].Sealed },
 		"changes these CAs: kubernetes, os": func(s *scenario) {
-			s.fleet.bad[nextFile] = s.cluster.c.keys.rotations[talos.AuthorityTalos][1].encrypted
+			s.fleet.bad[nextFile] = s.cluster.c.keys.rotations[secretbundle.AuthorityTalos][1].encrypted
 		},
 		"not what was signed": func(s *scenario) {
-			s.fleet.bad[nextFile] = s.cluster.c.keys.rotations[talos.AuthorityKubernetes][0].encrypted
+			s.fleet.bad[nextFile] = s.cluster.c.keys.rotations[secretbundle.AuthorityKubernetes][0].encrypted
 		},
 		`not in Git \(w-2\)`: func(s *scenario) {
 			s.fleet.bad["clusters/prod/machines/w-2.yaml"] = ""
@@ -174,7 +174,7 @@ func TestRotation_StopsBeforeAnyChange(t *testing.T) {
 		t.Run(want, func(t *testing.T) {
 			play(t, 1, 2, func(s *scenario) {
 				prepare(s)
-				op := s.awaitOperation(s.signRotation(s.cluster, talos.AuthorityTalos), statefile.OperationPaused)
+				op := s.awaitOperation(s.signRotation(s.cluster, secretbundle.AuthorityTalos), statefile.OperationPaused)
 				require.Regexp(s.t, "^nothing was changed: .*"+want, op.FailureReason)
 				require.True(s.t, op.Unchanged)
 				require.Nil(s.t, s.state().Rotation)
@@ -187,7 +187,7 @@ func TestRotation_StopsBeforeAnyChange(t *testing.T) {
 func TestRotation_NeedsOverrideAndName(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
-		next := s.cluster.c.keys.rotations[talos.AuthorityTalos][0]
+		next := s.cluster.c.keys.rotations[secretbundle.AuthorityTalos][0]
 		s.fleet.bad[nextFile] = next.encrypted
 		ordinary := s.sign(s.cluster.c, rotationBody("prod", next.Rotation), false, time.Hour)
 		mistyped := s.sign(s.cluster.c, rotationBody("prd", next.Rotation), true, time.Hour)
@@ -201,7 +201,7 @@ func TestRotation_NeedsOverrideAndName(t *testing.T) {
 func TestRotation_PausedHoldsChangesAndAllowsRepairs(t *testing.T) {
 	t.Parallel()
 	play(t, 3, 2, func(s *scenario) {
-		name := s.signRotation(s.cluster, talos.AuthorityTalos)
+		name := s.signRotation(s.cluster, secretbundle.AuthorityTalos)
 		op := s.stopAt(name, statefile.RotationIssue, "w-2")
 		s.want(s.cluster, "w-3", schema.RoleWorker, true)
 		s.commit("machine: {sysctls: {vm.swappiness: \"10\"}}")
@@ -247,13 +247,13 @@ func TestRotation_CancelDuringAccept(t *testing.T) {
 func TestRotation_RefusesCommitsThatLoseACA(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 1, func(s *scenario) {
-		next := s.cluster.c.keys.rotations[talos.AuthorityTalos][0]
+		next := s.cluster.c.keys.rotations[secretbundle.AuthorityTalos][0]
 		s.fleet.bad["clusters/prod/secrets.age"] = next.encrypted
 		s.push("finished before it began")
 		s.awaitRefusal("different CAs than the machines")
 		clear(s.fleet.bad)
 
-		name := s.signRotation(s.cluster, talos.AuthorityTalos)
+		name := s.signRotation(s.cluster, secretbundle.AuthorityTalos)
 		op := s.stopAt(name, statefile.RotationIssue, "w-1")
 		s.powerOn("w-1")
 		for _, finished := range []int{0, 1} {
@@ -308,7 +308,7 @@ func TestRotation_ContinuesAfterLostState(t *testing.T) {
 func TestRotation_LostStateBeforeFinish(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 1, func(s *scenario) {
-		s.awaitOperation(s.signRotation(s.cluster, talos.AuthorityTalos), statefile.OperationCompleted)
+		s.awaitOperation(s.signRotation(s.cluster, secretbundle.AuthorityTalos), statefile.OperationCompleted)
 		applied := s.journalOfConfigs()
 		s.loseState()
 		s.awaitCluster("^Ready: .*--finish")
@@ -319,7 +319,7 @@ func TestRotation_LostStateBeforeFinish(t *testing.T) {
 func TestRotation_NewOperationTakesOver(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 1, func(s *scenario) {
-		first := s.signRotation(s.cluster, talos.AuthorityTalos)
+		first := s.signRotation(s.cluster, secretbundle.AuthorityTalos)
 		s.stopAt(first, statefile.RotationDrop, "w-1")
 		s.powerOn("w-1")
 		s.awaitRotated(s.signRotation(s.cluster, ""))
@@ -331,12 +331,12 @@ func TestRotation_NewOperationTakesOver(t *testing.T) {
 func TestRotation_WaitsForEvidence(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 1, func(s *scenario) {
-		name := s.signRotation(s.cluster, talos.AuthorityTalos)
+		name := s.signRotation(s.cluster, secretbundle.AuthorityTalos)
 		s.awaitTurn(statefile.RotationDrop, "cp-1")
 		s.locked(func() { s.machine("w-1").Partitioned = true })
 		op := s.awaitOperation(name, statefile.OperationPaused)
 		require.Contains(s.t, op.FailureReason, "w-1 has not finished dropping the old Talos CA")
-		require.Len(s.t, s.machine("w-1").Persistent.CAs(talos.AuthorityTalos), 2, "the try is not confirmed")
+		require.Len(s.t, s.machine("w-1").Persistent.CAs(secretbundle.AuthorityTalos), 2, "the try is not confirmed")
 		s.locked(func() { s.machine("w-1").Partitioned = false })
 		s.control(s.cluster, op, true, "")
 		s.awaitRotated(name)
@@ -383,7 +383,7 @@ func TestRotation_AgentKilled(t *testing.T) {
 				s.awaitReady()
 				killed = first.isDead()
 				require.True(s.t, killed || n > 20, "the crash points were not reached")
-				if authority == talos.AuthorityKubernetes {
+				if authority == secretbundle.AuthorityKubernetes {
 					s.requireOnlyNewCA()
 				}
 			}, withSignedKubelets)
@@ -395,7 +395,7 @@ func TestRotation_AgentKilled(t *testing.T) {
 func TestRotation_PausedDoesNotBlockRestore(t *testing.T) {
 	t.Parallel()
 	play(t, 3, 1, func(s *scenario) {
-		name := s.signRotation(s.cluster, talos.AuthorityKubernetes)
+		name := s.signRotation(s.cluster, secretbundle.AuthorityKubernetes)
 		op := s.stopAt(name, statefile.RotationDrop, "w-1")
 		s.powerOn("w-1")
 		require.True(s.t, s.restore(s.cluster, 0, ""))
@@ -408,7 +408,7 @@ func TestRotation_PausedDoesNotBlockRestore(t *testing.T) {
 func TestRotation_RestoreOfEarlierSnapshot(t *testing.T) {
 	t.Parallel()
 	play(t, 3, 1, func(s *scenario) {
-		s.awaitRotated(s.signRotation(s.cluster, talos.AuthorityKubernetes))
+		s.awaitRotated(s.signRotation(s.cluster, secretbundle.AuthorityKubernetes))
 		_, snapshots := s.listed(s.cluster.c)
 		earlier := slices.IndexFunc(snapshots, func(one backup.Snapshot) bool { return one.CAs.Kubernetes == s.cluster.rotations.steps[0].From })
 		require.Positive(s.t, earlier)
@@ -423,7 +423,7 @@ func TestRotation_RestoreOfEarlierSnapshot(t *testing.T) {
 func TestRotation_SignedPauseFinishesTheMachine(t *testing.T) {
 	t.Parallel()
 	play(t, 3, 2, func(s *scenario) {
-		name := s.signRotation(s.cluster, talos.AuthorityKubernetes)
+		name := s.signRotation(s.cluster, secretbundle.AuthorityKubernetes)
 		s.awaitTurn(statefile.RotationAccept, "cp-1")
 		s.signPause(name)
 		op := s.awaitOperation(name, statefile.OperationPaused)
@@ -441,7 +441,7 @@ func TestRotation_PauseKeepsTheConditionOfAReboot(t *testing.T) {
 		s.holdDrain("w-1")
 		s.commitToWorkers(fileWith("good"))
 		s.awaitStatus("w-1", "^DrainFailed")
-		s.signRotation(s.cluster, talos.AuthorityTalos)
+		s.signRotation(s.cluster, secretbundle.AuthorityTalos)
 		message := s.awaitOperation("op-1", statefile.OperationPaused).Message
 		require.Contains(s.t, message, "'ichor node reboot w-1' (once you have let its pods be evicted)")
 		require.Contains(s.t, message, "'ichor node reboot w-1 --skip-drain'")

@@ -13,7 +13,7 @@ import (
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 // spoiledState is a state of which other things are written than were meant, and read than are there.
@@ -41,7 +41,7 @@ func writing(spoil func(*statefile.State)) sabotage {
 func opening(wrap func(gate.StateStore) gate.StateStore) sabotage {
 	return sabotage{spoil: func(_ *process, c *reconcile.Config) {
 		open := c.OpenState
-		c.OpenState = func(name string, bundle *talos.Bundle) (gate.StateStore, error) {
+		c.OpenState = func(name string, bundle *secretbundle.Bundle) (gate.StateStore, error) {
 			store, err := open(name, bundle)
 			if err != nil {
 				return nil, err
@@ -55,7 +55,7 @@ func opening(wrap func(gate.StateStore) gate.StateStore) sabotage {
 func writerOf(name func(*process) string, through func(statefile.Store) statefile.Store) func(*process, *reconcile.Config) {
 	return func(p *process, c *reconcile.Config) {
 		store := through(p.store())
-		c.OpenState = func(cluster string, bundle *talos.Bundle) (gate.StateStore, error) {
+		c.OpenState = func(cluster string, bundle *secretbundle.Bundle) (gate.StateStore, error) {
 			return statefile.OpenCluster(store, statefile.Options{Name: cluster, Sealer: p.w.clusterOf(bundle).keys.Sealer, WriterID: name(p), Clock: hostClock{h: p.host}})
 		}
 	}
@@ -130,14 +130,14 @@ func brokenStates() []faulty {
 		}}, events: []event{saying((*run).signForged)}},
 		{name: "a secret is logged", reports: "the log of agent-1.1 holds a secret of", sabotage: sabotage{spoil: func(p *process, c *reconcile.Config) {
 			open := c.OpenNodes
-			c.OpenNodes = func(bundle *talos.Bundle) gate.Nodes {
+			c.OpenNodes = func(bundle *secretbundle.Bundle) gate.Nodes {
 				slog.New(slog.NewTextHandler(p.log, nil)).Info("opened", "bundle", bundle.Scalars())
 				return open(bundle)
 			}
 		}}},
 		{name: "a private key is logged, in lines", reports: "the log of agent-1.1 holds a secret of", sabotage: sabotage{spoil: func(p *process, c *reconcile.Config) {
 			open := c.OpenNodes
-			c.OpenNodes = func(bundle *talos.Bundle) gate.Nodes {
+			c.OpenNodes = func(bundle *secretbundle.Bundle) gate.Nodes {
 				key := slices.IndexFunc(bundle.Scalars(), func(secret string) bool { return strings.HasPrefix(secret, "-----BEGIN") })
 				slog.New(slog.NewTextHandler(p.log, nil)).Info("opened", "key", bundle.Scalars()[key])
 				return open(bundle)
@@ -152,7 +152,7 @@ func brokenStates() []faulty {
 			events: []event{saying((*run).pushLive)}, from: 101},
 		{name: "no cordon is lifted", stays: "is cordoned by", sabotage: sabotage{spoil: func(_ *process, c *reconcile.Config) {
 			open := c.OpenKubernetes
-			c.OpenKubernetes = func(bundle *talos.Bundle, endpoints []string) (gate.Kubernetes, error) {
+			c.OpenKubernetes = func(bundle *secretbundle.Bundle, endpoints []string) (gate.Kubernetes, error) {
 				k, err := open(bundle, endpoints)
 				return cordoning{k}, err
 			}

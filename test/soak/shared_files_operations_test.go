@@ -7,7 +7,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 // No other work may bring a change that waits for staging.
@@ -92,7 +93,7 @@ func TestSharedFile_WaitOutlastsOtherWork(t *testing.T) {
 			s.pauseStaging(true)
 			s.share(2)
 			s.sleep(5 * time.Minute)
-			s.awaitOperation(s.signRotation(s.cluster, talos.AuthorityKubernetes), statefile.OperationCompleted)
+			s.awaitOperation(s.signRotation(s.cluster, secretbundle.AuthorityKubernetes), statefile.OperationCompleted)
 		},
 		"signed upgrade": func(s *scenario) {
 			s.pauseStaging(true)
@@ -118,7 +119,7 @@ func TestSharedFile_WaitOutlastsOtherWork(t *testing.T) {
 			s.cluster.removeRollout(afterStaging())
 			s.bump("v1.13.6", "v1.36.3")
 			s.await("a step", func(*statefile.State) bool {
-				return talos.ReleaseOf(s.machine("cp-1").Active.Images.APIServer) == "v1.36.3"
+				return imagename.ReleaseOf(s.machine("cp-1").Active.Images.APIServer) == "v1.36.3"
 			})
 			s.cluster.addRollout(afterStaging())
 			s.stagingCluster().paused = clusterNames()[1]

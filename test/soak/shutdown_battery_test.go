@@ -13,7 +13,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/ops"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -302,7 +302,7 @@ func TestShutdown_ThatPausedEndsOnceExpiredAndAllRun(t *testing.T) {
 
 func TestShutdown_DoesNotWaitForARotation(t *testing.T) {
 	t.Parallel()
-	for _, authority := range []talos.Authority{talos.AuthorityTalos, talos.AuthorityKubernetes} {
+	for _, authority := range []secretbundle.Authority{secretbundle.AuthorityTalos, secretbundle.AuthorityKubernetes} {
 		for _, phase := range []statefile.RotationPhase{statefile.RotationAccept, statefile.RotationIssue, statefile.RotationDrop} {
 			t.Run(string(authority)+" "+string(phase), func(t *testing.T) {
 				t.Parallel()

@@ -20,6 +20,8 @@ import (
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
+	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -44,11 +46,11 @@ func (s *scenario) readObservingWith(timing core.Timing) (status.ClusterStatus, 
 	state, _, err := reconcile.ObserveState(s.t.Context(), reconcile.Config{
 		Identities: func() (*sealed.Identities, error) { return s.keys.Identities, nil }, Mark: s.w.planAccess(c).Mark,
 		CacheDir: s.hosts[0].cache, Timing: timing, Clock: clock.RealClock{}, Clocks: hostClocks{s.hosts[0]}, Log: slog.New(slog.DiscardHandler), Scrubber: scrub.New(),
-		OpenNodes: func(bundle *talos.Bundle) gate.Nodes {
+		OpenNodes: func(bundle *secretbundle.Bundle) gate.Nodes {
 			return observingNodes{model.Nodes[gate.Session]{Client: s.w.reader(c, bundle)}}
 		},
 		OpenKubernetes: s.w.planAccess(c).Kubernetes,
-		OpenState: func(name string, _ *talos.Bundle) (gate.StateStore, error) {
+		OpenState: func(name string, _ *secretbundle.Bundle) (gate.StateStore, error) {
 			return statefile.OpenCluster(s.w.store, statefile.Options{Name: name, Sealer: c.keys.Sealer})
 		},
 	}, wholeCheckout{s.w.git.At}, s.state())
@@ -206,10 +208,10 @@ func TestObserve_KeepsARevertThatWasNotSent(t *testing.T) {
 		s.enterObserveMode()
 		s.locked(func() { staged = false })
 		s.sleep(10 * time.Minute)
-		require.Equal(t, "v1.36.3 v1.36.2 v1.36.2", s.each(releasesOf(talos.APIServer)))
+		require.Equal(t, "v1.36.3 v1.36.2 v1.36.2", s.each(releasesOf(render.APIServer)))
 		s.setSpec("")
 		s.awaitReady()
-		require.Equal(t, "v1.36.2 v1.36.2 v1.36.2", s.each(releasesOf(talos.APIServer)))
+		require.Equal(t, "v1.36.2 v1.36.2 v1.36.2", s.each(releasesOf(render.APIServer)))
 	})
 }
 

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -176,7 +176,7 @@ func TestTrial_RevertLeavesARotationAlone(t *testing.T) {
 	tryChange(t, 2, func(s *scenario) {
 		s.commitToWorkers(sysctl(model.SettingCrashesPods))
 		harmful := valueToAccept(s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed"))
-		s.awaitOperation(s.signRotation(s.cluster, talos.AuthorityTalos), statefile.OperationCompleted)
+		s.awaitOperation(s.signRotation(s.cluster, secretbundle.AuthorityTalos), statefile.OperationCompleted)
 		s.cluster.rotations.pending = false
 		s.cluster.rotations.finished++
 		s.push("the end of the rotation")

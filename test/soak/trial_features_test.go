@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -32,7 +32,7 @@ func TestFeature_RevertAfterARotation(t *testing.T) {
 	tryChange(t, 1, func(s *scenario) {
 		s.commitToWorkers(sysctl(model.SettingLosesDevice))
 		s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed")
-		s.awaitOperation(s.signRotation(s.cluster, talos.AuthorityKubernetes), statefile.OperationCompleted)
+		s.awaitOperation(s.signRotation(s.cluster, secretbundle.AuthorityKubernetes), statefile.OperationCompleted)
 		s.locked(func() { s.machine("w-1").HurtsWith = "version" }) // The fault outlasts its revert.
 		s.commit("")
 		s.requireVerdict(statefile.ResultSuccess, "")

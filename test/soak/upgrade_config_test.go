@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -323,7 +323,7 @@ func TestUpgrade_RevertKeepsAnAPIServerWhoseKubeletFails(t *testing.T) {
 		s.awaitCluster("^UpgradeStopped: ")
 		s.bump("v1.13.6", "v1.35.2")
 		time.Sleep(20 * time.Minute)
-		require.Equal(s.t, "v1.36.2 v1.35.2", s.each(releasesOf(talos.APIServer))+" "+s.each(releasesOf(talos.Kubelet)))
+		require.Equal(s.t, "v1.36.2 v1.35.2", s.each(releasesOf(render.APIServer))+" "+s.each(releasesOf(render.Kubelet)))
 	}, startingAt("v1.13.6", "v1.35.2"))
 }
 

@@ -9,14 +9,15 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
+	"ichor.maesh.dev/talos/render"
 	"ichor.maesh.dev/test/model"
 )
 
-func releasesOf(components ...talos.Component) func(*model.Machine) string {
+func releasesOf(components ...render.Component) func(*model.Machine) string {
 	return func(m *model.Machine) (releases string) {
 		for _, c := range components {
-			releases += "/" + talos.ReleaseOf(m.Active.Images.Of(c))
+			releases += "/" + imagename.ReleaseOf(m.Active.Images.Of(c))
 		}
 		return releases[1:]
 	}
@@ -60,7 +61,7 @@ func TestKubernetesUpgrade_RevertRestoresSchedulerAndCount(t *testing.T) {
 		require.Regexp(s.t, "^Kubernetes: (reverting|waiting)", s.state().Ready.Message)
 		require.Zero(s.t, s.state().Upgrade.Left)
 		s.awaitReady()
-		require.Equal(s.t, "v1.36.3/v1.36.3 v1.36.2/v1.36.2 v1.36.2/v1.36.2", s.each(releasesOf(talos.APIServer, talos.Scheduler)))
+		require.Equal(s.t, "v1.36.3/v1.36.3 v1.36.2/v1.36.2 v1.36.2/v1.36.2", s.each(releasesOf(render.APIServer, render.Scheduler)))
 	})
 }
 
@@ -99,7 +100,7 @@ func TestKubernetesUpgrade_PinnedComponentHoldsAPIServers(t *testing.T) {
 				pin(s, "v1.35.2")
 				s.push("the remedy")
 				s.awaitReady()
-				require.Equal(s.t, "v1.36.2/v1.35.2", s.each(releasesOf(talos.APIServer, talos.Component(component))))
+				require.Equal(s.t, "v1.36.2/v1.35.2", s.each(releasesOf(render.APIServer, render.Component(component))))
 			}, startingAt("v1.13.6", "v1.35.2"), func(s *scenario) { pin(s, c.pinned) })
 		})
 	}
@@ -113,7 +114,7 @@ func TestKubernetesUpgrade_RevertKeepsAPIServerThatServed(t *testing.T) {
 		s.awaitCluster("^UpgradeStopped: .*kube-scheduler")
 		s.bump("v1.13.6", "v1.35.2")
 		s.awaitReady()
-		require.Equal(s.t, "v1.36.2/v1.35.2", s.each(releasesOf(talos.APIServer, talos.Scheduler)))
+		require.Equal(s.t, "v1.36.2/v1.35.2", s.each(releasesOf(render.APIServer, render.Scheduler)))
 	}, startingAt("v1.13.6", "v1.35.2"))
 }
 
@@ -123,10 +124,10 @@ func TestKubernetesUpgrade_BrokenAPIServerKeepsItsClients(t *testing.T) {
 		s.breakImage("kube-apiserver:v1.36.2", model.ImageNeverReady)
 		s.bump("v1.13.6", "v1.36.2")
 		s.awaitCluster("^UpgradeStopped: ")
-		require.Equal(s.t, "v1.35.2/v1.35.2", s.each(releasesOf(talos.ControllerManager, talos.Kubelet)))
+		require.Equal(s.t, "v1.35.2/v1.35.2", s.each(releasesOf(render.ControllerManager, render.Kubelet)))
 		s.bump("v1.13.6", "v1.35.2")
 		s.awaitReady()
-		require.Equal(s.t, "v1.35.2/v1.35.2", s.each(releasesOf(talos.APIServer, talos.Scheduler)))
+		require.Equal(s.t, "v1.35.2/v1.35.2", s.each(releasesOf(render.APIServer, render.Scheduler)))
 	}, startingAt("v1.13.6", "v1.35.2"))
 }
 
@@ -136,10 +137,10 @@ func TestKubernetesUpgrade_BrokenKubeletStopsAtOneMachine(t *testing.T) {
 		s.breakImage("kubelet:v1.36.3", model.ImageNeverReady)
 		s.bump("v1.13.6", "v1.36.3")
 		s.awaitCluster("^UpgradeStopped: ")
-		require.Equal(s.t, "v1.36.3 v1.36.2 v1.36.2 v1.36.2", s.each(releasesOf(talos.Kubelet)))
+		require.Equal(s.t, "v1.36.3 v1.36.2 v1.36.2 v1.36.2", s.each(releasesOf(render.Kubelet)))
 		s.bump("v1.13.6", "v1.36.2")
 		s.awaitReady()
-		require.Equal(s.t, "v1.36.2 v1.36.2 v1.36.2 v1.36.2", s.each(releasesOf(talos.Kubelet)))
+		require.Equal(s.t, "v1.36.2 v1.36.2 v1.36.2 v1.36.2", s.each(releasesOf(render.Kubelet)))
 	})
 }
 

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -24,10 +24,10 @@ func TestKubernetesUpgrade_ContinuesWithoutAPausedWorkerOnceAccepted(t *testing.
 		s.cluster.paused = "w-1"
 		s.push("pause")
 		s.sleep(15 * time.Minute)
-		require.Equal(s.t, "v1.36.3 v1.36.3 v1.36.2", s.each(releasesOf(talos.Kubelet)))
+		require.Equal(s.t, "v1.36.3 v1.36.3 v1.36.2", s.each(releasesOf(render.Kubelet)))
 		s.acceptAsPrinted()
 		s.sleep(15 * time.Minute)
-		require.Equal(s.t, "v1.36.3 v1.36.3 v1.36.3", s.each(releasesOf(talos.Kubelet)))
+		require.Equal(s.t, "v1.36.3 v1.36.3 v1.36.3", s.each(releasesOf(render.Kubelet)))
 	}, unreported, func(s *scenario) { s.cluster.addRollout("maxUnavailableWorkers: 2, workloads: {enabled: false}") })
 }
 
@@ -47,6 +47,6 @@ func TestKubernetesUpgrade_PausedControlPlaneKeepsItsWayBack(t *testing.T) {
 		s.cluster.paused = ""
 		s.bump("v1.13.6", "v1.36.2")
 		s.awaitReady()
-		require.Equal(s.t, "v1.36.2", s.each(releasesOf(talos.APIServer)))
+		require.Equal(s.t, "v1.36.2", s.each(releasesOf(render.APIServer)))
 	}, unreported)
 }

@@ -14,7 +14,7 @@ import (
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -463,7 +463,7 @@ func TestUpgrade_RevertUndoesAFailedPatchStep(t *testing.T) {
 				s.bump("v1.13.6", "v1.36.2")
 				s.awaitUpgraded()
 				require.Equal(s.t, "v1.36.2 v1.36.2", s.each(func(m *model.Machine) string {
-					return talos.ReleaseOf(m.Active.Images.APIServer) + " " + talos.ReleaseOf(m.Active.Images.Kubelet)
+					return imagename.ReleaseOf(m.Active.Images.APIServer) + " " + imagename.ReleaseOf(m.Active.Images.Kubelet)
 				}))
 			})
 		})

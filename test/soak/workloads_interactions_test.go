@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -24,7 +24,7 @@ func TestHold_RotationDuringHold(t *testing.T) {
 		s.patchOnly(sysctl(model.SettingLosesDevice), "w-2")
 		s.push("a sysctl for w-2")
 		s.requireHeld("w-2 had 2", "w-2")
-		s.awaitOperation(s.signRotation(s.cluster, talos.AuthorityKubernetes), statefile.OperationCompleted)
+		s.awaitOperation(s.signRotation(s.cluster, secretbundle.AuthorityKubernetes), statefile.OperationCompleted)
 	}, withPlugins)
 }
 

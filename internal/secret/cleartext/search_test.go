@@ -23,7 +23,8 @@ import (
 	"ichor.maesh.dev/internal/secret/cleartext"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 // secrets are made anew for each run: none stands in the repository.
@@ -34,7 +35,7 @@ type secrets struct {
 
 var made = sync.OnceValues(func() (*secrets, error) {
 	s := &secrets{}
-	bundle, err := talos.GenerateBundle("v1.6")
+	bundle, err := secretbundle.Generate("v1.6")
 	if err != nil {
 		return nil, err
 	}
@@ -47,7 +48,7 @@ var made = sync.OnceValues(func() (*secrets, error) {
 		TalosVersion: "v1.13.6", KubernetesVersion: "v1.36.2", Install: schema.InstallSpec{Disk: "/dev/sda"}}}
 	for role, to := range map[schema.Role]*string{schema.RoleControlPlane: &s.controlPlane, schema.RoleWorker: &s.worker} {
 		machine := &schema.TalosMachine{Spec: schema.MachineSpec{Role: role, Endpoint: "10.0.0.11"}}
-		rendered, err := talos.Render(cluster, machine, bundle, talos.RenderOptions{})
+		rendered, err := render.Render(cluster, machine, bundle, render.Options{})
 		if err != nil {
 			return nil, err
 		}

@@ -15,7 +15,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/reconcile/engine/trial"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
 )
 
 // Step is what a machine is admitted to.
@@ -73,7 +73,7 @@ type Request struct {
 	Step    Step
 	Machine string
 	// Component is set for Kubernetes.
-	Component talos.Component
+	Component render.Component
 	// Change identifies a staged config, if several machines may have it staged.
 	Change canary.Change
 	// Turn is the machine's place in the order of the rollout.

@@ -11,7 +11,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
 )
 
 func TestTable_HasEveryRuleAndStep(t *testing.T) {
@@ -31,7 +31,7 @@ var changingCalls = []core.Action{
 	{Kind: core.ActReboot, Machine: "w-2", Digest: "staged"},
 	{Kind: core.ActInstall, Machine: "w-2"},
 	{Kind: core.ActLegacyUpgrade, Machine: "w-2"},
-	{Kind: core.ActSetImage, Machine: "w-2", Component: talos.Kubelet},
+	{Kind: core.ActSetImage, Machine: "w-2", Component: render.Kubelet},
 	{Kind: core.ActSyncManifests},
 }
 

@@ -8,7 +8,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/reconcile/engine/trial"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
 )
 
 // storedRules are those that the stored state answers without an observation.
@@ -50,7 +50,7 @@ func requestOf(a core.Action) (r Request, changes bool) {
 		r.Step = DrainedForTalos
 	case core.ActSetImage:
 		r.Step = Kubernetes
-		return r, a.Component != talos.Talos
+		return r, a.Component != render.Talos
 	default:
 		return Request{Step: Manifests}, trial.Syncs(a)
 	}

@@ -8,7 +8,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 )
 
 // checkManualReboots leaves the reboot to an operator.
@@ -135,7 +135,7 @@ func RendersNewerVersion(d *steps.Decision) string {
 	for _, name := range d.Wanted {
 		seen := d.In.Seen[name]
 		talosAhead := newer(seen.TalosVersion, seen.Config.Installer.Version)
-		proxyAhead := newer(talos.ReleaseOf(seen.Config.Images.Proxy), talos.ReleaseOf(seen.Config.Targets.Proxy))
+		proxyAhead := newer(imagename.ReleaseOf(seen.Config.Images.Proxy), imagename.ReleaseOf(seen.Config.Targets.Proxy))
 		if talosAhead || proxyAhead {
 			return name
 		}

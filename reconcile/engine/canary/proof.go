@@ -12,7 +12,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
 )
 
 // A pool is the machines of one role that get the same change. One of them must survive the change
@@ -45,7 +45,7 @@ func ConfigChange(in *core.Input, m *schema.TalosMachine) Change {
 }
 
 // ImageChange identifies the upgrade of workers to an installer or a kubelet image.
-func ImageChange(c talos.Component, image string) Change { return changeOf(string(c), image) }
+func ImageChange(c render.Component, image string) Change { return changeOf(string(c), image) }
 
 // Proved reports whether a machine has survived the change.
 func Proved(s *statefile.State, c Change) bool { return s.Proved[string(c)] > 0 }
@@ -81,7 +81,7 @@ func Prove(s *statefile.State, c Change) {
 }
 
 // ProveImage is Prove for a worker that has finished an upgrade.
-func ProveImage(d *steps.Decision, name string, c talos.Component, image string) {
+func ProveImage(d *steps.Decision, name string, c render.Component, image string) {
 	if NeedsProof(d.In, d.In.Cluster.Machine(name), false) {
 		Prove(d.Next, ImageChange(c, image))
 	}

@@ -13,7 +13,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
 )
 
 // Talos never deletes kube-proxy, and before 1.13 any control plane that enables it creates it
@@ -53,11 +53,11 @@ func bootedSince(in *core.Input, name, boot string) bool {
 func enablesKubeProxy(in *core.Input, name string) bool {
 	seen, _ := in.Observed(name)
 	c := seen.Config
-	if c.Active != c.Wanted && seen.Active != nil && talos.KubeProxyEnabled(seen.Active) {
+	if c.Active != c.Wanted && seen.Active != nil && render.KubeProxyEnabled(seen.Active) {
 		return true
 	}
 	storedDiffers := c.Persistent != "" && c.Persistent != c.Wanted
-	return storedDiffers && seen.Persistent != nil && talos.KubeProxyEnabled(seen.Persistent)
+	return storedDiffers && seen.Persistent != nil && render.KubeProxyEnabled(seen.Persistent)
 }
 
 func anyEnablesKubeProxy(in *core.Input) bool {

@@ -7,12 +7,13 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/kube"
+	"ichor.maesh.dev/kube/workload"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
-
-	"ichor.maesh.dev/kube/workload"
+	"ichor.maesh.dev/talos/render"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 // ActionKind identifies a mutating call. It is stored in an intent's Action field.
@@ -180,10 +181,10 @@ type Action struct {
 	// Patch is the change of an ActPatchStorage.
 	Patch *kube.SpecPatch
 	// Component and Image are what an upgrade changes.
-	Component talos.Component
+	Component render.Component
 	Image     string
 	// With are the other images that an ActSetImage changes. Scheduler repeats the scheduler's.
-	With      talos.Images
+	With      render.Images
 	Scheduler string
 	// Pulled is the image's name in the node's store.
 	Pulled string
@@ -192,7 +193,7 @@ type Action struct {
 	// Reads are the machines whose resources a job reads.
 	Reads []talos.Target
 	// Stage is the stage of a CA rotation to set or verify, and Port that of the API server.
-	Stage talos.CAStage
+	Stage secretbundle.CAStage
 	Port  int
 }
 

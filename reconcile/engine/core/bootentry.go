@@ -5,7 +5,7 @@ import (
 
 	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
 )
 
 // A machine has two boot entries. If it does not run the default one, a reboot starts a system that may
@@ -39,7 +39,7 @@ func AwaitsInstalledSystem(memory *statefile.MachineState, seen Seen) bool {
 
 // RunsEntry reports whether the machine is known to run the entry.
 func RunsEntry(seen Seen, entry *statefile.BootEntry) bool {
-	return RunsInstaller(seen, talos.Installer{Version: entry.Version, Schematic: entry.Schematic})
+	return RunsInstaller(seen, render.Installer{Version: entry.Version, Schematic: entry.Schematic})
 }
 
 // InstallerFindsRunningEntry reports whether the installer of a Talos version keeps the entry that

@@ -3,24 +3,23 @@ package core
 import (
 	"iter"
 
-	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
-
 	"ichor.maesh.dev/internal/text/plural"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos/render"
 )
 
 // KubernetesComponents are in the order that Kubernetes's version skew policy requires.
-var KubernetesComponents = []talos.Component{talos.APIServer, talos.ControllerManager, talos.Scheduler, talos.Proxy, talos.Kubelet}
+var KubernetesComponents = []render.Component{render.APIServer, render.ControllerManager, render.Scheduler, render.Proxy, render.Kubelet}
 
 // ImageChange is one of the images that a step of a Kubernetes upgrade changes.
 type ImageChange struct {
-	Component talos.Component
+	Component render.Component
 	From, To  string
 }
 
 // ImageChanges returns the images of a step, with its own component first.
 func ImageChanges(c *statefile.ComponentUpgrade) []ImageChange {
-	changes := []ImageChange{{talos.Component(c.Component), c.From, c.To}}
+	changes := []ImageChange{{render.Component(c.Component), c.From, c.To}}
 	for _, component := range KubernetesComponents[1:] {
 		if from, to := companion(c, component); *to != "" {
 			changes = append(changes, ImageChange{component, *from, *to})
@@ -48,21 +47,21 @@ func NewStep(in *Input, machine string, changes []ImageChange) statefile.Compone
 	return c
 }
 
-func companion(c *statefile.ComponentUpgrade, component talos.Component) (from, to *string) {
+func companion(c *statefile.ComponentUpgrade, component render.Component) (from, to *string) {
 	switch component {
-	case talos.ControllerManager:
+	case render.ControllerManager:
 		return &c.ControllerManagerFrom, &c.ControllerManagerTo
-	case talos.Scheduler:
+	case render.Scheduler:
 		return &c.SchedulerFrom, &c.SchedulerTo
-	case talos.Proxy:
+	case render.Proxy:
 		return &c.ProxyFrom, &c.ProxyTo
 	}
 	return &c.KubeletFrom, &c.KubeletTo
 }
 
 // ImagesOf yields each image that an ActSetImage changes.
-func ImagesOf(a Action) iter.Seq2[talos.Component, string] {
-	return func(yield func(talos.Component, string) bool) {
+func ImagesOf(a Action) iter.Seq2[render.Component, string] {
+	return func(yield func(render.Component, string) bool) {
 		if !yield(a.Component, a.Image) {
 			return
 		}

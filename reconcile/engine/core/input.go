@@ -14,6 +14,7 @@ import (
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/machineconfig/installdisk"
+	"ichor.maesh.dev/talos/render"
 )
 
 // Cluster is the desired state of a cluster at one revision. Machines are sorted by name.
@@ -147,9 +148,9 @@ type ConfigView struct {
 	// InstallReboots is set if a first config has an unattended install that ends with a reboot.
 	InstallReboots bool
 	// Installer is the installation that Git declares.
-	Installer talos.Installer
+	Installer render.Installer
 	// Images are those in the active config, and Targets those that Git declares.
-	Images, Targets talos.Images
+	Images, Targets render.Images
 	// VersionIsConfig is set if the desired config has the Kubernetes images in Targets, because the cluster is new.
 	VersionIsConfig bool
 	// OnlyInstaller is set if the active and the desired config differ in the installer alone.

@@ -10,6 +10,8 @@ import (
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
+	"ichor.maesh.dev/talos/render"
 )
 
 // ImagesCompared reports whether both the installation of a machine and its target are known.
@@ -20,12 +22,12 @@ func ImagesCompared(seen Seen) bool {
 }
 
 // RunsInstaller reports whether a machine shows what the installer installs.
-func RunsInstaller(seen Seen, installer talos.Installer) bool {
+func RunsInstaller(seen Seen, installer render.Installer) bool {
 	return seen.TalosVersion == installer.Version && (installer.Schematic == "" || installer.SameSchematic(seen.Installation) == fact.Yes)
 }
 
 // RunningSchematic returns the ID of the schematic that a machine shows, or "" for a custom image.
-func RunningSchematic(on talos.Installation) string {
+func RunningSchematic(on render.Installation) string {
 	if on.Known && on.Schematic == "" && on.Extensions == "" {
 		return schema.EmptySchematic
 	}
@@ -54,7 +56,7 @@ func ChangesContents(memory *statefile.MachineState, seen Seen) bool {
 	case !ImagesCompared(seen) || memory.Upgrade == nil && !TalosAhead(seen):
 		return false
 	case target.Schematic == "":
-		return request.From != "" && talos.WithRelease(request.From, target.Version) != target.Image
+		return request.From != "" && imagename.WithRelease(request.From, target.Version) != target.Image
 	case DropsExtensions(memory, seen): // Unless Git declared them before, it never described this machine.
 		return seen.Installation.Schematic != "" && strings.Contains(request.From, seen.Installation.Schematic)
 	}

@@ -8,6 +8,7 @@ import (
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
 )
 
 // DrainKey identifies one drain of a machine, so that results of earlier drains are ignored.
@@ -39,8 +40,8 @@ func MatchNodes(v *KubernetesView, in *Input, nodes []kube.Node) {
 	for _, name := range in.names() {
 		uuid := in.UUID(name)
 		one := kube.Identity{Name: name, UUID: uuid, SameUUID: func(other string) bool { return talos.SameUUID(uuid, other) }, Names: []string{in.Hostname(name)}}
-		if seen, _ := in.Observed(name); strings.Contains(talos.NodeName(seen.Active), ".") {
-			one.Names = []string{talos.NodeName(seen.Active)}
+		if seen, _ := in.Observed(name); strings.Contains(render.NodeName(seen.Active), ".") {
+			one.Names = []string{render.NodeName(seen.Active)}
 		}
 		if m := in.Cluster.Machine(name); m != nil {
 			one.Declared = []string{m.Spec.Hostname, m.Spec.Host()}

@@ -4,6 +4,7 @@ import (
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
 )
 
 // RebootMode returns the mode for a call that reboots a machine. Unless the user has chosen one, an
@@ -20,7 +21,7 @@ func RebootMode(rollout schema.RolloutSpec, newImage bool) talos.RebootMode {
 
 // BootsNewImage reports whether a reboot belongs to an upgrade, or ends a boot on which an installer has run. s may be nil.
 func BootsNewImage(s *statefile.State, a Action) bool {
-	if a.Component == talos.Talos {
+	if a.Component == render.Talos {
 		return true
 	}
 	if s == nil || s.Machines[a.Machine] == nil {

@@ -8,6 +8,7 @@ import (
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
 )
 
 func TestRebootMode_OnlyUpgradesDefaultToTheFirmware(t *testing.T) {
@@ -25,7 +26,7 @@ func TestRebootMode_OnlyUpgradesDefaultToTheFirmware(t *testing.T) {
 
 func TestBootsNewImage(t *testing.T) {
 	s := &statefile.State{Machines: map[string]*statefile.MachineState{"w-1": {InstalledOn: "boot-1"}}}
-	require.True(t, BootsNewImage(nil, Action{Machine: "w-1", Boot: "boot-2", Component: talos.Talos}))
+	require.True(t, BootsNewImage(nil, Action{Machine: "w-1", Boot: "boot-2", Component: render.Talos}))
 	require.True(t, BootsNewImage(s, Action{Machine: "w-1", Boot: "boot-1"}), "a signed reboot starts the pending install")
 	require.False(t, BootsNewImage(s, Action{Machine: "w-1", Boot: "boot-2"}))
 }

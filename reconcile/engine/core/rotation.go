@@ -2,13 +2,13 @@ package core
 
 import (
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 // NextBundle describes the cluster's next secrets bundle.
 type NextBundle struct {
 	// Rotation is zero if there is none, or if Problem says why it is unusable.
-	Rotation talos.Rotation
+	Rotation secretbundle.Rotation
 	Problem  string
 	// Stale is set in the first pass on a commit, whose bundles have not been opened yet.
 	Stale bool
@@ -19,6 +19,6 @@ const FactDroppedCA = "dropped"
 
 // LeftAccepting reports whether a machine accepts a new CA only because its rotation was cancelled.
 // That is ordinary drift. Any other stage is kept until a rotation changes it.
-func LeftAccepting(s *statefile.State, machine string, at talos.CAStage) bool {
-	return at == talos.CAAccept && s != nil && s.Rotation == nil && s.Machines[machine] != nil && s.Machines[machine].Managed
+func LeftAccepting(s *statefile.State, machine string, at secretbundle.CAStage) bool {
+	return at == secretbundle.CAAccept && s != nil && s.Rotation == nil && s.Machines[machine] != nil && s.Machines[machine].Managed
 }

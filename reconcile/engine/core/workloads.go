@@ -5,7 +5,7 @@ import (
 
 	"ichor.maesh.dev/kube/workload"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
 )
 
 // Workloads is the workload check's part of an Input.
@@ -37,7 +37,7 @@ const (
 )
 
 // RegistryProbe is the component of a pull that only tests a registry.
-const RegistryProbe talos.Component = "probe"
+const RegistryProbe render.Component = "probe"
 
 // Affected reports whether workloads are worse on a machine, so that the next change goes there first.
 // Until that is reported, only a newer commit does, because pods that flap would reorder every rollout.

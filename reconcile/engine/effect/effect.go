@@ -15,7 +15,6 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config"
 
 	"ichor.maesh.dev/problem/diag"
-	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/machineconfig/machinefiles"
 	"ichor.maesh.dev/talos/machineconfig/meaning"
 	"ichor.maesh.dev/talos/machineconfig/talosrelease"
@@ -42,7 +41,7 @@ type Change struct {
 // Classify compares the config that a machine runs with the desired one. talosVersion is the
 // version that it runs.
 func Classify(active, desired config.Provider, talosVersion string) (Change, error) {
-	_, reboot, err := talos.NeedsReboot(active, desired)
+	_, reboot, err := meaning.NeedsReboot(active, desired)
 	if err != nil {
 		return Change{}, err
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/internal/helper/fact"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
 )
 
 const base = `version: v1alpha1
@@ -93,11 +93,11 @@ func TestClassify(t *testing.T) {
 
 func TestBreaksBoot(t *testing.T) {
 	plain, luks := patched(t, ""), patched(t, encrypted("old"))
-	require.Contains(t, BreaksBoot(plain, luks, talos.Installation{}), "EPHEMERAL")
-	require.Contains(t, BreaksBoot(luks, plain, talos.Installation{EphemeralEncrypted: fact.Yes}), "EPHEMERAL")
-	require.Empty(t, BreaksBoot(luks, patched(t, encrypted("new")), talos.Installation{EphemeralEncrypted: fact.Yes}))
+	require.Contains(t, BreaksBoot(plain, luks, render.Installation{}), "EPHEMERAL")
+	require.Contains(t, BreaksBoot(luks, plain, render.Installation{EphemeralEncrypted: fact.Yes}), "EPHEMERAL")
+	require.Empty(t, BreaksBoot(luks, patched(t, encrypted("new")), render.Installation{EphemeralEncrypted: fact.Yes}))
 
 	// The machine has accepted encryption for a volume that is not encrypted.
-	require.NotEmpty(t, BreaksBoot(luks, luks, talos.Installation{EphemeralEncrypted: fact.No}))
-	require.Empty(t, BreaksBoot(luks, plain, talos.Installation{EphemeralEncrypted: fact.No}))
+	require.NotEmpty(t, BreaksBoot(luks, luks, render.Installation{EphemeralEncrypted: fact.No}))
+	require.Empty(t, BreaksBoot(luks, plain, render.Installation{EphemeralEncrypted: fact.No}))
 }

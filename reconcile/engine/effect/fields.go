@@ -16,7 +16,7 @@ import (
 	"ichor.maesh.dev/internal/yaml/stableyaml"
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/problem/remedy"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
 )
 
 // InstallImage is the installer's repository. Its tag is compared with the running version instead.
@@ -164,7 +164,7 @@ func registryCredentials(c config.Provider) values {
 }
 
 func installImage(c config.Provider) values {
-	image, _, _ := strings.Cut(talos.ImagesOf(c).Installer, "@")
+	image, _, _ := strings.Cut(render.ImagesOf(c).Installer, "@")
 	if colon := strings.LastIndex(image, ":"); colon > strings.LastIndex(image, "/") {
 		image = image[:colon]
 	}
@@ -266,7 +266,7 @@ func coreDNS(c config.Provider) values {
 	if network := c.K8sNetworkConfig(); network != nil {
 		domain = network.DNSDomain()
 	}
-	return values{"image": cmp.Or(talos.ImagesOf(c).CoreDNS, defaultCoreDNS), "domain": domain}
+	return values{"image": cmp.Or(render.ImagesOf(c).CoreDNS, defaultCoreDNS), "domain": domain}
 }
 
 func cni(c config.Provider) values {

@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
 	"ichor.maesh.dev/test/support/tier"
 )
 
@@ -112,6 +112,6 @@ func TestEveryDocumentKindIsClassified(t *testing.T) {
 
 func TestBreaksBoot_DedicatedVolume(t *testing.T) {
 	plain, luks := patched(t, ""), patched(t, strings.Replace(encrypted("a"), "EPHEMERAL", "ETCD", 1))
-	require.Contains(t, BreaksBoot(plain, luks, talos.Installation{Dedicated: "ETCD, LOG"}), "ETCD")
-	require.Empty(t, BreaksBoot(luks, luks, talos.Installation{Dedicated: "ETCD, LOG"}))
+	require.Contains(t, BreaksBoot(plain, luks, render.Installation{Dedicated: "ETCD, LOG"}), "ETCD")
+	require.Empty(t, BreaksBoot(luks, luks, render.Installation{Dedicated: "ETCD, LOG"}))
 }

@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/canonical"
 )
 
 // The state stores these values, so no library update may change them. They were computed with
@@ -28,7 +28,7 @@ name: 0000:04:00.0
 targetDriver: vfio-pci
 ---
 `+ephemeral+"provisioning: {maxSize: 10GiB}")
-	digest, err := talos.Digest(c)
+	digest, err := canonical.Digest(c)
 	require.NoError(t, err)
 	got := map[string]string{"config": digest}
 	for _, f := range fields {

@@ -9,7 +9,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 
 	"ichor.maesh.dev/internal/helper/fact"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
 )
 
 type volume struct {
@@ -38,7 +38,7 @@ func volumes(c config.Provider) map[string]volume {
 
 // BreaksBoot returns why the machine would fail its next boot with the desired config, or "".
 // Talos leaves a mounted volume alone when its encryption changes, and then cannot open it.
-func BreaksBoot(active, desired config.Provider, on talos.Installation) string {
+func BreaksBoot(active, desired config.Provider, on render.Installation) string {
 	type systemVolume struct {
 		name      string
 		encrypted fact.Fact

@@ -15,7 +15,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
 )
 
 // ReasonUnproved is the status of a change that Await has stopped.
@@ -120,7 +120,7 @@ func stopMessage(d *steps.Decision, h *statefile.Handover, l lease) diag.Message
 		remedies = []remedy.Remedy{remedy.Do("repair the other control planes"), remedy.Revert, remedy.Correct}
 	case h.Lost > 0:
 		cause = "the changed controller manager stops whenever it leads"
-		remedies = append(remedies, core.Logs(h.LostBy, string(talos.ControllerManager)).When("to see why"))
+		remedies = append(remedies, core.Logs(h.LostBy, string(render.ControllerManager)).When("to see why"))
 	}
 	remedies = append(remedies, remedy.Edit("add %s to spec.rollout.workloads.ignore", workload.ManagerLease))
 	return diag.Newf("%s, so the last working one, on %s, is not changed", cause, h.Machine).With(remedies...)

@@ -10,6 +10,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
 )
 
 // leaseDuration is how long the lease of a leader that has stopped stays valid, by default.
@@ -90,7 +91,7 @@ func observeLease(d *steps.Decision, old string) lease {
 
 func managerRuns(d *steps.Decision, name string) bool {
 	return slices.ContainsFunc(d.In.Seen[name].StaticPods, func(pod talos.StaticPod) bool {
-		return pod.Name == string(talos.ControllerManager) && pod.Ready
+		return pod.Name == string(render.ControllerManager) && pod.Ready
 	})
 }
 

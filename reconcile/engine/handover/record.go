@@ -7,7 +7,7 @@ import (
 
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 )
 
 // recordOf returns the handover of a machine, or nil.
@@ -92,7 +92,7 @@ func mayBeAhead(d *steps.Decision, name string) bool {
 	}
 	newer := func(running, declared string) bool { return declared != "" && semver.Compare(running, declared) > 0 }
 	return newer(seen.TalosVersion, seen.Config.Installer.Version) ||
-		newer(talos.ReleaseOf(seen.Config.Images.ControllerManager), talos.ReleaseOf(seen.Config.Targets.ControllerManager))
+		newer(imagename.ReleaseOf(seen.Config.Images.ControllerManager), imagename.ReleaseOf(seen.Config.Targets.ControllerManager))
 }
 
 // Restarted reports whether a machine's quiet period began when a release restarted its controller manager.

@@ -14,8 +14,8 @@ import (
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/bundles"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 // A CA rotation moves every machine through three stages, and completes each everywhere before the
@@ -27,9 +27,9 @@ const (
 	stepSnapshotAfter = "final snapshot"
 )
 
-func signedRotation(spec schema.OperationSpec) talos.Rotation {
+func signedRotation(spec schema.OperationSpec) secretbundle.Rotation {
 	r := spec.CARotation
-	return talos.Rotation{Authority: talos.Authority(r.Authority), From: r.From, To: r.To}
+	return secretbundle.Rotation{Authority: secretbundle.Authority(r.Authority), From: r.From, To: r.To}
 }
 
 func nextRotation(s Situation) move {
@@ -104,7 +104,7 @@ func (s Situation) enterPhase(phase statefile.RotationPhase) move {
 }
 
 func phaseGoal(r *statefile.CARotation) string {
-	goal := [...]string{talos.CAAccept: "accepting the new", talos.CAIssue: "switching to the new", talos.CADrop: "dropping the old"}
+	goal := [...]string{secretbundle.CAAccept: "accepting the new", secretbundle.CAIssue: "switching to the new", secretbundle.CADrop: "dropping the old"}
 	return fmt.Sprintf("%s %s CA", goal[bundles.StageOf(r.Phase)], bundles.RotationOf(r).Authority.Title())
 }
 
@@ -189,7 +189,7 @@ func (s Situation) pauseRotation(why diag.Message) move {
 // finishRotation removes the last trust in the old CA and takes the first snapshot without it. A
 // failed snapshot only adds a note.
 func (s Situation) finishRotation(r *statefile.CARotation) move {
-	if bundles.RotationOf(r).Authority == talos.AuthorityKubernetes {
+	if bundles.RotationOf(r).Authority == secretbundle.AuthorityKubernetes {
 		job := pruneClientCAs(r.To, r.From)
 		job.Operation, job.Attempt = s.Op.Digest, s.Op.Pause+1
 		switch result := s.In.Job(job); {

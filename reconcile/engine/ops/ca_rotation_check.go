@@ -13,6 +13,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 // checkRotation requires the signed bundles, and that every machine that trusts the old CA can be
@@ -39,7 +40,7 @@ func (s Situation) checkBundles() diag.Message {
 		return diag.New("the machines already use the new CA").With(remedy.Cancel)
 	case next.Problem != "":
 		return diag.New(next.Problem)
-	case next.Rotation == talos.Rotation{}:
+	case next.Rotation == secretbundle.Rotation{}:
 		return diag.Newf("commit %.12s has no next secrets bundle (%s)", cluster.Commit, cluster.Object.Spec.NextSecrets().File).
 			With(remedy.Edit("merge it").Then(remedy.Resume))
 	case next.Rotation != signed:
@@ -53,7 +54,7 @@ func (s Situation) checkBundles() diag.Message {
 func (s Situation) checkRotatingMachines() diag.Message {
 	signed := signedRotation(s.Spec)
 	// The effects of an unfinished rotation must not prevent its completion.
-	mustBeHealthy := signed.Authority == talos.AuthorityKubernetes && s.Next.Rotation == nil
+	mustBeHealthy := signed.Authority == secretbundle.AuthorityKubernetes && s.Next.Rotation == nil
 	for _, m := range s.InOrder() {
 		name := m.Metadata.Name
 		memory := s.Next.Machines[name]
@@ -72,7 +73,7 @@ func (s Situation) checkRotatingMachines() diag.Message {
 			return diag.Newf("%s; every machine must take part", why).With(remedy.Do("repair or remove it").Then(remedy.Resume))
 		case s.Next.Rotation == nil && (unsettledConfig(seen) || memory.StagedDigest != ""):
 			return stagedConfig(s.Next, name)
-		case signed.Authority == talos.AuthorityKubernetes && seen.APIServer.Blocked:
+		case signed.Authority == secretbundle.AuthorityKubernetes && seen.APIServer.Blocked:
 			return diag.Newf("Ichor cannot connect to the API server on %s, so it could not verify the new CA", name).
 				With(remedy.Do("allow Ichor through the firewall"))
 		case mustBeHealthy && seen.ServingCertificate == fact.No:
@@ -123,7 +124,7 @@ func rotationOrder(d *steps.Decision, r *statefile.CARotation) []string {
 	}
 	// A kubelet keeps its certificate until its own machine drops the old CA, so API servers must
 	// drop it last. They also switch last, because pods fail from then until they are restarted.
-	if talos.Authority(r.Authority) == talos.AuthorityKubernetes && r.Phase != statefile.RotationAccept {
+	if secretbundle.Authority(r.Authority) == secretbundle.AuthorityKubernetes && r.Phase != statefile.RotationAccept {
 		return append(workers, controlPlanes...)
 	}
 	// Workers get their Talos certificates and CAs from the control planes.

@@ -9,8 +9,8 @@ import (
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/reconcile/healthgate"
-	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/bundles"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 func describeRotation(d *description) {
@@ -33,11 +33,11 @@ func describeRotation(d *description) {
 	ca := signed.Authority.Title()
 	d.step("accept: every machine also trusts the new %s CA (%.12s); this is the last phase that can be cancelled", ca, signed.To)
 	d.step("issue: the new CA issues all certificates")
-	if signed.Authority == talos.AuthorityKubernetes {
+	if signed.Authority == secretbundle.AuthorityKubernetes {
 		d.step("restart kube-proxy, the CNI, CoreDNS and certificate approvers; from the first API server's switch until then, it cannot be paused")
 	}
 	d.step("drop: every machine stops trusting the old CA (%.12s)", signed.From)
-	if signed.Authority == talos.AuthorityKubernetes {
+	if signed.Authority == secretbundle.AuthorityKubernetes {
 		d.step("delete the ConfigMap kube-system/extension-apiserver-authentication, and check that its replacement lacks the old CA")
 	}
 	if b != nil {
@@ -46,7 +46,7 @@ func describeRotation(d *description) {
 		d.warn("the cluster has no active backup, so no snapshot is taken")
 	}
 	d.step("afterwards, %s", remedy.Renderer{Cluster: d.cluster.Name()}.Text(finishInGit))
-	if signed.Authority == talos.AuthorityKubernetes {
+	if signed.Authority == secretbundle.AuthorityKubernetes {
 		d.warn("every kubeconfig with a client certificate stops working; one with a token only needs the new CA")
 		d.warn("a kubelet with a CA-signed serving certificate needs a new one approved in drop; with a VIP, the endpoint is then down while its holder's API server restarts")
 		d.warn("each kubelet and API server restarts three times, one machine at a time; no machine reboots")
@@ -56,7 +56,7 @@ func describeRotation(d *description) {
 	}
 	d.warn("config changes, upgrades and new machines wait, and restoring an earlier snapshot needs --accept-older")
 	d.warn("this revokes only certificates from the old %s CA; the other CAs, the service account key and its tokens, both join tokens and the encryption key stay valid", ca)
-	if signed.Authority == talos.AuthorityKubernetes {
+	if signed.Authority == secretbundle.AuthorityKubernetes {
 		d.warn("whoever had an admin kubeconfig may keep access through service account tokens or the bootstrap token")
 	} else {
 		d.warn("whoever had an admin talosconfig could read the whole secrets bundle, and may keep access through it")
@@ -64,7 +64,7 @@ func describeRotation(d *description) {
 }
 
 // rotationBlockers adds what the state shows of the agent's checks.
-func (d *description) rotationBlockers(signed talos.Rotation) {
+func (d *description) rotationBlockers(signed secretbundle.Rotation) {
 	if d.state == nil {
 		return
 	}

@@ -13,13 +13,14 @@ import (
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/bundles"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 // factStage is the intent's fact for the stage that its config has.
 const factStage = "stage"
 
 // rotatable returns a machine's observation and stage, or why its CAs cannot be changed now.
-func (s Situation) rotatable(rotation talos.Rotation, name string) (seen core.Seen, at talos.CAStage, why diag.Message) {
+func (s Situation) rotatable(rotation secretbundle.Rotation, name string) (seen core.Seen, at secretbundle.CAStage, why diag.Message) {
 	m := s.In.Cluster.Machine(name)
 	if v := s.Excluded(m); !v.None() {
 		return seen, at, v.Message
@@ -81,8 +82,8 @@ func (s Situation) rotateMachine(r *statefile.CARotation, name string) steps.Pro
 	if why != diag.None {
 		return steps.Progress{Wait: why}
 	}
-	kubernetes, controlPlane := rotation.Authority == talos.AuthorityKubernetes, core.IsControlPlane(s.In.Cluster.Machine(name))
-	call := func(kind core.ActionKind, stage talos.CAStage, why string) *core.Action {
+	kubernetes, controlPlane := rotation.Authority == secretbundle.AuthorityKubernetes, core.IsControlPlane(s.In.Cluster.Machine(name))
+	call := func(kind core.ActionKind, stage secretbundle.CAStage, why string) *core.Action {
 		return &core.Action{Kind: kind, Machine: name, UUID: seen.UUID, Boot: seen.BootID, Stage: stage, Why: why,
 			Facts: map[string]string{"active": seen.Config.Active, "persistent": seen.Config.Persistent, factStage: stage.String()}}
 	}
@@ -104,7 +105,7 @@ func (s Situation) rotateMachine(r *statefile.CARotation, name string) steps.Pro
 			return steps.Progress{Wait: diag.New(why)}
 		}
 	}
-	if kubernetes && stage == talos.CADrop && seen.ServingCertificate == fact.No {
+	if kubernetes && stage == secretbundle.CADrop && seen.ServingCertificate == fact.No {
 		s.restartPods(r.To) // A stored rotation may have got here without restarting the approver.
 		return steps.Progress{Wait: unapproved(name)}
 	}

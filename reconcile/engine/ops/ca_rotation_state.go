@@ -11,18 +11,18 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/bundles"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 // setRotationPhase starts a phase, and records the CA that issues certificates in it.
 func setRotationPhase(d *steps.Decision, phase statefile.RotationPhase) {
 	r := d.Next.Rotation
 	r.Phase, r.Since, r.Proved, r.Machine, r.Kubelet, r.Failure = phase, d.In.Timestamp(), nil, "", "", ""
-	if bundles.StageOf(phase) >= talos.CAIssue {
+	if bundles.StageOf(phase) >= secretbundle.CAIssue {
 		issuers := map[string]string{} // A plan without a state knows no CAs.
 		maps.Copy(issuers, d.Next.Cluster.CAs)
-		issuers[talos.Authority(r.Authority).Key()] = r.To
+		issuers[secretbundle.Authority(r.Authority).Key()] = r.To
 		d.Next.Cluster.CAs = issuers
 	}
 }
@@ -43,21 +43,21 @@ func FollowRotation(d *steps.Decision) {
 		r.Operation = ""
 	}
 	rotation := d.In.NextBundle.Rotation
-	if d.In.NextBundle.Stale || rotation == (talos.Rotation{}) || d.Next.Rotation == nil && rotated(d) {
+	if d.In.NextBundle.Stale || rotation == (secretbundle.Rotation{}) || d.Next.Rotation == nil && rotated(d) {
 		return
 	}
 	shown := shownStage(d, rotation)
-	if shown == talos.CAAccept && d.Next.Rotation == nil && len(core.Flights(d.Next)) > 0 {
+	if shown == secretbundle.CAAccept && d.Next.Rotation == nil && len(core.Flights(d.Next)) > 0 {
 		return // A rotation would hold that work forever, and a CA that is only accepted does no harm.
 	}
-	if shown > talos.CAOld && (d.Next.Rotation == nil || shown > bundles.StageOf(d.Next.Rotation.Phase)) {
+	if shown > secretbundle.CAOld && (d.Next.Rotation == nil || shown > bundles.StageOf(d.Next.Rotation.Phase)) {
 		d.Next.Rotation = &statefile.CARotation{Authority: string(rotation.Authority), From: rotation.From, To: rotation.To}
 		setRotationPhase(d, statefile.RotationPhase(shown.String()))
 	}
 	if r := d.Next.Rotation; r != nil && r.Phase == statefile.RotationDrop && !slices.ContainsFunc(rotationOrder(d, r), func(name string) bool {
 		seen, _ := d.In.Observed(name)
 		at, _ := rotation.StageOf(seen.Active)
-		return at != talos.CADrop || unsettledConfig(seen)
+		return at != secretbundle.CADrop || unsettledConfig(seen)
 	}) {
 		d.Next.Rotation = nil
 	}
@@ -71,7 +71,7 @@ func RotationJustCancelled(d *steps.Decision) bool {
 }
 
 // shownStage returns the furthest stage of a control plane. Workers are not trusted with this.
-func shownStage(d *steps.Decision, rotation talos.Rotation) (furthest talos.CAStage) {
+func shownStage(d *steps.Decision, rotation secretbundle.Rotation) (furthest secretbundle.CAStage) {
 	for _, m := range d.In.Cluster.Machines {
 		seen, _ := d.In.Observed(m.Metadata.Name)
 		if !core.IsControlPlane(m) {

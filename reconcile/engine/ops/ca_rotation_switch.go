@@ -11,9 +11,9 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/bundles"
 	"ichor.maesh.dev/talos/health"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 // A pod trusts only the Kubernetes CA that it started with. From the moment that the first API server
@@ -25,12 +25,12 @@ const restartingPods = "restarting kube-proxy, the CNI, CoreDNS and certificate 
 // switching reports whether an API server may have a certificate that the system pods refuse.
 func switching(d *steps.Decision) bool {
 	r := d.Next.Rotation
-	if r == nil || talos.Authority(r.Authority) != talos.AuthorityKubernetes {
+	if r == nil || secretbundle.Authority(r.Authority) != secretbundle.AuthorityKubernetes {
 		return false
 	}
 	return r.Phase == statefile.RotationRestart || r.Phase == statefile.RotationIssue && slices.ContainsFunc(rotatingControlPlanes(d), func(name string) bool {
 		if at, known := observedStage(d, name); known {
-			return at >= talos.CAIssue
+			return at >= secretbundle.CAIssue
 		}
 		return slices.Contains(r.Proved, name) || name == r.Machine && r.Kubelet != ""
 	})
@@ -40,7 +40,7 @@ func rotatingControlPlanes(d *steps.Decision) []string {
 	return slices.DeleteFunc(rotationOrder(d, d.Next.Rotation), func(name string) bool { return !core.IsControlPlane(d.In.Cluster.Machine(name)) })
 }
 
-func observedStage(d *steps.Decision, name string) (at talos.CAStage, known bool) {
+func observedStage(d *steps.Decision, name string) (at secretbundle.CAStage, known bool) {
 	seen, _ := d.In.Observed(name)
 	return bundles.RotationOf(d.Next.Rotation).StageOf(seen.Active)
 }
@@ -49,7 +49,7 @@ func observedStage(d *steps.Decision, name string) (at talos.CAStage, known bool
 func servesNewCA(d *steps.Decision, name string) bool {
 	seen, _ := d.In.Observed(name)
 	at, known := observedStage(d, name)
-	return known && at >= talos.CAIssue && !health.Check(seen.Observation).Has(health.APIServer)
+	return known && at >= secretbundle.CAIssue && !health.Check(seen.Observation).Has(health.APIServer)
 }
 
 // switchControlPlanes finishes the phase issue. The workers have completed it already.
@@ -61,7 +61,7 @@ func (s Situation) switchControlPlanes(r *statefile.CARotation) move {
 	}
 	pending := slices.DeleteFunc(rotatingControlPlanes(s.Decision), func(name string) bool {
 		at, known := observedStage(s.Decision, name)
-		return slices.Contains(r.Proved, name) && (!known || at >= talos.CAIssue)
+		return slices.Contains(r.Proved, name) && (!known || at >= secretbundle.CAIssue)
 	})
 	if len(pending) == 0 {
 		return s.enterPhase(statefile.RotationRestart)
@@ -161,7 +161,7 @@ func finishUnattended(d *steps.Decision) {
 	}
 	r, declared := d.Next.Rotation, d.In.NextBundle.Rotation
 	if r == nil {
-		if declared.Authority == talos.AuthorityKubernetes && RotationReminder(d) != diag.None {
+		if declared.Authority == secretbundle.AuthorityKubernetes && RotationReminder(d) != diag.None {
 			d.In.Job(pruneClientCAs(declared.To, declared.From))
 		}
 		return

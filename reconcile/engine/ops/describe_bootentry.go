@@ -5,7 +5,7 @@ import (
 
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 )
 
 // endingBoot are the node actions after which the machine starts its default boot entry. An upgrade has a check of its own.
@@ -52,7 +52,7 @@ func (d *description) overwrittenEntry(name string, node schema.NodeOperation) {
 		return
 	}
 	replaceable := memory.DefaultEntry != nil && memory.DefaultEntry.Replaceable
-	if replaceable && core.InstallerFindsRunningEntry(talos.ReleaseOf(node.Image)) {
+	if replaceable && core.InstallerFindsRunningEntry(imagename.ReleaseOf(node.Image)) {
 		d.warn("the install replaces the default boot entry of %s, and keeps the running system", name)
 		return
 	}

@@ -16,7 +16,7 @@ import (
 	"ichor.maesh.dev/recovery/restorecheck"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 // finishRestore records what a finished restore leaves behind, and ends its operation.
@@ -39,7 +39,7 @@ func (s Situation) restartAfterRestore(view *core.RestoreView) (note diag.Messag
 	if !older && !restorecheck.KubernetesCAReplaced(s.Next.Authorities) || view.Restored == nil || view.Cancelled || s.Op.Cancelling {
 		return diag.None, false
 	}
-	ca := s.Next.Cluster.CAs[talos.AuthorityKubernetes.Key()]
+	ca := s.Next.Cluster.CAs[secretbundle.AuthorityKubernetes.Key()]
 	job := pruneClientCAs(ca, "")
 	job.Operation, job.Attempt = s.Op.Digest, s.Op.Pause+1
 	pruned, restarted, limit := s.In.Job(job), core.JobResult{Done: true}, s.In.Timing.ComeBack

@@ -11,6 +11,7 @@ import (
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
 )
 
 // restoreForecast predicts how a restore would start, using the agent's own logic.
@@ -71,7 +72,7 @@ func ForecastRestore(in core.Input, spec schema.RestoreOperation, previous *reco
 func SeenForRestore(observed map[string]talos.Observation) map[string]core.Seen {
 	seen := make(map[string]core.Seen, len(observed))
 	for name, o := range observed {
-		seen[name] = core.Seen{Observation: o, Config: core.ConfigView{Active: o.ActiveDigest, Owner: talos.StateAnnotationOf(o.Active)}}
+		seen[name] = core.Seen{Observation: o, Config: core.ConfigView{Active: o.ActiveDigest, Owner: render.StateAnnotationOf(o.Active)}}
 	}
 	return seen
 }

@@ -11,7 +11,7 @@ import (
 	"ichor.maesh.dev/recovery/restorecheck"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 )
 
 // Downgrade returns the Kubernetes version that a restore of the snapshot is signed for, or "" if
@@ -60,7 +60,7 @@ func recordDowngradedConfigs(d *steps.Decision, op *statefile.OperationState) {
 	}
 	for name, memory := range d.Next.Machines {
 		seen, _ := d.In.Observed(name)
-		downgraded := talos.ReleaseOf(seen.Config.Images.Kubelet) == spec.EtcdRestore.KubernetesVersion
+		downgraded := imagename.ReleaseOf(seen.Config.Images.Kubelet) == spec.EtcdRestore.KubernetesVersion
 		if !downgraded || !memory.Managed || steps.HasStaged(seen) || core.FindCondition(memory, core.ConditionDrifted) != nil {
 			continue
 		}

@@ -10,6 +10,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/upgrade"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 )
 
 const stepPrepare = "prepare"
@@ -109,7 +110,7 @@ func describeUpgrade(d *description, m *schema.TalosMachine, node schema.NodeOpe
 	case after != nil && node.SkipGates:
 		d.warn("the other machines then follow without waiting for %s; if %s already runs this version, only the wait for Kubernetes ends", after.Cluster, name)
 	}
-	if version := talos.TagOf(node.Image); d.runsDeclared(name, version) {
+	if version := imagename.TagOf(node.Image); d.runsDeclared(name, version) {
 		d.warn("%s already runs Talos %s, so this only reinstalls and reboots it; for another version, first commit and push spec.talosVersion", name, version)
 	}
 	d.step("%s pulls %s", name, node.Image)

@@ -4,7 +4,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
 )
 
 // BeingChanged reports whether work advances on a machine.
@@ -28,7 +28,7 @@ func ChangesMachine(d *Decision, a core.Action) bool {
 	case core.ActTry, core.ActInstall, core.ActLegacyUpgrade:
 		return true
 	case core.ActSetImage:
-		return a.Component != talos.Talos
+		return a.Component != render.Talos
 	case core.ActCordon, core.ActReboot:
 		return rebootChanges(d, a.Machine)
 	case core.ActEvict:

@@ -11,7 +11,7 @@ import (
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 )
 
 // advice says what the findings of a machine hold, and how a person can end that.
@@ -144,7 +144,7 @@ func adviceAfterRevert(d *steps.Decision, name string, findings []statefile.Find
 	switch seen := d.In.Seen[name]; {
 	case older(seen.Config.Installer.Version, seen.TalosVersion):
 		message = message.With(remedy.Run("ichor node upgrade %s --allow-downgrade", name))
-	case older(talos.ReleaseOf(seen.Config.Targets.Kubelet), talos.ReleaseOf(seen.Config.Images.Kubelet)):
+	case older(imagename.ReleaseOf(seen.Config.Targets.Kubelet), imagename.ReleaseOf(seen.Config.Images.Kubelet)):
 		message = diag.Newf("%s; %s keeps its Kubernetes version, which Ichor never lowers", message, name).
 			With(remedy.Edit("set kubernetesVersion to a later release that works"))
 	case comparedPhase(findings) != statefile.MachineChecking:

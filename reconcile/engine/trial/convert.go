@@ -10,7 +10,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
 )
 
 // convertChecks turns stored records for each machine into a Trial.
@@ -79,13 +79,13 @@ func partOfCheck(d *steps.Decision, c *statefile.WorkloadCheck) statefile.Part {
 	memory := d.Next.Machines[c.Machine]
 	receivedDuringUpgrade := c.From != "" && c.Versions == ""
 	switch {
-	case c.Component == string(talos.Talos), receivedDuringUpgrade:
+	case c.Component == string(render.Talos), receivedDuringUpgrade:
 		if n := core.FlightOf(d.Next, c.Machine).Node; n != nil {
 			return statefile.Part{Kind: statefile.PartTalos, To: n.Image}
 		}
 		return statefile.Part{Kind: statefile.PartTalos, To: "installer:" + memory.TalosVersion}
 	case c.Component != "":
-		image := d.In.Seen[c.Machine].Config.Images.Of(talos.Component(c.Component))
+		image := d.In.Seen[c.Machine].Config.Images.Of(render.Component(c.Component))
 		return statefile.Part{Kind: statefile.PartKubernetes, Component: c.Component, To: cmp.Or(image, c.Component+":"+memory.Kubernetes)}
 	}
 	part := statefile.Part{Kind: statefile.PartConfig, From: c.Config, To: c.Suspect}

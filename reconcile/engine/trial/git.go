@@ -12,8 +12,9 @@ import (
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 	"ichor.maesh.dev/talos/machineconfig/noderestriction"
+	"ichor.maesh.dev/talos/render"
 )
 
 // declared returns a digest of the config, or of the labels and taints, that Git declares for a machine.
@@ -38,9 +39,9 @@ func lacks(d *steps.Decision, m *schema.TalosMachine, part statefile.Part) bool 
 	case statefile.PartTalos:
 		return memory.Upgrade != nil
 	case statefile.PartKubernetes:
-		c := talos.Component(part.Component)
+		c := render.Component(part.Component)
 		requested := d.Next.Upgrade != nil && d.Next.Upgrade.Kubernetes
-		return requested && older(talos.ReleaseOf(view.Images.Of(c)), talos.ReleaseOf(view.Targets.Of(c)))
+		return requested && older(imagename.ReleaseOf(view.Images.Of(c)), imagename.ReleaseOf(view.Targets.Of(c)))
 	case statefile.PartManifests:
 		return d.Next.Manifests.Pending()
 	}
@@ -81,12 +82,12 @@ func versionReverted(d *steps.Decision, m *schema.TalosMachine, p statefile.Part
 	spec := d.In.Cluster.Object.Spec
 	view := d.In.Seen[m.Metadata.Name].Config
 	if p.Kind == statefile.PartKubernetes {
-		version := cmp.Or(talos.ReleaseOf(view.Targets.Of(talos.Component(p.Component))), spec.KubernetesVersion)
-		return older(version, talos.ReleaseOf(p.To))
+		version := cmp.Or(imagename.ReleaseOf(view.Targets.Of(render.Component(p.Component))), spec.KubernetesVersion)
+		return older(version, imagename.ReleaseOf(p.To))
 	}
 	image := cmp.Or(view.Installer.Image, spec.Target(m.Spec).Image)
 	restored := image == p.From && image != p.To
-	return restored || older(talos.ReleaseOf(image), talos.ReleaseOf(p.To))
+	return restored || older(imagename.ReleaseOf(image), imagename.ReleaseOf(p.To))
 }
 
 // settingsRevert returns the next phase of the revert of a config or of taints. The machine need not respond.

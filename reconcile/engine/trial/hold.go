@@ -8,7 +8,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
 )
 
 // Holding returns the findings that keep a change from further machines, the reported ones first. t may be nil.
@@ -230,7 +230,7 @@ func PreviewHold(in core.Input) func(core.Action) bool {
 		case core.ActInstall, core.ActLegacyUpgrade:
 			return !Passes(d, a.Machine, TalosPart)
 		case core.ActSetImage:
-			return a.Component != talos.Talos && !Passes(d, a.Machine, statefile.Part{Kind: statefile.PartKubernetes, Component: string(a.Component)})
+			return a.Component != render.Talos && !Passes(d, a.Machine, statefile.Part{Kind: statefile.PartKubernetes, Component: string(a.Component)})
 		}
 		return Syncs(a) && !Passes(d, wholeCluster, manifestsPart)
 	}

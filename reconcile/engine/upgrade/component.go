@@ -18,6 +18,8 @@ import (
 	"ichor.maesh.dev/reconcile/engine/trial"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
+	"ichor.maesh.dev/talos/render"
 )
 
 // apiServerServes reports whether the machine's API server serves with an image.
@@ -25,9 +27,9 @@ func apiServerServes(seen core.Seen, image string) bool {
 	if seen.APIServer.Ready == fact.No && !seen.APIServer.Blocked {
 		return false // Its pod's status can be Ready just before each crash.
 	}
-	release := talos.ReleaseOf(image)
+	release := imagename.ReleaseOf(image)
 	return seen.Config.Images.APIServer == image && slices.ContainsFunc(seen.StaticPods, func(pod talos.StaticPod) bool {
-		return pod.Name == string(talos.APIServer) && pod.Current && pod.Ready && isRelease(pod.Image, release)
+		return pod.Name == string(render.APIServer) && pod.Current && pod.Ready && isRelease(pod.Image, release)
 	})
 }
 
@@ -36,10 +38,10 @@ func apiServerServes(seen core.Seen, image string) bool {
 // because Talos would restart the API server again for it.
 func dueChanges(c *statefile.ComponentUpgrade, seen core.Seen) []core.ImageChange {
 	// A pod's status can be Ready just before its first crash.
-	answers := seen.APIServer.Ready == fact.Yes && semver.Compare(seen.APIServer.Version, talos.ReleaseOf(c.To)) == 0 || seen.APIServer.Blocked && apiServerServes(seen, c.To)
-	barrier := c.Component == string(talos.APIServer) && minor(talos.ReleaseOf(c.To)) > minor(talos.ReleaseOf(c.From)) && !answers
+	answers := seen.APIServer.Ready == fact.Yes && semver.Compare(seen.APIServer.Version, imagename.ReleaseOf(c.To)) == 0 || seen.APIServer.Blocked && apiServerServes(seen, c.To)
+	barrier := c.Component == string(render.APIServer) && minor(imagename.ReleaseOf(c.To)) > minor(imagename.ReleaseOf(c.From)) && !answers
 	return slices.DeleteFunc(core.ImageChanges(c), func(i core.ImageChange) bool {
-		return seen.Config.Images.Of(i.Component) == i.To || barrier && i.Component != talos.APIServer && i.Component != talos.Scheduler
+		return seen.Config.Images.Of(i.Component) == i.To || barrier && i.Component != render.APIServer && i.Component != render.Scheduler
 	})
 }
 
@@ -48,10 +50,10 @@ func describeStep(c *statefile.ComponentUpgrade) string {
 	verb := "upgrading"
 	if c.To == c.From {
 		verb = "reverting"
-	} else if semver.Compare(talos.ReleaseOf(c.To), talos.ReleaseOf(c.From)) < 0 {
+	} else if semver.Compare(imagename.ReleaseOf(c.To), imagename.ReleaseOf(c.From)) < 0 {
 		verb = "downgrading"
 	}
-	return fmt.Sprintf("%s %s on %s to %s", verb, core.DescribeImages(c), c.Machine, talos.ReleaseOf(c.To))
+	return fmt.Sprintf("%s %s on %s to %s", verb, core.DescribeImages(c), c.Machine, imagename.ReleaseOf(c.To))
 }
 
 // stepPhase is the phase of a Kubernetes step whose machine has not shown the result yet.
@@ -182,7 +184,7 @@ func finishStep(d *steps.Decision, c *statefile.ComponentUpgrade, seen core.Seen
 func revertIfSuperseded(d *steps.Decision, c *statefile.ComponentUpgrade, seen core.Seen) {
 	superseded := func(i core.ImageChange) bool {
 		target := seen.Config.Targets.Of(i.Component)
-		lowered := semver.Compare(talos.ReleaseOf(target), talos.ReleaseOf(i.To)) < 0
+		lowered := semver.Compare(imagename.ReleaseOf(target), imagename.ReleaseOf(i.To)) < 0
 		if target == "" || target == i.To || i.To == i.From {
 			return false
 		}
@@ -194,9 +196,9 @@ func revertIfSuperseded(d *steps.Decision, c *statefile.ComponentUpgrade, seen c
 	back := core.ImageChanges(c)
 	// A failing kubelet takes the pod's status with it, but it got its image only after the API server had answered.
 	followed := func(i core.ImageChange) bool {
-		return i.Component == talos.Kubelet && seen.Config.Images.Kubelet == i.To && minor(talos.ReleaseOf(c.To)) > minor(talos.ReleaseOf(c.From))
+		return i.Component == render.Kubelet && seen.Config.Images.Kubelet == i.To && minor(imagename.ReleaseOf(c.To)) > minor(imagename.ReleaseOf(c.From))
 	}
-	if len(back) > 1 && back[0].Component == talos.APIServer && (apiServerServes(seen, c.To) || slices.ContainsFunc(back, followed)) {
+	if len(back) > 1 && back[0].Component == render.APIServer && (apiServerServes(seen, c.To) || slices.ContainsFunc(back, followed)) {
 		back = back[1:] // An API server that has served may have written data that the old one cannot read.
 	}
 	for n := range back {
@@ -215,8 +217,8 @@ func awaitComponent(d *steps.Decision, c *statefile.ComponentUpgrade, seen core.
 }
 
 func awaitImage(d *steps.Decision, name string, i core.ImageChange, seen core.Seen) string {
-	release := talos.ReleaseOf(i.To)
-	if i.Component == talos.Kubelet {
+	release := imagename.ReleaseOf(i.To)
+	if i.Component == render.Kubelet {
 		d.In.RequestKubernetes()
 	}
 	switch node, _ := core.NodeOf(d.In, name); {
@@ -224,9 +226,9 @@ func awaitImage(d *steps.Decision, name string, i core.ImageChange, seen core.Se
 		return fmt.Sprintf("its config does not have the %s image", i.Component)
 	case !isRelease(runningImages(seen).Of(i.Component), release):
 		return fmt.Sprintf("it does not run the %s image yet", i.Component)
-	case i.Component == talos.APIServer && !seen.APIServer.Blocked && semver.Compare(seen.APIServer.Version, release) != 0:
+	case i.Component == render.APIServer && !seen.APIServer.Blocked && semver.Compare(seen.APIServer.Version, release) != 0:
 		return "its /version reports " + cmp.Or(seen.APIServer.Version, "nothing")
-	case i.Component == talos.Kubelet && (semver.Compare(node.KubeletVersion, release) != 0 || node.Ready != fact.Yes):
+	case i.Component == render.Kubelet && (semver.Compare(node.KubeletVersion, release) != 0 || node.Ready != fact.Yes):
 		return "its Node is not Ready with that version"
 	}
 	return ""
@@ -243,7 +245,7 @@ func componentsLeft(d *steps.Decision) (left int) {
 		seen, _ := d.In.Observed(c.Machine)
 		for _, i := range core.ImageChanges(c) {
 			queue = slices.DeleteFunc(queue, func(q change) bool { return q.machine == c.Machine && q.component == i.Component })
-			if semver.Compare(talos.ReleaseOf(i.From), talos.ReleaseOf(cmp.Or(seen.Config.Targets.Of(i.Component), i.To))) < 0 {
+			if semver.Compare(imagename.ReleaseOf(i.From), imagename.ReleaseOf(cmp.Or(seen.Config.Targets.Of(i.Component), i.To))) < 0 {
 				left++
 			}
 		}
@@ -254,13 +256,13 @@ func componentsLeft(d *steps.Decision) (left int) {
 // isRelease accepts an image ID, which the runtime reports for an image that was pulled by digest.
 // The health check has then shown that the container started after its definition changed.
 func isRelease(running, release string) bool {
-	return strings.HasPrefix(running, "sha256:") || talos.ReleaseOf(running) == release
+	return strings.HasPrefix(running, "sha256:") || imagename.ReleaseOf(running) == release
 }
 
-func runningImages(seen core.Seen) talos.Images {
-	images := talos.Images{Kubelet: seen.KubeletImage, Proxy: seen.ProxyImage}
+func runningImages(seen core.Seen) render.Images {
+	images := render.Images{Kubelet: seen.KubeletImage, Proxy: seen.ProxyImage}
 	for _, pod := range seen.StaticPods {
-		images = images.With(talos.Component(pod.Name), pod.Image)
+		images = images.With(render.Component(pod.Name), pod.Image)
 	}
 	return images
 }

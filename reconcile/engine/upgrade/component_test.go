@@ -8,6 +8,7 @@ import (
 	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
 )
 
 // A revert leaves an API server that serves, so one that only looks ready would stay broken.
@@ -25,7 +26,7 @@ func TestAPIServerServes_PrefersTheProbeToThePod(t *testing.T) {
 	} {
 		var seen core.Seen
 		seen.Config.Images.APIServer = image
-		seen.StaticPods = []talos.StaticPod{{Name: string(talos.APIServer), Image: image, Current: true, Ready: true}}
+		seen.StaticPods = []talos.StaticPod{{Name: string(render.APIServer), Image: image, Current: true, Ready: true}}
 		seen.APIServer = c.probe
 		require.Equal(t, c.want, apiServerServes(seen, image), name)
 	}

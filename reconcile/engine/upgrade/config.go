@@ -14,8 +14,9 @@ import (
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/reconcile/engine/trial"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 	"ichor.maesh.dev/talos/machineconfig/talosrelease"
+	"ichor.maesh.dev/talos/render"
 )
 
 // A new image boots with the config in Git, because either may need the other. A staged config has
@@ -58,14 +59,14 @@ func timingOf(d *steps.Decision, name string) configTiming {
 
 // awaitsKubernetes reports whether a change may have flags for the next Kubernetes version, which would stop the current one.
 func awaitsKubernetes(seen core.Seen) bool {
-	return seen.Config.ChangesKubernetes && minor(talos.ReleaseOf(seen.Config.Targets.Kubelet)) > minor(talos.ReleaseOf(seen.Config.Images.Kubelet))
+	return seen.Config.ChangesKubernetes && minor(imagename.ReleaseOf(seen.Config.Targets.Kubelet)) > minor(imagename.ReleaseOf(seen.Config.Images.Kubelet))
 }
 
 // stageCall returns the call that stages the config in Git.
 func stageCall(d *steps.Decision, m *schema.TalosMachine) *core.Action {
 	name := m.Metadata.Name
 	seen, _ := d.In.Observed(name)
-	call := withConfig(action(d, core.ActStage, name, talos.Talos, seen.Config.Installer.Image), seen)
+	call := withConfig(action(d, core.ActStage, name, render.Talos, seen.Config.Installer.Image), seen)
 	call.Digest, call.Why = seen.Config.Wanted, fmt.Sprintf("staging the new config on %s for the boot of its new image", name)
 	call.Repair = core.NeedsRepair(d.In, d.Next, name) || trial.PodsFail(d.Next.Trial, name)
 	if !call.Repair {

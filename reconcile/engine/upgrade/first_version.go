@@ -10,6 +10,8 @@ import (
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
+	"ichor.maesh.dev/talos/render"
 )
 
 // The rules of a Kubernetes upgrade protect what an API server has written, and need a cluster that works.
@@ -59,7 +61,7 @@ func followFirstVersion(record statefile.BootstrapRecord, cluster *schema.TalosC
 	var running []string
 	for _, o := range observed {
 		if runsAPIServer(o) {
-			running = append(running, talos.ReleaseOf(talos.ImagesOf(o.Active).APIServer))
+			running = append(running, imagename.ReleaseOf(render.ImagesOf(o.Active).APIServer))
 		}
 	}
 	record.AwaitsKubernetes = len(running) == 0
@@ -74,7 +76,7 @@ func runsAPIServer(o talos.Observation) bool {
 	if !o.APIServer.Blocked {
 		return o.APIServer.Ready == fact.Yes
 	}
-	return slices.ContainsFunc(o.StaticPods, func(pod talos.StaticPod) bool { return pod.Name == string(talos.APIServer) && pod.Ready })
+	return slices.ContainsFunc(o.StaticPods, func(pod talos.StaticPod) bool { return pod.Name == string(render.APIServer) && pod.Ready })
 }
 
 // trackFirstVersion stores the progress of a new cluster's first version.
@@ -109,5 +111,5 @@ func lacksVersion(d *steps.Decision, name, version string) bool {
 	case core.Trying(d.Next, name):
 		return true // Talos may roll the images back.
 	}
-	return slices.ContainsFunc(core.KubernetesComponents, func(c talos.Component) bool { return view.Images.Of(c) != view.Targets.Of(c) })
+	return slices.ContainsFunc(core.KubernetesComponents, func(c render.Component) bool { return view.Images.Of(c) != view.Targets.Of(c) })
 }

@@ -8,6 +8,7 @@ import (
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
 )
 
 func TestVersionIsConfig_NeedsProofThatTheClusterIsNew(t *testing.T) {
@@ -19,7 +20,7 @@ func TestVersionIsConfig_NeedsProofThatTheClusterIsNew(t *testing.T) {
 	empty := etcd(20 << 10)
 	hidden := empty
 	hidden.APIServer.Blocked = true
-	hidden.StaticPods = []talos.StaticPod{{Name: string(talos.APIServer), Ready: true}}
+	hidden.StaticPods = []talos.StaticPod{{Name: string(render.APIServer), Ready: true}}
 	awaits := &statefile.BootstrapRecord{AwaitsKubernetes: true}
 
 	for name, c := range map[string]struct {

@@ -13,7 +13,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 	"ichor.maesh.dev/talos/machineconfig/talosrelease"
 )
 
@@ -38,8 +38,8 @@ func objection(d *steps.Decision, m *schema.TalosMachine, seen core.Seen) core.V
 	case kubernetes != "":
 		return core.Verdictf("VersionGap", "%s runs Kubernetes %s, which Talos %s does not support", name, kubernetes, target.Version).
 			With(remedy.Edit("first move to a Kubernetes version that both Talos versions support"))
-	case distance < 0 && !talosrelease.AtLeast(target.Version, talos.OldestRelease(seen.Active)):
-		return core.Verdictf("UpgradeRefused", "the config of %s has documents that need Talos %s", name, talos.OldestRelease(seen.Active)).
+	case distance < 0 && !talosrelease.AtLeast(target.Version, talosrelease.OldestRelease(seen.Active)):
+		return core.Verdictf("UpgradeRefused", "the config of %s has documents that need Talos %s", name, talosrelease.OldestRelease(seen.Active)).
 			With(remedy.Do("remove them first"))
 	case !loss.None():
 		return loss
@@ -80,7 +80,7 @@ func versionField(d *steps.Decision, m *schema.TalosMachine, running string) str
 
 // etcdOf returns the etcd release that a control plane runs with a Talos version.
 func etcdOf(seen core.Seen, version string) string {
-	return cmp.Or(semver.MajorMinor(talos.EtcdReleaseOf(seen.Config.Images.Etcd)), talosrelease.Etcd(version))
+	return cmp.Or(semver.MajorMinor(imagename.EtcdReleaseOf(seen.Config.Images.Etcd)), talosrelease.Etcd(version))
 }
 
 // EtcdObjection returns why a member must not move between two etcd releases, or diag.None.

@@ -14,6 +14,7 @@ import (
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/machineconfig/talosrelease"
+	"ichor.maesh.dev/talos/render"
 )
 
 // decisionWith returns a decision on one healthy control plane with Talos 1.14 and Kubernetes 1.35.
@@ -21,7 +22,7 @@ func decisionWith(gitVersion string) (*steps.Decision, *schema.TalosMachine) {
 	m := &schema.TalosMachine{Metadata: schema.ObjectMeta{Name: "cp-1"}, Spec: schema.MachineSpec{Role: schema.RoleControlPlane, UUID: "1", Approved: true}}
 	seen := core.Seen{Observation: talos.Observation{Mode: talos.ModeConfigured, UUID: "1", TalosVersion: "v1.14.1",
 		Etcd: talos.EtcdObservation{MemberID: 1, Members: []talos.EtcdMember{{ID: 1, Name: "cp-1"}}, StorageVersion: "v3.7.0"}}}
-	seen.Config.Images = talos.Images{APIServer: "server:v1.35.0", Kubelet: "kubelet:v1.35.0"}
+	seen.Config.Images = render.Images{APIServer: "server:v1.35.0", Kubelet: "kubelet:v1.35.0"}
 	return steps.NewDecision(&core.Input{
 		Cluster: core.Cluster{Object: &schema.TalosCluster{Spec: schema.ClusterSpec{TalosVersion: gitVersion}}, Machines: []*schema.TalosMachine{m}},
 		State:   &statefile.State{}, Seen: map[string]core.Seen{"cp-1": seen},
@@ -44,8 +45,8 @@ func TestObjection_KeepsExtensionsAndSecureBoot(t *testing.T) {
 	} {
 		d.In.Cluster.Object.Spec.Install.Image = c.image
 		target, seen := d.In.Cluster.Object.Spec.Target(m.Spec), d.In.Seen["cp-1"]
-		seen.Installation = talos.Installation{Known: true, Schematic: own, Extensions: "iscsi-tools", SecureBoot: c.secureBoot}
-		seen.Config.Installer = talos.Installer{Version: target.Version, Image: target.Image, Schematic: target.Schematic, Declared: target.Declared}
+		seen.Installation = render.Installation{Known: true, Schematic: own, Extensions: "iscsi-tools", SecureBoot: c.secureBoot}
+		seen.Config.Installer = render.Installer{Version: target.Version, Image: target.Image, Schematic: target.Schematic, Declared: target.Declared}
 		require.Equal(t, c.want, objection(d, m, seen).Reason, c.image)
 	}
 }
@@ -54,10 +55,10 @@ func TestKubernetesObjection(t *testing.T) {
 	d, _ := decisionWith("v1.14.1")
 	d.In.Cluster.Backups = []*schema.TalosEtcdBackup{{}}
 	for want, step := range map[string]change{
-		"^$":                        {"cp-1", talos.APIServer, "server:v1.36.0"},
-		"to a v1.36 release first":  {"cp-1", talos.APIServer, "server:v1.37.0"},
-		"newer than the API server": {"cp-1", talos.Kubelet, "kubelet:v1.36.0"},
-		"upgrade Talos first":       {"cp-1", talos.Kubelet, "kubelet:v1.38.0"},
+		"^$":                        {"cp-1", render.APIServer, "server:v1.36.0"},
+		"to a v1.36 release first":  {"cp-1", render.APIServer, "server:v1.37.0"},
+		"newer than the API server": {"cp-1", render.Kubelet, "kubelet:v1.36.0"},
+		"upgrade Talos first":       {"cp-1", render.Kubelet, "kubelet:v1.38.0"},
 	} {
 		require.Regexp(t, want, kubernetesObjection(d, []change{step}).Message.String())
 	}

@@ -6,7 +6,8 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
+	"ichor.maesh.dev/talos/render"
 )
 
 // The etcd and CoreDNS images follow Talos unless a patch sets them. Such an image changes like any
@@ -14,7 +15,7 @@ import (
 // the adoption, and nobody has asked for it to be rolled out.
 
 // patchableImages are the components whose images a patch can set.
-var patchableImages = []talos.Component{talos.Etcd, talos.CoreDNS}
+var patchableImages = []render.Component{render.Etcd, render.CoreDNS}
 
 // holdPhase says whether a machine's image follows Git.
 type holdPhase int
@@ -36,7 +37,7 @@ type imageHold struct {
 }
 
 // holdOf decodes the entry of a component.
-func holdOf(memory *statefile.MachineState, c talos.Component) imageHold {
+func holdOf(memory *statefile.MachineState, c render.Component) imageHold {
 	tag, stored := memory.HeldImages[string(c)]
 	if !stored {
 		return imageHold{phase: imageUntracked}
@@ -48,7 +49,7 @@ func holdOf(memory *statefile.MachineState, c talos.Component) imageHold {
 }
 
 // encodeHolds is the inverse of holdOf. It returns nil if no image is tracked.
-func encodeHolds(holds map[talos.Component]imageHold) map[string]string {
+func encodeHolds(holds map[render.Component]imageHold) map[string]string {
 	entries := map[string]string{}
 	for c, hold := range holds {
 		if hold.phase != imageUntracked {
@@ -93,43 +94,43 @@ func trackImages(memory *statefile.MachineState, seen core.Seen) {
 		memory.HeldImages = nil
 		return
 	}
-	holds := map[talos.Component]imageHold{}
+	holds := map[render.Component]imageHold{}
 	for _, c := range patchableImages {
-		running := talos.TagOf(seen.Config.Images.Of(c))
-		target := talos.TagOf(seen.Config.Targets.Of(c))
+		running := imagename.TagOf(seen.Config.Images.Of(c))
+		target := imagename.TagOf(seen.Config.Targets.Of(c))
 		holds[c] = holdOf(memory, c).next(running, target)
 	}
 	memory.HeldImages = encodeHolds(holds)
 }
 
 // Unpin removes the versions that may move to the desired images. A nil state holds none.
-func Unpin(running talos.Versions, desired talos.Images, s *statefile.State, name string) talos.Versions {
-	mayMove := func(c talos.Component) bool {
+func Unpin(running render.Versions, desired render.Images, s *statefile.State, name string) render.Versions {
+	mayMove := func(c render.Component) bool {
 		if s == nil {
 			return true
 		}
 		memory := s.Machines[name]
-		return memory != nil && holdOf(memory, c).allows(talos.TagOf(desired.Of(c)))
+		return memory != nil && holdOf(memory, c).allows(imagename.TagOf(desired.Of(c)))
 	}
-	if mayMove(talos.Etcd) {
+	if mayMove(render.Etcd) {
 		running.Etcd = ""
 	}
-	if mayMove(talos.CoreDNS) {
+	if mayMove(render.CoreDNS) {
 		running.CoreDNS = ""
 	}
 	return running
 }
 
 func holdsImage(memory *statefile.MachineState) bool {
-	return slices.ContainsFunc(patchableImages, func(c talos.Component) bool { return holdOf(memory, c).phase == imageHeld })
+	return slices.ContainsFunc(patchableImages, func(c render.Component) bool { return holdOf(memory, c).phase == imageHeld })
 }
 
 // ReleaseImages lets a machine's held images move.
 func ReleaseImages(d *steps.Decision, name string) {
 	memory := d.Next.Machines[name]
-	memory.HeldImages = encodeHolds(map[talos.Component]imageHold{
-		talos.Etcd:    {phase: imageFollowsGit},
-		talos.CoreDNS: {phase: imageFollowsGit},
+	memory.HeldImages = encodeHolds(map[render.Component]imageHold{
+		render.Etcd:    {phase: imageFollowsGit},
+		render.CoreDNS: {phase: imageFollowsGit},
 	})
 	trackImages(memory, d.In.Seen[name])
 }

@@ -13,6 +13,7 @@ import (
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/machineconfig/installation"
 	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
+	"ichor.maesh.dev/talos/render"
 )
 
 // DeclaredInstall describes a machine's next install, if it has the config in Git by then.
@@ -29,7 +30,7 @@ func DeclaredInstall(in *core.Input, m *schema.TalosMachine, seen core.Seen) ins
 func installNow(in *core.Input, m *schema.TalosMachine, seen core.Seen) installation.Install {
 	next := DeclaredInstall(in, m, seen)
 	if seen.Active != nil && seen.Config.Active != seen.Config.Wanted {
-		next.Options = talos.InstallOptionsOf(seen.Active)
+		next.Options = render.InstallOptionsOf(seen.Active)
 	}
 	return next
 }
@@ -101,7 +102,7 @@ func trackIdentity(d *steps.Decision, m *schema.TalosMachine, seen core.Seen) {
 }
 
 func declaresHostname(m *schema.TalosMachine, seen core.Seen) bool {
-	return m.Spec.Hostname != "" || talos.NodeName(seen.Active) != ""
+	return m.Spec.Hostname != "" || render.NodeName(seen.Active) != ""
 }
 
 // deviation says how an upgrade has changed a machine's platform or hostname unasked, or returns diag.None.

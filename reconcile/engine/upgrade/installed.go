@@ -8,7 +8,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
 )
 
 // A machine that is left alone loses its flight, so that the others can continue. An install cannot be
@@ -50,7 +50,7 @@ func resumeInstalled(d *steps.Decision) steps.Result {
 		if v := askTalos(d, admit.InstalledTalos, m, nil); !v.Admitted() {
 			return waiting(v.Message)
 		}
-		if !d.In.Job(*action(d, core.ActAwaitInstaller, name, talos.Talos, entry.Image)).Done {
+		if !d.In.Job(*action(d, core.ActAwaitInstaller, name, render.Talos, entry.Image)).Done {
 			return working("waiting for the previous installer on %s", name)
 		}
 		if core.IsControlPlane(m) { // The snapshot from before the install may be days old.
@@ -61,7 +61,7 @@ func resumeInstalled(d *steps.Decision) steps.Result {
 		n := &statefile.NodeUpgrade{Machine: name, Image: entry.Image, Version: entry.Version, Schematic: entry.Schematic,
 			Phase: core.UpgradeInstalled, Since: d.In.Timestamp(), BootID: memory.InstalledOn, Installs: 1, Config: memory.StagedDigest}
 		if n.Config != "" {
-			n.NeedsConfig = talos.Installer{Schematic: n.Schematic}.SameSchematic(seen.Installation) != fact.Yes || len(refusedFlags(seen, n.Version)) > 0
+			n.NeedsConfig = render.Installer{Schematic: n.Schematic}.SameSchematic(seen.Installation) != fact.Yes || len(refusedFlags(seen, n.Version)) > 0
 		}
 		setNode(d.Next, name, n)
 		enterStage(d.Next.Upgrade, stageTalos, 1)

@@ -11,6 +11,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
 )
 
 // FactImage holds the image of a call, and marks its intent as an upgrade's, signed or not.
@@ -211,16 +212,16 @@ func resolveReboot(d *steps.Decision, intent statefile.Intent) steps.Outcome {
 }
 
 func resolveSetImage(d *steps.Decision, intent statefile.Intent) steps.Outcome {
-	component, c := talos.Talos, core.FlightOf(d.Next, intent.Machine).Component
+	component, c := render.Talos, core.FlightOf(d.Next, intent.Machine).Component
 	if c != nil {
-		component = talos.Component(cmp.Or(intent.Facts[factComponent], c.Component))
+		component = render.Component(cmp.Or(intent.Facts[factComponent], c.Component))
 	}
 	switch seen, _ := d.In.Observed(intent.Machine); {
 	case seen.Config.Images.Of(component) == intent.Facts[FactImage] && !steps.HasStaged(seen):
 		memory := d.Next.Machines[intent.Machine]
 		memory.ConfigDigest = seen.Config.Active
 		memory.PersistentDigest = seen.Config.Active
-		if c != nil && (c.Component != string(talos.Proxy) || len(core.ImageChanges(c)) > 1) { // The installer and kube-proxy restart nothing.
+		if c != nil && (c.Component != string(render.Proxy) || len(core.ImageChanges(c)) > 1) { // The installer and kube-proxy restart nothing.
 			core.RestartQuietPeriod(d.In, intent.Machine, memory)
 		}
 		if c != nil && c.Failures > 0 {

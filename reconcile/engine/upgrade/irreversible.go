@@ -7,7 +7,8 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
+	"ichor.maesh.dev/talos/render"
 )
 
 // Only a snapshot can undo a new minor version of etcd or Kubernetes. A cluster with an active backup
@@ -48,13 +49,13 @@ func talosSnapshotObjection(d *steps.Decision, m *schema.TalosMachine, seen core
 
 // kubernetesSnapshotObjection returns why a step must not move the first API server to a new minor version.
 func kubernetesSnapshotObjection(in *core.Input, step change) core.Verdict {
-	if step.component != talos.APIServer || step.image == "" || len(in.Cluster.Backups) > 0 {
+	if step.component != render.APIServer || step.image == "" || len(in.Cluster.Backups) > 0 {
 		return core.Verdict{}
 	}
-	to := talos.ReleaseOf(step.image)
+	to := imagename.ReleaseOf(step.image)
 	started := slices.ContainsFunc(core.ControlPlaneNames(in), func(name string) bool {
 		seen, _ := in.Observed(name)
-		return minor(talos.ReleaseOf(seen.Config.Images.APIServer)) >= minor(to)
+		return minor(imagename.ReleaseOf(seen.Config.Images.APIServer)) >= minor(to)
 	})
 	if started {
 		return core.Verdict{}

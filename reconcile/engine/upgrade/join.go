@@ -12,8 +12,10 @@ import (
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 	"ichor.maesh.dev/talos/machineconfig/installdisk"
 	"ichor.maesh.dev/talos/machineconfig/talosrelease"
+	"ichor.maesh.dev/talos/render"
 )
 
 // Versions are the Talos and Kubernetes versions of a first config. Empty means Git's.
@@ -30,7 +32,7 @@ func JoinVersions(observed map[string]talos.Observation) (v Versions) {
 	for _, o := range observed {
 		if o.Etcd.Data == fact.Yes {
 			lower(&v.Talos, o.TalosVersion)
-			lower(&v.Kubernetes, talos.ReleaseOf(talos.ImagesOf(o.Active).APIServer))
+			lower(&v.Kubernetes, imagename.ReleaseOf(render.ImagesOf(o.Active).APIServer))
 		}
 	}
 	return v
@@ -47,9 +49,9 @@ func (v Versions) OrOwn(s *statefile.State, m *schema.TalosMachine, o talos.Obse
 }
 
 // Pin returns the releases that override Git's in the first config of m.
-func (v Versions) Pin(cluster *schema.TalosCluster, m *schema.TalosMachine, o talos.Observation) (pin talos.Versions) {
+func (v Versions) Pin(cluster *schema.TalosCluster, m *schema.TalosMachine, o talos.Observation) (pin render.Versions) {
 	if k := v.Kubernetes; k != cluster.Spec.KubernetesVersion {
-		pin = talos.Versions{Kubelet: k, APIServer: k, ControllerManager: k, Scheduler: k, Proxy: k}
+		pin = render.Versions{Kubelet: k, APIServer: k, ControllerManager: k, Scheduler: k, Proxy: k}
 	}
 	order := semver.Compare(v.Talos, cluster.Spec.Target(m.Spec).Version)
 	// A worker has no etcd to match, so it keeps its own version, and is never installed with a canary's.
@@ -71,7 +73,7 @@ func CheckJoin(d *steps.Decision, m *schema.TalosMachine, seen core.Seen) core.V
 		// The member that does not respond may be the one with the oldest API server.
 		for _, member := range d.Wanted {
 			running := minor(d.Next.Machines[member].Kubernetes)
-			if member != name && d.Next.Machines[member].MemberID != "" && running != 0 && running < minor(talos.ReleaseOf(seen.Config.Targets.Kubelet)) {
+			if member != name && d.Next.Machines[member].MemberID != "" && running != 0 && running < minor(imagename.ReleaseOf(seen.Config.Targets.Kubelet)) {
 				return core.Verdictf("Waiting", "%s joins once %s, which runs an older Kubernetes, responds or is removed", name, member)
 			}
 		}

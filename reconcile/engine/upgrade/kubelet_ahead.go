@@ -5,7 +5,8 @@ import (
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
+	"ichor.maesh.dev/talos/render"
 )
 
 // Kubernetes does not support a kubelet that is a minor version ahead of an API server. A worker gets
@@ -14,15 +15,15 @@ import (
 
 // mustLowerKubelet reports whether a kubelet is too new, and the version in Git is not.
 func mustLowerKubelet(d *steps.Decision, seen core.Seen) bool {
-	if compareComponent(seen, talos.Kubelet) != ahead {
+	if compareComponent(seen, render.Kubelet) != ahead {
 		return false
 	}
 	return olderAPIServer(d, seen.Config.Images.Kubelet, "") != "" && olderAPIServer(d, seen.Config.Targets.Kubelet, "") == ""
 }
 
 // isDue reports whether a Kubernetes upgrade changes a component.
-func isDue(d *steps.Decision, seen core.Seen, c talos.Component) bool {
-	return compareComponent(seen, c) == behind || c == talos.Kubelet && mustLowerKubelet(d, seen)
+func isDue(d *steps.Decision, seen core.Seen, c render.Component) bool {
+	return compareComponent(seen, c) == behind || c == render.Kubelet && mustLowerKubelet(d, seen)
 }
 
 // RequestKubeletDowngrade permits the downgrade of a kubelet that is too new.
@@ -39,11 +40,11 @@ func KubeletTooNew(d *steps.Decision, name string, seen core.Seen) diag.Message 
 		return diag.None
 	}
 	why := diag.Newf("its kubelet %s is newer than the API server on %s (%s), which Kubernetes does not support",
-		talos.ReleaseOf(seen.Config.Images.Kubelet), server, releaseOn(d, server, talos.APIServer))
+		imagename.ReleaseOf(seen.Config.Images.Kubelet), server, releaseOn(d, server, render.APIServer))
 	onServer, _ := d.In.Observed(server)
 	lowers := mustLowerKubelet(d, seen)
 	switch {
-	case !lowers && compareComponent(onServer, talos.APIServer) != behind:
+	case !lowers && compareComponent(onServer, render.APIServer) != behind:
 		return why.With(remedy.Edit("give both the same minor version, in kubernetesVersion and in any patch that sets their images"))
 	case lowers && d.IsPaused(name):
 		return why.With(core.Unpause)

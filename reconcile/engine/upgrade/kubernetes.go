@@ -16,8 +16,9 @@ import (
 	"ichor.maesh.dev/reconcile/engine/waves"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 	"ichor.maesh.dev/talos/machineconfig/talosrelease"
+	"ichor.maesh.dev/talos/render"
 )
 
 // kubernetesObjection returns why the queue must not start, however long it waits.
@@ -27,9 +28,9 @@ func kubernetesObjection(d *steps.Decision, queue []change) core.Verdict {
 			continue
 		}
 		seen, _ := d.In.Observed(c.machine)
-		from, to := talos.ReleaseOf(seen.Config.Images.Of(c.component)), talos.ReleaseOf(c.image)
+		from, to := imagename.ReleaseOf(seen.Config.Images.Of(c.component)), imagename.ReleaseOf(c.image)
 		switch {
-		case c.component != talos.Kubelet && c.component != talos.Proxy && minor(to) > minor(from)+1:
+		case c.component != render.Kubelet && c.component != render.Proxy && minor(to) > minor(from)+1:
 			return core.Verdictf("VersionGap", "%s on %s is at %s and Git declares %s", c.component, c.machine, from, to).
 				With(remedy.Edit("set kubernetesVersion to a v1.%d release first", minor(from)+1))
 		case seen.TalosVersion != "" && !talosrelease.AtLeast(seen.TalosVersion, talosrelease.Oldest):
@@ -71,7 +72,7 @@ func prepareKubernetes(d *steps.Decision, queue []change, running []statefile.Fl
 			step = append(step, c)
 		}
 	}
-	changes := func(c talos.Component) bool {
+	changes := func(c render.Component) bool {
 		return slices.ContainsFunc(step, func(s change) bool { return s.component == c })
 	}
 	pulled := pullImages(d, queue, len(wave))
@@ -90,7 +91,7 @@ func prepareKubernetes(d *steps.Decision, queue []change, running []statefile.Fl
 	if !pulled.None() {
 		return pulled
 	}
-	if u.Done == 0 || changes(talos.Kubelet) {
+	if u.Done == 0 || changes(render.Kubelet) {
 		if r := awaitGates(d, next.machine, steps.GateRequest{Purpose: steps.ForComponent}); !r.None() {
 			return r
 		}
@@ -98,20 +99,20 @@ func prepareKubernetes(d *steps.Decision, queue []change, running []statefile.Fl
 	if r := checkRemovals(d, next); !r.None() {
 		return r
 	}
-	if u.Done == 0 && next.component == talos.APIServer {
+	if u.Done == 0 && next.component == render.APIServer {
 		if r := snapshot(d, stageKubernetes); !r.None() {
 			return r
 		}
 	}
-	if changes(talos.ControllerManager) {
+	if changes(render.ControllerManager) {
 		pending := func(other string) bool {
-			return slices.ContainsFunc(queue, func(c change) bool { return c.machine == other && c.component == talos.ControllerManager })
+			return slices.ContainsFunc(queue, func(c change) bool { return c.machine == other && c.component == render.ControllerManager })
 		}
 		if r := awaitHandover(d, next.machine, pending); !r.None() {
 			return r
 		}
 	}
-	if changes(talos.APIServer) || changes(talos.Scheduler) { // Both restart the API server.
+	if changes(render.APIServer) || changes(render.Scheduler) { // Both restart the API server.
 		if move := virtualip.Move(d.In, d.Next, d.Wanted, next.machine); move.Act != nil {
 			return sending(d.Queued(activity.Upgrade), move.Act)
 		}
@@ -130,16 +131,16 @@ func prepareKubernetes(d *steps.Decision, queue []change, running []statefile.Fl
 func kubeletWave(d *steps.Decision, queue []change, running []statefile.Flight) []*schema.TalosMachine {
 	var machines []*schema.TalosMachine
 	for n, c := range queue {
-		if n == 0 || c.component == talos.Kubelet && c.image != "" {
+		if n == 0 || c.component == render.Kubelet && c.image != "" {
 			machines = append(machines, d.In.Cluster.Machine(c.machine))
 		}
 	}
 	return waves.Next(d, waves.Wave{
 		Change: func(m *schema.TalosMachine) canary.Change {
-			return canary.ImageChange(talos.Kubelet, stepOf(d, m, talos.Kubelet).image)
+			return canary.ImageChange(render.Kubelet, stepOf(d, m, render.Kubelet).image)
 		},
 		MayStart: func(m *schema.TalosMachine) bool {
-			c := stepOf(d, m, talos.Kubelet)
+			c := stepOf(d, m, render.Kubelet)
 			return askKubernetes(d, c).Admitted() && skewObjection(d, c).None()
 		},
 		Running: running,
@@ -147,6 +148,6 @@ func kubeletWave(d *steps.Decision, queue []change, running []statefile.Flight) 
 }
 
 // stepOf returns the step that gives a machine the component's image in Git.
-func stepOf(d *steps.Decision, m *schema.TalosMachine, c talos.Component) change {
+func stepOf(d *steps.Decision, m *schema.TalosMachine, c render.Component) change {
 	return change{m.Metadata.Name, c, d.In.Seen[m.Metadata.Name].Config.Targets.Of(c)}
 }

@@ -14,6 +14,8 @@ import (
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
+	"ichor.maesh.dev/talos/render"
 )
 
 // Talos creates the objects of its bootstrap manifests and never updates them. A sync overwrites
@@ -141,10 +143,10 @@ func mixedVersions(d *steps.Decision) bool {
 	versions := map[[2]string]bool{}
 	for _, name := range d.Wanted {
 		if seen, _ := d.In.Observed(name); seen.Config.Active != "" && seen.TalosVersion != "" {
-			if compareComponent(seen, talos.Proxy) == behind && d.Next.Upgrade != nil && d.Next.Upgrade.Kubernetes {
+			if compareComponent(seen, render.Proxy) == behind && d.Next.Upgrade != nil && d.Next.Upgrade.Kubernetes {
 				return true
 			}
-			versions[[2]string{seen.TalosVersion, talos.ReleaseOf(seen.Config.Images.Proxy)}] = true
+			versions[[2]string{seen.TalosVersion, imagename.ReleaseOf(seen.Config.Images.Proxy)}] = true
 		}
 	}
 	return len(versions) > 1

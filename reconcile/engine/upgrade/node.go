@@ -16,7 +16,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/waves"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
 )
 
 // cordonOwner is the same for signed upgrades, so that a retry inherits the cordon.
@@ -96,7 +96,7 @@ func (n node) queued() diag.Message {
 }
 
 func (n node) call(kind core.ActionKind, format string, args ...any) *core.Action {
-	a := action(n.Decision, kind, n.Machine, talos.Talos, n.Image)
+	a := action(n.Decision, kind, n.Machine, render.Talos, n.Image)
 	a.Why = fmt.Sprintf(format, args...)
 	a.Exceptions = n.exceptions()
 	return a
@@ -262,7 +262,7 @@ func (n node) finish() steps.Result {
 	}
 	if !n.retargeted() {
 		n.Next.Upgrade.Done++
-		canary.ProveImage(n.Decision, n.Machine, talos.Talos, n.Image)
+		canary.ProveImage(n.Decision, n.Machine, render.Talos, n.Image)
 		memory.Upgrade = nil
 	} else if memory.Upgrade != nil {
 		memory.Upgrade = &statefile.UpgradeRequest{From: n.Image}

@@ -10,13 +10,14 @@ import (
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
 )
 
 // These are the steps of a drained machine: install, reboot and verify.
 
 func (n node) install() steps.Result {
 	seen := n.seen()
-	name, pulled := pull(n.Decision, change{n.Machine, talos.Talos, cmp.Or(n.Pulled, n.Image)}, n.Failures)
+	name, pulled := pull(n.Decision, change{n.Machine, render.Talos, cmp.Or(n.Pulled, n.Image)}, n.Failures)
 	switch {
 	case Failed(pulled):
 		return n.stopForRetry(pulled.Verdict)
@@ -111,7 +112,7 @@ func (n node) arrived() bool {
 			return false
 		}
 	}
-	return core.RunsInstaller(seen, talos.Installer{Version: n.Version, Schematic: n.Schematic})
+	return core.RunsInstaller(seen, render.Installer{Version: n.Version, Schematic: n.Schematic})
 }
 
 // booted reports whether the machine has reported what it runs since the upgrade's reboot.

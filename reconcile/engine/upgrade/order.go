@@ -16,7 +16,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/virtualip"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
 )
 
 // The order of a Talos upgrade.
@@ -110,13 +110,13 @@ func kubernetesQueue(d *steps.Decision) (queue []change, open bool) {
 	// The first API server may yet answer with the old version, which then needs the upgrade.
 	open = d.Next.Bootstrap != nil && d.Next.Bootstrap.AwaitsKubernetes
 	machines := affectedFirst(d, holdersLast(d))
-	handover.Reorder(d, machines, func(name string) bool { return compareComponent(d.In.Seen[name], talos.ControllerManager) == behind })
+	handover.Reorder(d, machines, func(name string) bool { return compareComponent(d.In.Seen[name], render.ControllerManager) == behind })
 	for _, c := range core.KubernetesComponents {
 		for _, m := range machines {
 			name := m.Metadata.Name
 			// A control plane is never skipped, or kubelets would overtake its API server.
 			member := slices.Contains(d.Wanted, name) || d.Etcd.Holds(name)
-			if memory := d.Next.Machines[name]; !member && (c != talos.Kubelet || !enrolled(memory)) {
+			if memory := d.Next.Machines[name]; !member && (c != render.Kubelet || !enrolled(memory)) {
 				continue
 			}
 			seen, _ := d.In.Observed(name)

@@ -13,6 +13,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
 )
 
 // pullAhead is how many machines of the queue have their images pulled in advance.
@@ -55,7 +56,7 @@ func unsettled(s *statefile.State, name string, seen core.Seen) diag.Message {
 }
 
 // action returns a call to the observed boot of a machine.
-func action(d *steps.Decision, kind core.ActionKind, name string, c talos.Component, image string) *core.Action {
+func action(d *steps.Decision, kind core.ActionKind, name string, c render.Component, image string) *core.Action {
 	seen, _ := d.In.Observed(name)
 	return &core.Action{
 		Kind: kind, Machine: name, UUID: seen.UUID, Boot: seen.BootID, Attempt: 1,
@@ -72,7 +73,7 @@ func withConfig(a *core.Action, seen core.Seen) *core.Action {
 // change is one step of a queue. The image is empty if the machine does not respond.
 type change struct {
 	machine   string
-	component talos.Component
+	component render.Component
 	image     string
 }
 

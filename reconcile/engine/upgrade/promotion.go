@@ -16,7 +16,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 )
 
 // trackPromotion finds the versions that spec.rollout.after holds back. One held machine holds the stage.
@@ -45,7 +45,7 @@ func kubernetesTarget(d *steps.Decision) string {
 	versions := []string{d.In.Cluster.Object.Spec.KubernetesVersion}
 	for _, name := range d.Wanted {
 		seen, _ := d.In.Observed(name)
-		versions = append(versions, talos.ReleaseOf(seen.Config.Targets.APIServer))
+		versions = append(versions, imagename.ReleaseOf(seen.Config.Targets.APIServer))
 	}
 	return slices.MaxFunc(versions, semver.Compare)
 }
@@ -182,7 +182,7 @@ func OnlySkipsSoak(cluster core.Cluster, s *statefile.State, spec *schema.NodeOp
 		return false
 	}
 	memory := s.Machines[spec.MachineRef.Name]
-	return memory != nil && memory.Upgrade == nil && memory.TalosVersion == talos.TagOf(spec.Image) && core.FlightOf(s, spec.MachineRef.Name).Node == nil
+	return memory != nil && memory.Upgrade == nil && memory.TalosVersion == imagename.TagOf(spec.Image) && core.FlightOf(s, spec.MachineRef.Name).Node == nil
 }
 
 // SkipsKubernetesSoak is OnlySkipsSoak with the agent's observations.

@@ -7,12 +7,12 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/machineconfig/talosrelease"
+	"ichor.maesh.dev/talos/render"
 )
 
 // sandbox is the image that each pod starts with.
-const sandbox talos.Component = "pause"
+const sandbox render.Component = "pause"
 
 // pullForInstall pulls what a machine needs from its drain until it is back. It returns the zero
 // Result and the installer's name, by digest if Talos reports one. The registry is asked for the
@@ -20,7 +20,7 @@ const sandbox talos.Component = "pause"
 func pullForInstall(d *steps.Decision, m *schema.TalosMachine, occasion string) (installer string, r steps.Result) {
 	name := m.Metadata.Name
 	seen, _ := d.In.Observed(name)
-	refresh := action(d, core.ActRefreshImage, name, talos.Talos, seen.Config.Installer.Image)
+	refresh := action(d, core.ActRefreshImage, name, render.Talos, seen.Config.Installer.Image)
 	refresh.Digest = occasion
 	installer, r = awaitPull(d, refresh)
 	images, exact := bootImages(m, seen)
@@ -42,7 +42,7 @@ func bootImages(m *schema.TalosMachine, seen core.Seen) (images []change, exact 
 	from, _ := talosrelease.DefaultImages(seen.TalosVersion)
 	to, exact := talosrelease.DefaultImages(seen.Config.Installer.Version)
 	if core.IsControlPlane(m) && seen.Config.Images.Etcd == "" && to.Etcd != from.Etcd {
-		images = append(images, change{m.Metadata.Name, talos.Etcd, to.Etcd})
+		images = append(images, change{m.Metadata.Name, render.Etcd, to.Etcd})
 	}
 	if to.Sandbox != from.Sandbox && !maySetSandbox(seen) {
 		images = append(images, change{m.Metadata.Name, sandbox, to.Sandbox})

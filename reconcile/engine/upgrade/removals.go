@@ -16,15 +16,17 @@ import (
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 	"ichor.maesh.dev/talos/machineconfig/kuberelease"
 	"ichor.maesh.dev/talos/machineconfig/talosrelease"
+	"ichor.maesh.dev/talos/render"
 )
 
 // checkRemovals returns the zero Result unless the step moves a component to a minor version that
 // may lack something in use. A failure is not Active, so that the fix can roll out.
 func checkRemovals(d *steps.Decision, next change) steps.Result {
 	seen, _ := d.In.Observed(next.machine)
-	from, to := talos.ReleaseOf(seen.Config.Images.Of(next.component)), talos.ReleaseOf(next.image)
+	from, to := imagename.ReleaseOf(seen.Config.Images.Of(next.component)), imagename.ReleaseOf(next.image)
 	if minor(from) == minor(to) {
 		return steps.Result{}
 	}
@@ -33,7 +35,7 @@ func checkRemovals(d *steps.Decision, next change) steps.Result {
 	var names []string
 	for _, m := range d.In.Cluster.Machines {
 		name := m.Metadata.Name
-		if seen, _ := d.In.Observed(name); (next.component == talos.APIServer || name == next.machine) && seen.Config.Active != "" && d.Eligible(name) {
+		if seen, _ := d.In.Observed(name); (next.component == render.APIServer || name == next.machine) && seen.Config.Active != "" && d.Eligible(name) {
 			names = append(names, name)
 		}
 	}
@@ -43,7 +45,7 @@ func checkRemovals(d *steps.Decision, next change) steps.Result {
 	if why := removedSettings(d.In, names, to); why != diag.None {
 		return failed(why)
 	}
-	if next.component != talos.APIServer || acceptsUntested(d.In, to) {
+	if next.component != render.APIServer || acceptsUntested(d.In, to) {
 		return steps.Result{}
 	}
 	job := clusterJob(d, core.ActCheckKubernetes, names, fmt.Sprint(to, d.Next.Upgrade.Since.UnixMilli()))
@@ -77,9 +79,9 @@ func removedSettings(in *core.Input, names []string, to string) diag.Message {
 			continue
 		}
 		for _, c := range kuberelease.Components(seen.Active) {
-			running, target := seen.Config.Images.Of(talos.Component(c.Name)), seen.Config.Targets.Of(talos.Component(c.Name))
-			for _, removal := range c.Removals(cmp.Or(talos.ReleaseOf(target), to)) {
-				if minor(removal.Since) > minor(talos.ReleaseOf(running)) {
+			running, target := seen.Config.Images.Of(render.Component(c.Name)), seen.Config.Targets.Of(render.Component(c.Name))
+			for _, removal := range c.Removals(cmp.Or(imagename.ReleaseOf(target), to)) {
+				if minor(removal.Since) > minor(imagename.ReleaseOf(running)) {
 					setting := c.Name + " " + removal.Setting
 					machines[setting] = append(machines[setting], name)
 				}

@@ -13,7 +13,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 )
 
 // A difference between Git and a node is not enough to start an upgrade. It may predate adoption
@@ -194,7 +194,7 @@ func describeNeed(seen core.Seen) string {
 		targets = append(targets, "Talos "+seen.Config.Installer.Version)
 	}
 	if hasComponent(seen, behind) {
-		targets = append(targets, "Kubernetes "+talos.ReleaseOf(cmp.Or(seen.Config.Targets.APIServer, seen.Config.Targets.Kubelet)))
+		targets = append(targets, "Kubernetes "+imagename.ReleaseOf(cmp.Or(seen.Config.Targets.APIServer, seen.Config.Targets.Kubelet)))
 	}
 	if len(targets) == 0 {
 		return "an upgrade is needed (" + cmp.Or(seen.Config.Upgrade, seen.Config.Installer.Image) + ")"

@@ -12,7 +12,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 )
 
 // CheckSigned returns why a signed upgrade cannot start.
@@ -156,7 +156,7 @@ func startSigned(d *steps.Decision, m *schema.TalosMachine, op *statefile.Operat
 		d.Next.Machines[name].DefaultEntry = nil // CheckSigned has required the operator's word.
 	}
 	if spec.SkipGates && d.In.Promotion().Upstream != nil {
-		skipSoak(u, stageTalos, talos.TagOf(spec.Image))
+		skipSoak(u, stageTalos, imagename.TagOf(spec.Image))
 	}
 	n := newNode(d, m, installer, true)
 	n.Operation = op.Digest

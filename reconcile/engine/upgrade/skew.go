@@ -7,22 +7,23 @@ import (
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
+	"ichor.maesh.dev/talos/render"
 )
 
 // maxLag is how many minor versions Kubernetes's version skew policy lets a component be behind
 // an API server. None may be ahead of one: through KubePrism, each can reach every API server.
-var maxLag = map[talos.Component]int{talos.ControllerManager: 1, talos.Scheduler: 1, talos.Proxy: 3, talos.Kubelet: 3}
+var maxLag = map[render.Component]int{render.ControllerManager: 1, render.Scheduler: 1, render.Proxy: 3, render.Kubelet: 3}
 
 // releaseOn returns the release of a component on a machine, or "" if it is disabled or unknown.
-func releaseOn(d *steps.Decision, name string, c talos.Component) string {
+func releaseOn(d *steps.Decision, name string, c render.Component) string {
 	seen, _ := d.In.Observed(name)
 	switch memory := d.Next.Machines[name]; {
 	case memory.Removed:
-	case c == talos.APIServer || c == talos.Kubelet:
-		return cmp.Or(talos.ReleaseOf(seen.Config.Images.Of(c)), memory.Kubernetes)
+	case c == render.APIServer || c == render.Kubelet:
+		return cmp.Or(imagename.ReleaseOf(seen.Config.Images.Of(c)), memory.Kubernetes)
 	case seen.Config.Targets.Of(c) != "":
-		return talos.ReleaseOf(seen.Config.Images.Of(c))
+		return imagename.ReleaseOf(seen.Config.Images.Of(c))
 	}
 	return ""
 }
@@ -35,7 +36,7 @@ func olderAPIServer(d *steps.Decision, image, except string) string {
 		if name == except || !d.Etcd.Holds(name) {
 			continue
 		}
-		if running := minor(releaseOn(d, name, talos.APIServer)); running != 0 && running < minor(talos.ReleaseOf(image)) {
+		if running := minor(releaseOn(d, name, render.APIServer)); running != 0 && running < minor(imagename.ReleaseOf(image)) {
 			return name
 		}
 	}
@@ -43,18 +44,18 @@ func olderAPIServer(d *steps.Decision, image, except string) string {
 }
 
 // tooOldFor reports whether a step would move an API server too far ahead of a machine's component.
-func tooOldFor(d *steps.Decision, step change, name string, c talos.Component) bool {
-	running, to := minor(releaseOn(d, name, c)), minor(talos.ReleaseOf(step.image))
-	return step.component == talos.APIServer && c != talos.APIServer && running != 0 &&
-		to > running+maxLag[c] && to > minor(releaseOn(d, step.machine, talos.APIServer))
+func tooOldFor(d *steps.Decision, step change, name string, c render.Component) bool {
+	running, to := minor(releaseOn(d, name, c)), minor(imagename.ReleaseOf(step.image))
+	return step.component == render.APIServer && c != render.APIServer && running != 0 &&
+		to > running+maxLag[c] && to > minor(releaseOn(d, step.machine, render.APIServer))
 }
 
 // skewObjection checks the next step against the components that the upgrade leaves behind.
 func skewObjection(d *steps.Decision, next change) core.Verdict {
-	to := talos.ReleaseOf(next.image)
-	if name := olderAPIServer(d, next.image, ""); name != "" && next.component != talos.APIServer {
+	to := imagename.ReleaseOf(next.image)
+	if name := olderAPIServer(d, next.image, ""); name != "" && next.component != render.APIServer {
 		return core.Verdictf("VersionGap", "%s %s would be newer than the API server on %s (%s)",
-			next.component, to, name, releaseOn(d, name, talos.APIServer)).With(remedy.Edit("update the patch that sets its image"))
+			next.component, to, name, releaseOn(d, name, render.APIServer)).With(remedy.Edit("update the patch that sets its image"))
 	}
 	for _, m := range d.In.Cluster.Machines {
 		for _, c := range core.KubernetesComponents {
@@ -70,13 +71,13 @@ func skewObjection(d *steps.Decision, next change) core.Verdict {
 
 // outsideSkewObjection protects the Ready kubelets that Ichor does not upgrade.
 func outsideSkewObjection(d *steps.Decision, next change) core.Verdict {
-	to := talos.ReleaseOf(next.image)
-	if next.component != talos.APIServer || minor(to) <= minor(releaseOn(d, next.machine, talos.APIServer)) {
+	to := imagename.ReleaseOf(next.image)
+	if next.component != render.APIServer || minor(to) <= minor(releaseOn(d, next.machine, render.APIServer)) {
 		return core.Verdict{}
 	}
 	for _, node := range core.NodesOutsideGit(d.In, d.In.ListedNodes()) {
 		running := minor(node.KubeletVersion)
-		if node.Ready == fact.Yes && running != 0 && minor(to) > running+maxLag[talos.Kubelet] {
+		if node.Ready == fact.Yes && running != 0 && minor(to) > running+maxLag[render.Kubelet] {
 			return core.Verdictf("VersionGap", "the Node %s is not in Git, and its kubelet %s is too old for Kubernetes %s", node.Name, node.KubeletVersion, to).
 				With(remedy.Do("upgrade or replace it first"))
 		}
@@ -101,11 +102,11 @@ func laggardsFirst(d *steps.Decision, queue []change) []change {
 func companions(d *steps.Decision, queue []change) (joined []change) {
 	next := queue[0]
 	for _, c := range queue[1:] {
-		if c.machine != next.machine || c.component == talos.APIServer || c.image == "" {
+		if c.machine != next.machine || c.component == render.APIServer || c.image == "" {
 			continue
 		}
 		raised := "" // The machine whose API server the step itself raises far enough.
-		if next.component == talos.APIServer && minor(talos.ReleaseOf(c.image)) <= minor(talos.ReleaseOf(next.image)) {
+		if next.component == render.APIServer && minor(imagename.ReleaseOf(c.image)) <= minor(imagename.ReleaseOf(next.image)) {
 			raised = next.machine
 		}
 		if olderAPIServer(d, c.image, raised) == "" {

@@ -10,7 +10,8 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
+	"ichor.maesh.dev/talos/render"
 )
 
 // maxSoaks is how many versions of Talos, and of Kubernetes, a state remembers.
@@ -61,9 +62,9 @@ func observeSoaks(d *steps.Decision) *statefile.Soaks {
 		if core.TalosAhead(seen) {
 			systems = append(systems, seen.Config.Installer.Version)
 		}
-		releases = append(releases, kubernetesOf(memory), talos.ReleaseOf(seen.Config.Images.Kubelet))
-		for _, c := range []talos.Component{talos.APIServer, talos.Kubelet} {
-			if target := talos.ReleaseOf(seen.Config.Targets.Of(c)); semver.Compare(target, talos.ReleaseOf(seen.Config.Images.Of(c))) < 0 {
+		releases = append(releases, kubernetesOf(memory), imagename.ReleaseOf(seen.Config.Images.Kubelet))
+		for _, c := range []render.Component{render.APIServer, render.Kubelet} {
+			if target := imagename.ReleaseOf(seen.Config.Targets.Of(c)); semver.Compare(target, imagename.ReleaseOf(seen.Config.Images.Of(c))) < 0 {
 				releases = append(releases, target)
 			}
 		}
@@ -73,7 +74,7 @@ func observeSoaks(d *steps.Decision) *statefile.Soaks {
 
 // kubernetesOf returns the last known release of a control plane's API server or a worker's kubelet.
 func kubernetesOf(memory *statefile.MachineState) string {
-	return talos.ReleaseOf("image:" + memory.Kubernetes)
+	return imagename.ReleaseOf("image:" + memory.Kubernetes)
 }
 
 // lowest returns the lowest of the known versions, and whether there is another.

@@ -14,7 +14,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/waves"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
 )
 
 // startTalos starts the upgrade of the first machine and its wave.
@@ -30,7 +30,7 @@ func talosWave(d *steps.Decision, first *schema.TalosMachine, running []statefil
 	imageOf := func(m *schema.TalosMachine) string { return d.In.Seen[m.Metadata.Name].Config.Installer.Image }
 	return waves.Wave{
 		Change: func(m *schema.TalosMachine) canary.Change {
-			image := canary.ImageChange(talos.Talos, imageOf(m))
+			image := canary.ImageChange(render.Talos, imageOf(m))
 			if timingOf(d, m.Metadata.Name) == withUpgrade && canary.Proved(d.Next, image) {
 				return canary.LessProved(d.Next, canary.ConfigChange(d.In, m), image)
 			}
@@ -55,7 +55,7 @@ func prepareTalos(d *steps.Decision, queue []*schema.TalosMachine, running []sta
 			} else if !v.None() {
 				return steps.Result{Verdict: v}
 			}
-			pulls = append(pulls, change{m.Metadata.Name, talos.Talos, seen.Config.Installer.Image})
+			pulls = append(pulls, change{m.Metadata.Name, render.Talos, seen.Config.Installer.Image})
 		}
 	}
 	if admit.Postponement(d, admit.Talos) != diag.None {

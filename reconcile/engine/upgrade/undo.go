@@ -9,7 +9,8 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
+	"ichor.maesh.dev/talos/render"
 )
 
 // undoRemedies returns the restore that undoes a Kubernetes minor upgrade which Git has reverted. Nothing
@@ -17,7 +18,7 @@ import (
 func undoRemedies(d *steps.Decision, seen core.Seen) []remedy.Remedy {
 	b := steps.ActiveBackup(d.In.Cluster)
 	declared := d.In.Cluster.Object.Spec.KubernetesVersion
-	runsNewer := func(name string) bool { return minor(releaseOn(d, name, talos.APIServer)) > minor(declared) }
+	runsNewer := func(name string) bool { return minor(releaseOn(d, name, render.APIServer)) > minor(declared) }
 	if b == nil || !hasComponent(seen, ahead) || !slices.ContainsFunc(d.Wanted, runsNewer) {
 		return nil
 	}
@@ -29,13 +30,13 @@ func undoRemedies(d *steps.Decision, seen core.Seen) []remedy.Remedy {
 // config, or diag.None. Its API server would write the data of the undone upgrade again.
 func MissedDowngrade(d *steps.Decision, name string, seen core.Seen) diag.Message {
 	image := seen.Config.Images.APIServer
-	aheadOfGit := minor(talos.ReleaseOf(image)) > minor(talos.ReleaseOf(seen.Config.Targets.APIServer))
+	aheadOfGit := minor(imagename.ReleaseOf(image)) > minor(imagename.ReleaseOf(seen.Config.Targets.APIServer))
 	server := olderAPIServer(d, image, name)
 	if !aheadOfGit || server == "" {
 		return diag.None
 	}
 	return diag.Newf("its API server %s is newer than Git declares and than the one on %s, so a rejoin would repeat the upgrade",
-		talos.ReleaseOf(image), server).
+		imagename.ReleaseOf(image), server).
 		With(remedy.Edit("annotate it with '%s: %s'", schema.AnnotationAllowDelete, name).
 			Then(remedy.Run("ichor node remove %s", name).As("wipe it")).
 			Then(remedy.Do("start it if it is off")).

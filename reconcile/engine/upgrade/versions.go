@@ -10,8 +10,9 @@ import (
 	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 	"ichor.maesh.dev/talos/machineconfig/talosrelease"
+	"ichor.maesh.dev/talos/render"
 )
 
 // Results of compareComponent.
@@ -29,24 +30,24 @@ func NeedsInstall(seen core.Seen, request *statefile.UpgradeRequest) bool {
 	case seen.TalosVersion != target.Version || target.SameSchematic(seen.Installation) == fact.No:
 		return true
 	}
-	return target.Schematic == "" && request != nil && request.From != "" && talos.WithRelease(request.From, target.Version) != target.Image
+	return target.Schematic == "" && request != nil && request.From != "" && imagename.WithRelease(request.From, target.Version) != target.Image
 }
 
 // compareComponent compares the release in the active config with Git's. It returns 0 if either is
 // not known, or if the config rollout changes it.
-func compareComponent(seen core.Seen, c talos.Component) int {
+func compareComponent(seen core.Seen, c render.Component) int {
 	from, to := seen.Config.Images.Of(c), seen.Config.Targets.Of(c)
 	if from == to || seen.Config.VersionIsConfig {
 		return 0
 	}
-	if from, to = talos.ReleaseOf(from), talos.ReleaseOf(to); from == "" || to == "" {
+	if from, to = imagename.ReleaseOf(from), imagename.ReleaseOf(to); from == "" || to == "" {
 		return 0
 	}
 	return semver.Compare(from, to)
 }
 
 func hasComponent(seen core.Seen, order int) bool {
-	return slices.ContainsFunc(core.KubernetesComponents, func(c talos.Component) bool { return compareComponent(seen, c) == order })
+	return slices.ContainsFunc(core.KubernetesComponents, func(c render.Component) bool { return compareComponent(seen, c) == order })
 }
 
 // minor returns 13 for v1.13.6, and 0 for an invalid version.
@@ -57,9 +58,9 @@ func minor(version string) int {
 }
 
 // unsupportedKubernetes returns a release among the images that a Talos version does not support, or "".
-func unsupportedKubernetes(version string, images talos.Images) string {
-	for _, c := range []talos.Component{talos.APIServer, talos.Kubelet} {
-		if release := talos.ReleaseOf(images.Of(c)); release != "" && talosrelease.CheckKubernetes(version, release) != nil {
+func unsupportedKubernetes(version string, images render.Images) string {
+	for _, c := range []render.Component{render.APIServer, render.Kubelet} {
+		if release := imagename.ReleaseOf(images.Of(c)); release != "" && talosrelease.CheckKubernetes(version, release) != nil {
 			return release
 		}
 	}

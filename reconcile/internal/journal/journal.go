@@ -8,7 +8,7 @@ import (
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/reconcile/revisions"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 // Tracer examines the commits of one cluster. Set all of its exported fields. It is not safe for concurrent use.
@@ -23,7 +23,7 @@ type Tracer struct {
 	// Recorded returns the cluster's history.
 	Recorded func() []statefile.HistoryEntry
 	// Bundle and Identities render configs. While Identities returns nil, no settings are described.
-	Bundle     func() *talos.Bundle
+	Bundle     func() *secretbundle.Bundle
 	Identities func() *sealed.Identities
 
 	unproved unproved

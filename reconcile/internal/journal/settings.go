@@ -15,9 +15,9 @@ import (
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/reconcile/revisions"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/machineconfig/meaning"
 	"ichor.maesh.dev/talos/machineconfig/noderestriction"
+	"ichor.maesh.dev/talos/render"
 )
 
 // The bounds of statefile.ChangedSettings and statefile.Changes.
@@ -118,12 +118,12 @@ func (t *Tracer) describeSettings(parent, newest *gitsource.Revision, machine st
 	if before == nil || after == nil {
 		return nil
 	}
-	diff, err := talos.DiffSince(before.Config, after, before)
+	diff, err := render.DiffSince(before.Config, after, before)
 	if err != nil {
 		return nil
 	}
 	whole := sync.OnceValue(func() string {
-		whole, _ := talos.DiffSince(nil, after, before) // Without it, more names are hidden.
+		whole, _ := render.DiffSince(nil, after, before) // Without it, more names are hidden.
 		return whole
 	})
 	// Values are shortened below, and the scrubber would not recognize the start of a secret.
@@ -139,7 +139,7 @@ func (t *Tracer) describeSettings(parent, newest *gitsource.Revision, machine st
 }
 
 // declaredAt returns a machine's config at a commit, or nil, and the labels and taints that no config can set.
-func (t *Tracer) declaredAt(commit *gitsource.Revision, machine string) (*talos.Rendered, []string) {
+func (t *Tracer) declaredAt(commit *gitsource.Revision, machine string) (*render.Rendered, []string) {
 	contents := t.Commits.LoadToCompare(commit)
 	cluster := contents.Cluster(t.Cluster)
 	m := cluster.Machine(machine)

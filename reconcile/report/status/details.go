@@ -10,7 +10,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 )
 
 // RolloutStatus is the config change that is being applied to one machine.
@@ -111,7 +111,7 @@ func declaredVersions(in *core.Input) map[string]statefile.Versions {
 			versions = map[string]statefile.Versions{}
 		}
 		targets := seen.Config.Targets
-		versions[name] = statefile.Versions{Talos: seen.Config.Installer.Version, Kubernetes: talos.ReleaseOf(cmp.Or(targets.APIServer, targets.Kubelet))}
+		versions[name] = statefile.Versions{Talos: seen.Config.Installer.Version, Kubernetes: imagename.ReleaseOf(cmp.Or(targets.APIServer, targets.Kubelet))}
 	}
 	return versions
 }
@@ -121,7 +121,7 @@ func (m *MachineStatus) addPending(declared statefile.Versions) {
 	if declared.Talos != m.TalosVersion {
 		m.PendingTalosVersion = declared.Talos
 	}
-	if declared.Kubernetes != talos.ReleaseOf("image:"+m.KubernetesVersion) {
+	if declared.Kubernetes != imagename.ReleaseOf("image:"+m.KubernetesVersion) {
 		m.PendingKubernetesVersion = declared.Kubernetes
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
 )
 
 // resultUnknown is the result of a commit while the state cannot be read, or has expired. It is never stored.
@@ -53,7 +54,7 @@ func observedMachine(d *steps.Decision, m *schema.TalosMachine, redact func(stri
 	v, healthy := observedVerdict(d, m)
 	ready := statefile.Condition{Type: "Ready", Reason: v.Reason}
 	ready.SetMessage(v.Message.Redact(redact))
-	versions := talos.VersionsOf(seen.Active)
+	versions := render.VersionsOf(seen.Active)
 	kubernetes, _, _ := strings.Cut(cmp.Or(versions.APIServer, versions.Kubelet), "@")
 	return MachineStatus{Name: name, Role: string(m.Spec.Role), Address: m.Spec.Endpoint, Reason: v.Reason, Message: ready.Message,
 		Conditions: []statefile.Condition{ready}, Healthy: healthy, TalosVersion: seen.TalosVersion, KubernetesVersion: kubernetes,

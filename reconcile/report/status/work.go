@@ -6,7 +6,7 @@ import (
 	"ichor.maesh.dev/kube/drain"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 )
 
 // Work is the change that advances on a machine, in a few words.
@@ -39,7 +39,7 @@ func workOf(f statefile.Flight) Work {
 	case f.Rollout != nil:
 		return Work{Step: rolloutSteps[f.Rollout.Phase], Goal: config}
 	case f.Component != nil:
-		images := core.DescribeImages(f.Component) + " at " + talos.ReleaseOf(f.Component.To)
+		images := core.DescribeImages(f.Component) + " at " + imagename.ReleaseOf(f.Component.To)
 		return Work{Step: "starting " + images, Goal: images}
 	case f.Node == nil:
 		return Work{}

@@ -13,6 +13,7 @@ import (
 	"ichor.maesh.dev/schema/schematic"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
+	"ichor.maesh.dev/talos/render"
 )
 
 // Install is one run of an installer on one machine.
@@ -20,10 +21,10 @@ type Install struct {
 	Cluster *schema.TalosCluster
 	Machine *schema.TalosMachine
 	// On is what the machine runs now.
-	On        talos.Installation
-	Installer talos.Installer
+	On        render.Installation
+	Installer render.Installer
 	// Options are from the config that the installer reads. That is the active one, never a staged one.
-	Options talos.InstallOptions
+	Options render.InstallOptions
 	// First is set if the machine runs from a boot medium.
 	First bool
 	// Original is the machine's platform before an upgrade that is not known to have kept it, or "".
@@ -33,13 +34,13 @@ type Install struct {
 }
 
 // Next returns the next install of an observed machine, if it has the declared config by then.
-func Next(cluster *schema.TalosCluster, m *schema.TalosMachine, seen talos.Observation, installer talos.Installer) Install {
+func Next(cluster *schema.TalosCluster, m *schema.TalosMachine, seen talos.Observation, installer render.Installer) Install {
 	first := seen.Mode == talos.ModeMaintenance && seen.Preinstalled != fact.Yes
 	return Install{Cluster: cluster, Machine: m, On: seen.Installation, Installer: installer, Options: installer.Options, First: first}
 }
 
 // Assumed describes a machine of which only the declared installer is known.
-func Assumed(installer talos.Installer) talos.Installation {
+func Assumed(installer render.Installer) render.Installation {
 	on := Install{Installer: installer}.Result()
 	if on.Platform == imagename.Metal {
 		on.Platform = "" // That is the default, which a machine from a cloud's disk image has never used.
@@ -51,7 +52,7 @@ func Assumed(installer talos.Installer) talos.Installation {
 }
 
 // Result predicts what the machine reports after the install.
-func (i Install) Result() talos.Installation {
+func (i Install) Result() render.Installation {
 	result := i.On
 	result.Known = true
 	result.Schematic = i.Installer.Schematic

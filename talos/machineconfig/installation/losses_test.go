@@ -9,23 +9,24 @@ import (
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/schema/schematic"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
 )
 
 func TestLosses(t *testing.T) {
 	own, other := strings.Repeat("a", 64), strings.Repeat("b", 64)
-	factory := func(kind, id string) talos.Installer {
-		return talos.Installer{Image: "factory.example.com:5000/" + kind + "/" + id + ":v1.14.1", Schematic: id, Declared: true}
+	factory := func(kind, id string) render.Installer {
+		return render.Installer{Image: "factory.example.com:5000/" + kind + "/" + id + ":v1.14.1", Schematic: id, Declared: true}
 	}
-	on := func(platform string, boot schematic.Boot) talos.Installation {
-		return talos.Installation{Known: true, Schematic: own, Platform: platform, Boot: boot}
+	on := func(platform string, boot schematic.Boot) render.Installation {
+		return render.Installation{Known: true, Schematic: own, Platform: platform, Boot: boot}
 	}
 	plain := schematic.Boot{Known: true}
 	board := schematic.Boot{Known: true, Overlay: "rpi_generic"}
-	custom := talos.Installer{Image: "example.com/own:v1.14.1", Declared: true}
+	custom := render.Installer{Image: "example.com/own:v1.14.1", Declared: true}
 
 	for name, test := range map[string]struct {
-		on        talos.Installation
-		installer talos.Installer
+		on        render.Installation
+		installer render.Installer
 		allowed   string
 		// want matches the messages.
 		want string
@@ -40,7 +41,7 @@ func TestLosses(t *testing.T) {
 		"no installer exists":   {on("equinixMetal", plain), factory("metal-installer", own), "", "^$"},
 		"same board":            {on("metal", board), factory("metal-installer", own), "", "^$"},
 		"schematic by ID":       {on("metal", board), factory("metal-installer", other), "platform", "rpi_generic, which Ichor cannot look for"},
-		"default installer":     {on("nocloud", plain), talos.Installer{Image: schema.LegacyInstaller + ":v1.13.6", Schematic: schema.EmptySchematic}, "", "^m has extensions [^;]*; to keep them, set spec.install.image to factory.talos.dev/nocloud-installer/" + own},
+		"default installer":     {on("nocloud", plain), render.Installer{Image: schema.LegacyInstaller + ":v1.13.6", Schematic: schema.EmptySchematic}, "", "^m has extensions [^;]*; to keep them, set spec.install.image to factory.talos.dev/nocloud-installer/" + own},
 	} {
 		t.Run(name, func(t *testing.T) {
 			cluster := &schema.TalosCluster{}

@@ -15,6 +15,7 @@ import (
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
 )
 
 // Outcome is what a first config would do.
@@ -48,7 +49,7 @@ type Prediction struct {
 }
 
 // Predict follows Talos's own choice of a disk.
-func Predict(m *schema.TalosMachine, install talos.InstallDisk, disks []talos.Disk) Prediction {
+func Predict(m *schema.TalosMachine, install render.InstallDisk, disks []talos.Disk) Prediction {
 	if system, data := earlierTalos(disks); system != "" {
 		return onEarlierTalos(m, system, data)
 	}
@@ -83,7 +84,7 @@ func onEarlierTalos(m *schema.TalosMachine, system, data string) Prediction {
 }
 
 // contradicts lets a patch name the declared disk in another way, such as by its ID.
-func contradicts(install talos.InstallDisk, selected, disks []talos.Disk) bool {
+func contradicts(install render.InstallDisk, selected, disks []talos.Disk) bool {
 	if !install.Overridden() {
 		return false
 	}
@@ -93,7 +94,7 @@ func contradicts(install talos.InstallDisk, selected, disks []talos.Disk) bool {
 }
 
 // overridden ignores spec.install.wipe, which is consent for the declared disk only.
-func overridden(install talos.InstallDisk, selected []talos.Disk) Prediction {
+func overridden(install render.InstallDisk, selected []talos.Disk) Prediction {
 	problem := diag.New(install.Conflict()).With(
 		remedy.Edit("remove the disk from the patch"),
 		remedy.Edit("change or remove the disk in spec.install"),
@@ -105,7 +106,7 @@ func overridden(install talos.InstallDisk, selected []talos.Disk) Prediction {
 	return Prediction{Outcome: Overridden, Disks: paths(selected), Problem: problem}
 }
 
-func onSelected(m *schema.TalosMachine, install talos.InstallDisk, selected []talos.Disk) Prediction {
+func onSelected(m *schema.TalosMachine, install render.InstallDisk, selected []talos.Disk) Prediction {
 	for _, disk := range selected {
 		if disk.ReadOnly {
 			return refuse(diag.Newf("its install disk %s is read-only", disk.Path).With(chooseAnother(install)), disk.Path)
@@ -129,12 +130,12 @@ func onSelected(m *schema.TalosMachine, install talos.InstallDisk, selected []ta
 	return refuse(problem.With(chooseAnother(install), erase, remedy.Edit("set spec.install.wipe: true")), disk.Path)
 }
 
-func chooseAnother(install talos.InstallDisk) remedy.Remedy {
+func chooseAnother(install render.InstallDisk) remedy.Remedy {
 	return remedy.Edit("choose another disk in %s", placeOf(install))
 }
 
 // placeOf names the setting that decides the disk.
-func placeOf(install talos.InstallDisk) string {
+func placeOf(install render.InstallDisk) string {
 	if install.Patched() {
 		return "the patch in " + install.Patch.File
 	}
@@ -173,7 +174,7 @@ func IsSystemData(label string) bool {
 	return label == constants.EphemeralPartitionLabel || slices.Contains(config.PromotableSystemVolumeNames, label)
 }
 
-func matching(choice talos.DiskChoice, disks []talos.Disk) (found []talos.Disk, err error) {
+func matching(choice render.DiskChoice, disks []talos.Disk) (found []talos.Disk, err error) {
 	for _, disk := range disks {
 		matches, err := choice.Matches(disk.Spec())
 		if err != nil {
@@ -193,7 +194,7 @@ func paths(disks []talos.Disk) []string {
 }
 
 // Rejects reports whether a config selects an install disk, and not this one.
-func Rejects(choice talos.DiskChoice, disk talos.Disk) bool {
+func Rejects(choice render.DiskChoice, disk talos.Disk) bool {
 	matches, _ := choice.Matches(disk.Spec())
 	return choice.Name != "" && !matches
 }

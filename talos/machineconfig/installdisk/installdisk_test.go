@@ -8,6 +8,7 @@ import (
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/machineconfig/installdisk"
+	"ichor.maesh.dev/talos/render"
 	"ichor.maesh.dev/test/support/fleettest"
 )
 
@@ -32,7 +33,7 @@ func (s setup) predict(t *testing.T, disks ...talos.Disk) installdisk.Prediction
 	m.Source.File = "w-1.yaml"
 	m.Spec.ClusterRef.Name = "prod"
 	read := func(_ string, ref schema.FileRef) (string, []byte, error) { return ref.File, []byte(s.patch), nil }
-	rendered, err := talos.Render(cluster, m, fleettest.Bundle(), talos.RenderOptions{Read: read})
+	rendered, err := render.Render(cluster, m, fleettest.Bundle(), render.Options{Read: read})
 	require.NoError(t, err)
 	return installdisk.Predict(m, rendered.InstallDisk(cluster, m), disks)
 }

@@ -11,15 +11,15 @@ import (
 	"strings"
 	"time"
 
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 // Readiness asks the API servers of a cluster for /readyz, independently of Ichor's client.
 type Readiness struct{ client *http.Client }
 
 // NewReadiness returns a probe with an administrator's certificate that is valid for an hour.
-func NewReadiness(bundle *talos.Bundle) (*Readiness, error) {
-	certificate, err := bundle.MintKubernetes("probe", []string{talos.GroupMasters}, time.Hour, time.Now())
+func NewReadiness(bundle *secretbundle.Bundle) (*Readiness, error) {
+	certificate, err := bundle.MintKubernetes("probe", []string{secretbundle.GroupMasters}, time.Hour, time.Now())
 	if err != nil {
 		return nil, err
 	}

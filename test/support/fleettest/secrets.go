@@ -9,7 +9,7 @@ import (
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 func must[T any](value T, err error) T {
@@ -21,19 +21,19 @@ func must[T any](value T, err error) T {
 
 // Bundle generates a cluster's secrets. It uses the last contract without an RSA key, which takes
 // a second to generate. Later versions of Talos accept such a bundle.
-func Bundle() *talos.Bundle { return must(talos.GenerateBundle("v1.6")) }
+func Bundle() *secretbundle.Bundle { return must(secretbundle.Generate("v1.6")) }
 
 // ID returns the spec.id of a bundle's cluster.
-func ID(bundle *talos.Bundle) string { return schema.ClusterID(bundle.ClusterID()) }
+func ID(bundle *secretbundle.Bundle) string { return schema.ClusterID(bundle.ClusterID()) }
 
 // Sealer returns what authenticates the state of a bundle's cluster.
-func Sealer(bundle *talos.Bundle) *statefile.Sealer {
+func Sealer(bundle *secretbundle.Bundle) *statefile.Sealer {
 	material := bundle.SealingMaterial()
 	return must(statefile.NewSealer(material.ClusterID, material.EncryptionSecret, ""))
 }
 
 // Owner returns the keys for the snapshots of a bundle's cluster.
-func Owner(bundle *talos.Bundle) backup.Owner {
+func Owner(bundle *secretbundle.Bundle) backup.Owner {
 	material := bundle.SealingMaterial()
 	return must(backup.NewOwner(material.ClusterID, material.ClusterSecret, material.EncryptionSecret))
 }
@@ -58,6 +58,6 @@ func (k Key) Encrypt(text string) string {
 }
 
 // EncryptBundle returns the contents of a cluster's secrets.age.
-func (k Key) EncryptBundle(bundle *talos.Bundle) string {
+func (k Key) EncryptBundle(bundle *secretbundle.Bundle) string {
 	return k.Encrypt(string(must(bundle.Marshal())))
 }

@@ -17,7 +17,7 @@ import (
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/backup/drill"
 	"ichor.maesh.dev/backup/revision"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/support/cputime"
 	"ichor.maesh.dev/test/support/etcdfile"
 	"ichor.maesh.dev/test/support/s3gateway"
@@ -88,12 +88,12 @@ func takeFile(snapshot, bundle, folder string) (*backup.Taken, error) {
 }
 
 // openBundle reads a bundle, and what seals its cluster's backups.
-func openBundle(path string) (*talos.Bundle, backup.Owner, error) {
+func openBundle(path string) (*secretbundle.Bundle, backup.Owner, error) {
 	text, err := os.ReadFile(path)
 	if err != nil {
 		return nil, backup.Owner{}, err
 	}
-	bundle, err := talos.LoadBundle(text)
+	bundle, err := secretbundle.Load(text)
 	if err != nil {
 		return nil, backup.Owner{}, err
 	}
@@ -127,7 +127,7 @@ func makeSnapshot(b *testing.B, size int64) string {
 
 func makeBundle(b *testing.B) string {
 	b.Helper()
-	bundle, err := talos.GenerateBundle("v1.13")
+	bundle, err := secretbundle.Generate("v1.13")
 	if err != nil {
 		b.Fatal(err)
 	}

@@ -27,6 +27,8 @@ import (
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
+	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/talossim"
 )
 
@@ -44,7 +46,7 @@ type restoreFarm struct {
 	*testing.B
 	name     string
 	farm     *talossim.Farm
-	bundle   *talos.Bundle
+	bundle   *secretbundle.Bundle
 	client   *talos.Client
 	snapshot string
 	// began is the start of the current restore.
@@ -55,7 +57,7 @@ func newRestoreFarm(b *testing.B, name, first string) *restoreFarm {
 	b.Helper()
 	f := &restoreFarm{B: b, name: name, began: time.Now()}
 	var err error
-	if f.bundle, err = talos.GenerateBundle("v1.13"); err != nil {
+	if f.bundle, err = secretbundle.Generate("v1.13"); err != nil {
 		b.Fatal(err)
 	}
 	if f.farm, err = talossim.Start(b.Context(), talossim.Options{Dir: b.TempDir(), First: first, ControlPlanes: 3, TimeScale: pace}); err != nil {
@@ -71,7 +73,7 @@ func newRestoreFarm(b *testing.B, name, first string) *restoreFarm {
 	for _, node := range f.farm.Nodes() {
 		machine := &schema.TalosMachine{Metadata: schema.ObjectMeta{Name: node.Name()}, Spec: schema.MachineSpec{
 			ClusterRef: schema.ClusterRef{Name: "prod"}, Role: schema.RoleControlPlane, Endpoint: node.Address(), UUID: node.UUID(), Hostname: node.Name(), Approved: true}}
-		rendered, err := talos.Render(cluster, machine, f.bundle, talos.RenderOptions{})
+		rendered, err := render.Render(cluster, machine, f.bundle, render.Options{})
 		if err != nil {
 			b.Fatal(err)
 		}
@@ -105,7 +107,7 @@ func newRestoreFarm(b *testing.B, name, first string) *restoreFarm {
 }
 
 func (f *restoreFarm) session(ctx context.Context, do func(*talos.Session) error) error {
-	session, err := f.client.Dial(ctx, talos.Target{Name: "cp-1", Endpoint: f.farm.Node("cp-1").Address(), ControlPlane: true}, talos.RoleAdmin)
+	session, err := f.client.Dial(ctx, talos.Target{Name: "cp-1", Endpoint: f.farm.Node("cp-1").Address(), ControlPlane: true}, secretbundle.RoleAdmin)
 	if err != nil {
 		return err
 	}
@@ -188,7 +190,7 @@ func (f *restoreFarm) byHand() (took restoreTimes) {
 	machines := map[string]*talosclient.Client{}
 	boots := map[string]string{}
 	for _, node := range f.farm.Nodes() {
-		certificate, err := f.bundle.Mint(talos.RoleAdmin, time.Hour, time.Now())
+		certificate, err := f.bundle.Mint(secretbundle.RoleAdmin, time.Hour, time.Now())
 		if err != nil {
 			f.Fatal(err)
 		}

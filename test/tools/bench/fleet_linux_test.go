@@ -17,7 +17,7 @@ import (
 
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/support/fleettest"
 )
 
@@ -68,7 +68,7 @@ type fleet struct {
 	now     time.Time
 	key     fleettest.Key
 	signer  ssh.Signer
-	bundles []*talos.Bundle
+	bundles []*secretbundle.Bundle
 	// states are those that were stored, by cluster.
 	states []*statefile.State
 	// operation is the name of one that the program has signed.

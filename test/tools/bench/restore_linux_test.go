@@ -28,6 +28,7 @@ import (
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/backup/revision"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 // uploadEnv makes this program do what a restore does with a sealed snapshot until a machine has it, and end:
@@ -64,7 +65,7 @@ func uploadAlone(order []string) error {
 		return err
 	}
 	client := talos.NewClient(bundle, talos.ClientOptions{})
-	session, err := client.Dial(ctx, talos.Target{Name: "cp-1", Endpoint: order[3], ControlPlane: true}, talos.RoleAdmin)
+	session, err := client.Dial(ctx, talos.Target{Name: "cp-1", Endpoint: order[3], ControlPlane: true}, secretbundle.RoleAdmin)
 	if err != nil {
 		return err
 	}

@@ -10,10 +10,12 @@ import (
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/machineconfig/installation"
 	"ichor.maesh.dev/talos/machineconfig/talosrelease"
+	"ichor.maesh.dev/talos/render"
+	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/validate"
 )
 
-var standInBundle = sync.OnceValues(func() (*talos.Bundle, error) { return talos.GenerateBundle(validate.StandInContract) })
+var standInBundle = sync.OnceValues(func() (*secretbundle.Bundle, error) { return secretbundle.Generate(validate.StandInContract) })
 
 // BootImageProblem returns why the Talos that a machine booted would refuse its first config, or
 // "". It needs no secrets, so it omits the patches if one of them is encrypted.
@@ -38,23 +40,23 @@ func neededRelease(fleet *schema.Fleet, cluster schema.TalosCluster, m schema.Ta
 	if err != nil {
 		return talosrelease.Oldest // Validation reports it.
 	}
-	return talos.OldestRelease(rendered.Config)
+	return talosrelease.OldestRelease(rendered.Config)
 }
 
 // renderReadable renders a machine's config without secrets, and without its patches if they need any.
-func renderReadable(fleet *schema.Fleet, cluster schema.TalosCluster, m schema.TalosMachine) (*talos.Rendered, error) {
+func renderReadable(fleet *schema.Fleet, cluster schema.TalosCluster, m schema.TalosMachine) (*render.Rendered, error) {
 	bundle, err := standInBundle()
 	if err != nil {
 		return nil, err
 	}
-	options := talos.RenderOptions{Read: fleet.ReadRef, Platform: "cloud"} // A patch may name the install disk.
-	rendered, err := talos.Render(&cluster, &m, bundle, options)
+	options := render.Options{Read: fleet.ReadRef, Platform: "cloud"} // A patch may name the install disk.
+	rendered, err := render.Render(&cluster, &m, bundle, options)
 	if err == nil {
 		return rendered, nil
 	}
 	cluster.Spec.Patches = schema.PatchesSpec{}
 	m.Spec.Patches = nil
-	return talos.Render(&cluster, &m, bundle, options)
+	return render.Render(&cluster, &m, bundle, options)
 }
 
 // NextInstall compares a machine with its declared installer. It returns false if the fleet is invalid.

@@ -10,8 +10,8 @@ import (
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/internal/text/bytesize"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/machineconfig/installdisk"
+	"ichor.maesh.dev/talos/render"
 )
 
 // Identities loads the user's keys. It is called only for an encrypted patch, because it may ask for a passphrase.
@@ -38,19 +38,19 @@ func (c *Candidate) predictInstall(fleet *schema.Fleet, cluster *schema.TalosClu
 
 // installDiskOf reads the rendered config. If that fails, it also returns the declared disk, because the
 // agent installs on no other.
-func installDiskOf(fleet *schema.Fleet, cluster *schema.TalosCluster, m *schema.TalosMachine, identities Identities) (talos.InstallDisk, error) {
-	declared := talos.InstallDisk{}.For(cluster, m)
+func installDiskOf(fleet *schema.Fleet, cluster *schema.TalosCluster, m *schema.TalosMachine, identities Identities) (render.InstallDisk, error) {
+	declared := render.InstallDisk{}.For(cluster, m)
 	declared.Selected = declared.Declared
 	declared.Shown = declared.Declared.Name
 	bundle, err := standInBundle()
 	if err != nil {
 		return declared, err
 	}
-	options := talos.RenderOptions{Read: fleet.ReadRef}
-	rendered, err := talos.Render(cluster, m, bundle, options)
+	options := render.Options{Read: fleet.ReadRef}
+	rendered, err := render.Render(cluster, m, bundle, options)
 	if sealed.LacksIdentity(err) {
 		options.Identities, _ = identities() // Without them, the first error is repeated.
-		rendered, err = talos.Render(cluster, m, bundle, options)
+		rendered, err = render.Render(cluster, m, bundle, options)
 	}
 	if err != nil {
 		return declared, err
@@ -59,7 +59,7 @@ func installDiskOf(fleet *schema.Fleet, cluster *schema.TalosCluster, m *schema.
 }
 
 // otherDisk returns the disk that holds Talos if the config selects another, or "".
-func (c Candidate) otherDisk(selected talos.DiskChoice) string {
+func (c Candidate) otherDisk(selected render.DiskChoice) string {
 	for _, disk := range c.Disks {
 		if slices.Contains(c.Install.Disks, disk.Path) && installdisk.Rejects(selected, disk) {
 			return disk.Path

@@ -4,6 +4,7 @@ import (
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/machineconfig/transition"
+	"ichor.maesh.dev/talos/render"
 )
 
 // LinkProblem returns what is wrong with the links that a machine's config names, or "". withheld is set
@@ -17,7 +18,7 @@ func LinkProblem(fleet *schema.Fleet, m *schema.TalosMachine, seen talos.Observa
 	if err != nil {
 		return "", false
 	}
-	rendered, err := talos.Render(cluster, m, bundle, talos.RenderOptions{Read: fleet.ReadRef, Platform: "cloud"}) // A patch may name the install disk.
+	rendered, err := render.Render(cluster, m, bundle, render.Options{Read: fleet.ReadRef, Platform: "cloud"}) // A patch may name the install disk.
 	if err != nil {
 		return "", false
 	}

@@ -15,7 +15,7 @@ import (
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
 )
 
 // Options configure Build.
@@ -81,7 +81,7 @@ type machine struct {
 	// redacted are the fields that Talos considers secret.
 	redacted []configdiff.Change
 	// pinned are the components whose images a patch must set.
-	pinned []talos.Component
+	pinned []render.Component
 	// labels and taints are those that the machine may not set itself.
 	labels map[string]string
 	taints []string
@@ -154,7 +154,7 @@ func build(ctx context.Context, source *Source, options Options, keepFiles bool)
 
 // compare finds what the machine's patches must change.
 func (b *builder) compare(m *machine) error {
-	rendered, err := b.renderUnfinished(m, talos.RenderOptions{Platform: "cloud"})
+	rendered, err := b.renderUnfinished(m, render.Options{Platform: "cloud"})
 	if err != nil {
 		return err
 	}

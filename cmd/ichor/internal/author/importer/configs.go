@@ -21,7 +21,8 @@ import (
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/internal/yaml/yamllimit"
 	"ichor.maesh.dev/internal/yaml/yamlnode"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
+	"ichor.maesh.dev/talos/render"
 )
 
 // ConfigsOptions locate rendered machine configs.
@@ -163,12 +164,12 @@ func (s *Source) takeBundle(configs []Config) error {
 	}
 	text, err := configs[i].Provider.Bytes()
 	if err == nil {
-		s.Bundle, err = talos.ImportBundle(text)
+		s.Bundle, err = render.ImportBundle(text)
 	}
 	if err != nil {
 		return fmt.Errorf("%s: %w", configs[i].Path, err)
 	}
-	s.Contract = talos.ContractOf(text)
+	s.Contract = render.ContractOf(text)
 	for _, c := range configs {
 		if c.Provider.Machine().Security().Token() != configs[i].Provider.Machine().Security().Token() {
 			return fmt.Errorf("%s and %s have different secrets; import each cluster from a directory of its own", configs[i].Path, c.Path)
@@ -222,7 +223,7 @@ func (n *Node) SetVersion(given, setting string) error {
 	if given != "" {
 		given = "v" + strings.TrimPrefix(given, "v")
 	}
-	n.TalosVersion = cmp.Or(given, talos.ReleaseOf(talos.ImagesOf(n.Config).Installer))
+	n.TalosVersion = cmp.Or(given, imagename.ReleaseOf(render.ImagesOf(n.Config).Installer))
 	switch {
 	case n.TalosVersion == "":
 		return fmt.Errorf("%s: the config's installer does not name a Talos version; set %s", n.Origin, setting)

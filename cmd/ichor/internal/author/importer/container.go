@@ -3,7 +3,7 @@ package importer
 import (
 	"errors"
 
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
 )
 
 // noDisk is the install disk of a container. A fleet must name one, and no machine has this one.
@@ -20,7 +20,7 @@ func (b *builder) acceptContainer(options Options) error {
 
 // ignoreInstall gives a container the install settings that the fleet renders, so that no patch deletes them.
 func (m *machine) ignoreInstall() error {
-	edited, err := (&talos.Rendered{Config: m.Config}).WithInstallOf(m.base)
+	edited, err := (&render.Rendered{Config: m.Config}).WithInstallOf(m.base)
 	if err != nil {
 		return err
 	}

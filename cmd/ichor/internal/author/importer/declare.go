@@ -14,8 +14,9 @@ import (
 	"golang.org/x/mod/semver"
 
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 	"ichor.maesh.dev/talos/machineconfig/talosrelease"
+	"ichor.maesh.dev/talos/render"
 )
 
 // declare fills in the fields of the cluster and its machines. Whatever it leaves out becomes a patch.
@@ -64,7 +65,7 @@ func (b *builder) declare(options Options) error {
 }
 
 func kubernetesVersion(m *machine) string {
-	return talos.ReleaseOf(m.Config.K8sKubeletConfig().Image())
+	return imagename.ReleaseOf(m.Config.K8sKubeletConfig().Image())
 }
 
 // declareCluster takes the cluster's settings from the control plane m.
@@ -94,7 +95,7 @@ func (b *builder) declareCluster(m *machine, name string) {
 			spec.Contract = minor
 		}
 	}
-	if semver.Compare(spec.Contract, "v1.14") >= 0 && talos.ReadsUnencrypted(m.Config) {
+	if semver.Compare(spec.Contract, "v1.14") >= 0 && render.ReadsUnencrypted(m.Config) {
 		spec.Etcd = &schema.EtcdSpec{ReadUnencrypted: true}
 	}
 	count := b.roles[schema.RoleControlPlane]

@@ -14,7 +14,8 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/author/configdiff"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
+	"ichor.maesh.dev/talos/render"
 )
 
 // Defaults generates Talos's default configs for a source.
@@ -47,8 +48,8 @@ func (s *Source) Defaults() (*Defaults, error) {
 
 // generate returns a node's config before its patches.
 func (d *Defaults) generate(n *Node, known Known) (config.Provider, error) {
-	installer := talos.ImagesOf(n.Config).Installer
-	name := strings.TrimSuffix(installer, ":"+talos.VersionsOf(n.Config).Installer)
+	installer := render.ImagesOf(n.Config).Installer
+	name := strings.TrimSuffix(installer, ":"+render.VersionsOf(n.Config).Installer)
 	if path, own := strings.CutPrefix(name, known.Factory+"/"); own {
 		name, _, _ = strings.Cut(schema.FactoryInstaller, "/")
 		name += "/" + path
@@ -56,7 +57,7 @@ func (d *Defaults) generate(n *Node, known Known) (config.Provider, error) {
 	if !stockInstaller.MatchString(name) {
 		installer = ""
 	}
-	version := strings.TrimPrefix(talos.ReleaseOf(n.Config.K8sKubeletConfig().Image()), "v")
+	version := strings.TrimPrefix(imagename.ReleaseOf(n.Config.K8sKubeletConfig().Image()), "v")
 	input, err := generate.NewInput(cmp.Or(known.ClusterName, "unknown"), cmp.Or(known.Endpoint, "https://unknown:6443"), version,
 		append(d.options, generate.WithInstallImage(installer))...)
 	var public config.Provider
@@ -66,7 +67,7 @@ func (d *Defaults) generate(n *Node, known Known) (config.Provider, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: cannot generate the default config; check the cluster's endpoint and the kubelet's image", n.Origin)
 	}
-	if edited, err := talos.SetImage(public, talos.Talos, installer); err == nil {
+	if edited, err := render.SetImage(public, render.Talos, installer); err == nil {
 		public = edited.Config
 	} else if patched, err := configdiff.Apply(public, fmt.Appendf(nil, "{apiVersion: v1alpha1, kind: UnattendedInstallConfig, installer: {image: %q}}", installer)); err == nil {
 		public = patched

@@ -19,6 +19,7 @@ import (
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/machineconfig/talosrelease"
+	"ichor.maesh.dev/talos/render"
 )
 
 const cp, w1, w2 = "10.0.0.1", "10.0.0.2", "10.0.0.3"
@@ -59,13 +60,13 @@ func newCluster(t *testing.T, generatedFor, version string) (fakeCluster, *Sourc
 		require.NoError(t, err)
 		address, name := fmt.Sprint("10.0.0.", i+1), fmt.Sprint("n", i)
 		c[address] = &talos.Observation{Mode: talos.ModeConfigured, Active: active, Hostname: name, TalosVersion: version,
-			UUID: fmt.Sprint("4c4c4544-0039-3310-8052-b4c04f4a325", i), Installation: talos.Installation{Known: true}}
+			UUID: fmt.Sprint("4c4c4544-0039-3310-8052-b4c04f4a325", i), Installation: render.Installation{Known: true}}
 		c[cp].Discovery = append(c[cp].Discovery, talos.DiscoveredMember{Name: name, Addresses: []string{"192.0.2.1", address}})
 	}
 	text, err := c[cp].Active.EncodeBytes()
 	require.NoError(t, err)
-	source := &Source{Contract: talos.ContractOf(text), Unclassified: true}
-	source.Bundle, err = talos.ImportBundle(text)
+	source := &Source{Contract: render.ContractOf(text), Unclassified: true}
+	source.Bundle, err = render.ImportBundle(text)
 	require.NoError(t, err)
 	return c, source
 }
@@ -179,7 +180,7 @@ func TestDiscover(t *testing.T) {
 func TestIdentify(t *testing.T) {
 	c, source := newCluster(t, "v1.13", "v1.13.6")
 	for _, address := range []string{cp, w1, w2} {
-		stale, err := talos.SetImage(c[address].Active, talos.Kubelet, "ghcr.io/siderolabs/kubelet:v1.36.0")
+		stale, err := render.SetImage(c[address].Active, render.Kubelet, "ghcr.io/siderolabs/kubelet:v1.36.0")
 		require.NoError(t, err)
 		source.Nodes = append(source.Nodes, &Node{Hostname: c[address].Hostname, Endpoint: address, Config: stale.Config})
 	}

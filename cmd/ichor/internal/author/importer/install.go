@@ -11,25 +11,25 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/author/configdiff"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/schema/schematic"
-	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/machineconfig/installation"
 	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 	"ichor.maesh.dev/talos/machineconfig/talosrelease"
+	"ichor.maesh.dev/talos/render"
 )
 
 // installer returns the name and tag of the machine's installer. The tag may include a digest.
 func (m *machine) installer() (name, tag string) {
-	tag = talos.VersionsOf(m.Config).Installer
-	return strings.TrimRight(strings.TrimSuffix(talos.ImagesOf(m.Config).Installer, tag), ":@"), tag
+	tag = render.VersionsOf(m.Config).Installer
+	return strings.TrimRight(strings.TrimSuffix(render.ImagesOf(m.Config).Installer, tag), ":@"), tag
 }
 
 // correctInstaller makes the config name what is installed. `talosctl upgrade` does not update the
 // config, and a stale installer in Git would be a request to undo that upgrade.
 func (b *builder) correctInstaller(m *machine) error {
 	name, tag := m.installer()
-	old := talos.ImagesOf(m.Config).Installer
+	old := render.ImagesOf(m.Config).Installer
 	if !m.Running {
-		if tagged := talos.ReleaseOf(old); tagged != "" && tagged != m.TalosVersion && (m.TalosVersion == "" || !m.secretAt(installerFields...)) {
+		if tagged := imagename.ReleaseOf(old); tagged != "" && tagged != m.TalosVersion && (m.TalosVersion == "" || !m.secretAt(installerFields...)) {
 			if m.TalosVersion != "" {
 				b.Notef("the files specify Talos %s but the installer is tagged %s; the fleet declares %[2]s, so check which version the nodes run", m.TalosVersion, tagged)
 			}
@@ -58,12 +58,12 @@ func (b *builder) correctInstaller(m *machine) error {
 	case id != "" && installed != id, name == "", unpublished, otherKind:
 		name = repository + "/" + installed
 		b.Notef("%s: the config's installer is not what the node runs; the fleet declares %s, which 'ichor cluster adopt' accepts", m.Origin, name)
-	case version != m.TalosVersion && (id != "" || talos.ReleaseOf(old) != ""):
+	case version != m.TalosVersion && (id != "" || imagename.ReleaseOf(old) != ""):
 		b.Notef("%s: the node runs Talos %s but its installer is tagged %s; the fleet declares the running version", m.Origin, m.TalosVersion, version)
 	default:
 		return nil
 	}
-	edited, err := talos.SetImage(m.Config, talos.Talos, name+":"+m.TalosVersion)
+	edited, err := render.SetImage(m.Config, render.Talos, name+":"+m.TalosVersion)
 	if err != nil {
 		return fmt.Errorf("%w; Ichor needs install settings, so add machine.install to the node's config", err)
 	}
@@ -73,7 +73,7 @@ func (b *builder) correctInstaller(m *machine) error {
 
 // fittingRepository corrects a factory's repository to the platform and Secure Boot of the node.
 func (m *machine) fittingRepository(repository, id string) string {
-	installer := talos.Installer{Image: repository + "/" + id, Schematic: id, Declared: true}
+	installer := render.Installer{Image: repository + "/" + id, Schematic: id, Declared: true}
 	declared, fromFactory := imagename.Parse(installer.Image)
 	if !fromFactory || !imagename.HasInstaller(declared.Platform) {
 		return repository
@@ -101,17 +101,17 @@ func withDiskSelector(changes []configdiff.Change, target configdiff.Tree) []con
 // renderUnfinished renders a machine that still lacks its generated patches. Render drops an install
 // document without a disk, and a patch that restored all of it would pin the installer. So a
 // placeholder stands in for the disk selector that a generated patch will set.
-func (b *builder) renderUnfinished(m *machine, options talos.RenderOptions) (*talos.Rendered, error) {
+func (b *builder) renderUnfinished(m *machine, options render.Options) (*render.Rendered, error) {
 	object := withoutTaints(m.object)
-	rendered, err := talos.Render(&b.cluster, object, b.Bundle, options)
-	if err != nil || m.Config.UnattendedInstallConfig() == nil || talos.ImagesOf(rendered.Config).Installer != "" {
+	rendered, err := render.Render(&b.cluster, object, b.Bundle, options)
+	if err != nil || m.Config.UnattendedInstallConfig() == nil || render.ImagesOf(rendered.Config).Installer != "" {
 		return rendered, err
 	}
 	object.Spec.Patches = append(slices.Clip(object.Spec.Patches), schema.Patch{Inline: map[string]any{
 		"apiVersion": "v1alpha1", "kind": installKind,
 		"provisioning": map[string]any{"diskSelector": map[string]any{"match": `disk.dev_path == "/dev/placeholder"`}},
 	}})
-	return talos.Render(&b.cluster, object, b.Bundle, options)
+	return render.Render(&b.cluster, object, b.Bundle, options)
 }
 
 var diskByPath = regexp.MustCompile(`^disk\.dev_path == "([^"]+)"$`)

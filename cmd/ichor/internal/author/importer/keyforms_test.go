@@ -11,7 +11,7 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/author/configdiff"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
 )
 
 // rewrite edits the text of a node's config, as a hand-written template would differ.
@@ -35,7 +35,7 @@ func TestBuild_InstallWithoutWipe(t *testing.T) {
 func TestBuild_KeepsIdentityProvider(t *testing.T) {
 	const end, identity = "          resources:\n            - secrets\n", "            - identity: {}\n"
 	c, source := newCluster(t, "v1.14", "v1.14.1")
-	_, err := talos.ImportBundle(c.rewrite(t, cp, end, identity+end))
+	_, err := render.ImportBundle(c.rewrite(t, cp, end, identity+end))
 	require.NoError(t, err)
 	require.NoError(t, source.discover(t.Context(), c, cp, nil, false))
 	fleet := mustBuild(t, source)
@@ -44,7 +44,7 @@ func TestBuild_KeepsIdentityProvider(t *testing.T) {
 
 	// In the first place, the provider turns encryption off.
 	c.rewrite(t, cp, identity, "")
-	_, err = talos.ImportBundle(c.rewrite(t, cp, "            - secretbox:", identity+"            - secretbox:"))
+	_, err = render.ImportBundle(c.rewrite(t, cp, "            - secretbox:", identity+"            - secretbox:"))
 	require.Error(t, err)
 }
 
@@ -53,9 +53,9 @@ func TestBuild_ConvertsKeys(t *testing.T) {
 		c, source := newCluster(t, from, "v1.14.1")
 		// Take all keys from a config of the other contract.
 		for address, role := range map[string]schema.Role{cp: schema.RoleControlPlane, w1: schema.RoleWorker} {
-			other, err := talos.Render(&schema.TalosCluster{Metadata: schema.ObjectMeta{Name: "lab"}, Spec: schema.ClusterSpec{Endpoint: "https://10.0.0.10:6443",
+			other, err := render.Render(&schema.TalosCluster{Metadata: schema.ObjectMeta{Name: "lab"}, Spec: schema.ClusterSpec{Endpoint: "https://10.0.0.10:6443",
 				TalosVersion: "v1.14.1", KubernetesVersion: "v1.35.2", Contract: to}},
-				&schema.TalosMachine{Spec: schema.MachineSpec{Role: role, Endpoint: address}}, source.Bundle, talos.RenderOptions{Platform: "cloud"})
+				&schema.TalosMachine{Spec: schema.MachineSpec{Role: role, Endpoint: address}}, source.Bundle, render.Options{Platform: "cloud"})
 			require.NoError(t, err)
 			changes, err := configdiff.Between(c[address].Active, other.Config)
 			require.NoError(t, err)

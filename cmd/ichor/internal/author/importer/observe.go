@@ -13,6 +13,8 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/author/configdiff"
 	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
+	"ichor.maesh.dev/talos/render"
 )
 
 // Observer reads from machines. It has no way to change one.
@@ -51,13 +53,13 @@ func (s *Source) identify(node *Node, o talos.Observation) error {
 	}
 	s.record(node, o)
 	node.Hostname = cmp.Or(node.Hostname, o.Hostname)
-	declared, running := talos.ImagesOf(node.Config), talos.ImagesOf(o.Active)
-	for _, c := range []talos.Component{talos.Kubelet, talos.APIServer, talos.ControllerManager, talos.Scheduler, talos.Proxy} {
-		was, is := talos.ReleaseOf(declared.Of(c)), talos.ReleaseOf(running.Of(c))
+	declared, running := render.ImagesOf(node.Config), render.ImagesOf(o.Active)
+	for _, c := range []render.Component{render.Kubelet, render.APIServer, render.ControllerManager, render.Scheduler, render.Proxy} {
+		was, is := imagename.ReleaseOf(declared.Of(c)), imagename.ReleaseOf(running.Of(c))
 		if was == is || was == "" || is == "" {
 			continue
 		}
-		edited, err := talos.SetImage(node.Config, c, talos.WithRelease(declared.Of(c), is))
+		edited, err := render.SetImage(node.Config, c, imagename.WithRelease(declared.Of(c), is))
 		if err != nil {
 			return err
 		}
@@ -84,7 +86,7 @@ func (s *Source) record(node *Node, o talos.Observation) {
 	if o.PersistentDigest != "" && o.PersistentDigest != o.ActiveDigest {
 		s.Notef("%s: the node has another config staged for its next boot, which was not imported", node.Origin)
 	}
-	if talos.StateAnnotationOf(o.Active) != "" {
+	if render.StateAnnotationOf(o.Active) != "" {
 		s.Notef("another Ichor instance already manages this cluster; use its --state, because a new state needs 'ichor cluster adopt' to take it over")
 	}
 }

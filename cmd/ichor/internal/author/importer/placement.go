@@ -14,7 +14,7 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/author/configdiff"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
 )
 
 // placement is one attempt to write the layers.
@@ -188,7 +188,7 @@ func (p *placement) declareValues() {
 // try renders every machine. It returns what is left to change, or the layers that Ichor refuses.
 func (p *placement) try(ctx context.Context) (remaining [][]change, refused map[*layered]string, err error) {
 	refused = map[*layered]string{}
-	options := talos.RenderOptions{Platform: "cloud", Read: func(_ string, ref schema.FileRef) (string, []byte, error) {
+	options := render.Options{Platform: "cloud", Read: func(_ string, ref schema.FileRef) (string, []byte, error) {
 		name := strings.TrimPrefix(ref.File, "../")
 		return name + ".yaml", p.files[name], nil // The files are not encrypted yet.
 	}}
@@ -198,7 +198,7 @@ func (p *placement) try(ctx context.Context) (remaining [][]change, refused map[
 		}
 		rendered, err := p.renderUnfinished(m, options)
 		if err != nil {
-			failed, _ := errors.AsType[*talos.RenderError](err)
+			failed, _ := errors.AsType[*render.Error](err)
 			layer := p.owners[strings.TrimSuffix(failed.File, ".yaml")]
 			if layer == nil {
 				layer = p.failedCondition(m)
@@ -233,7 +233,7 @@ func (p *placement) failedCondition(m *machine) *layered {
 		}
 		alone := *m
 		alone.object.Spec.Patches = []schema.Patch{{When: patch.When, Inline: map[string]any{"machine": map[string]any{}}}}
-		if _, err := bare.renderUnfinished(&alone, talos.RenderOptions{Platform: "cloud"}); err != nil {
+		if _, err := bare.renderUnfinished(&alone, render.Options{Platform: "cloud"}); err != nil {
 			return p.owners[fileOf(patch)]
 		}
 	}
@@ -263,7 +263,7 @@ func (p *placement) narrowPatches(m *machine) []schema.Patch {
 }
 
 // unexplained returns the changes that lead from a rendering to the machine's config.
-func (p *placement) unexplained(m *machine, rendered *talos.Rendered) (changes []change, err error) {
+func (p *placement) unexplained(m *machine, rendered *render.Rendered) (changes []change, err error) {
 	from, err := m.tree(rendered.Config)
 	if err != nil {
 		return nil, err

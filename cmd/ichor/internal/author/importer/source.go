@@ -19,12 +19,13 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/author/configdiff"
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 // Source is a cluster to import.
 type Source struct {
-	Bundle   *talos.Bundle
+	Bundle   *secretbundle.Bundle
 	Contract string
 	Nodes    []*Node
 	// Schematics holds the known schematic files by ID.
@@ -51,7 +52,7 @@ type Node struct {
 	TalosVersion             string
 	// Running is set if the node was observed as a member of the cluster.
 	Running      bool
-	Installation talos.Installation
+	Installation render.Installation
 	// InContainer is [talos.Observation.InContainer].
 	InContainer bool
 	// Secret lists the fields of Config whose values came from a secret.
@@ -92,7 +93,7 @@ func (n *Node) host() string { return schema.MachineSpec{Endpoint: n.Endpoint}.H
 
 // tree parses a config of the node, without what Ichor adds.
 func (n *Node) tree(provider config.Provider) (configdiff.Tree, error) {
-	bare, err := talos.WithoutAdditions(provider, n.host())
+	bare, err := render.WithoutAdditions(provider, n.host())
 	if err != nil {
 		return configdiff.Tree{}, err
 	}
@@ -101,7 +102,7 @@ func (n *Node) tree(provider config.Provider) (configdiff.Tree, error) {
 
 // differences names the fields in which another config differs from the node's.
 func (n *Node) differences(other config.Provider) (string, error) {
-	if same, err := talos.Equivalent(n.Config, other, n.host()); same || err != nil {
+	if same, err := render.Equivalent(n.Config, other, n.host()); same || err != nil {
 		return "", err
 	}
 	from, err := n.tree(n.Config)

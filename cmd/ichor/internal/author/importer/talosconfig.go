@@ -16,6 +16,7 @@ import (
 	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/yaml/yamllimit"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
 )
 
 // ClusterOptions locate a running cluster.
@@ -43,8 +44,8 @@ func ReadCluster(ctx context.Context, options ClusterOptions) (*Source, error) {
 	if err != nil {
 		return nil, failure.New(err, "use a talosconfig with the os:admin role and the address of a control plane")
 	}
-	source := &Source{Contract: talos.ContractOf(text), Unclassified: true}
-	if source.Bundle, err = talos.ImportBundle(text); err != nil {
+	source := &Source{Contract: render.ContractOf(text), Unclassified: true}
+	if source.Bundle, err = render.ImportBundle(text); err != nil {
 		return nil, fmt.Errorf("%s: %w", seed, err)
 	}
 	client := talos.NewClient(source.Bundle, talos.ClientOptions{ReadOnly: true})

@@ -13,7 +13,7 @@ import (
 
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
 	"ichor.maesh.dev/validate"
 )
 
@@ -36,10 +36,10 @@ func (b *builder) verify(ctx context.Context, fleet *Fleet) error {
 	for _, object := range loaded.Machines {
 		objects[object.Metadata.Name] = withoutTaints(*object)
 	}
-	options := talos.RenderOptions{Read: loaded.ReadRef, Identities: identities}
+	options := render.Options{Read: loaded.ReadRef, Identities: identities}
 	for _, m := range b.machines {
 		cluster, object := loaded.Cluster(fleet.Name), objects[m.object.Metadata.Name]
-		rendered, err := talos.Render(cluster, object, b.Bundle, options)
+		rendered, err := render.Render(cluster, object, b.Bundle, options)
 		if err = errors.Join(err, ctx.Err()); err != nil {
 			return fmt.Errorf("%s: %w", m.Origin, err)
 		}

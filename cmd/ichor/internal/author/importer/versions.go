@@ -8,22 +8,23 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/author/configdiff"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
+	"ichor.maesh.dev/talos/render"
 )
 
 // images lists the fields that name each component's image, in both formats of a config.
 var images = []struct {
-	component talos.Component
+	component render.Component
 	fields    []string
 }{
-	{talos.Talos, installerFields},
-	{talos.Kubelet, []string{"machine.kubelet.image", "KubeletConfig.image"}},
-	{talos.APIServer, []string{"cluster.apiServer.image", "KubeAPIServerConfig.image"}},
-	{talos.ControllerManager, []string{"cluster.controllerManager.image", "KubeControllerManagerConfig.image"}},
-	{talos.Scheduler, []string{"cluster.scheduler.image", "KubeSchedulerConfig.image"}},
-	{talos.Proxy, []string{"cluster.proxy.image", "KubeProxyConfig.image"}},
-	{talos.Etcd, []string{"cluster.etcd.image"}},
-	{talos.CoreDNS, []string{"cluster.coreDNS.image", "KubeCoreDNSConfig.image"}},
+	{render.Talos, installerFields},
+	{render.Kubelet, []string{"machine.kubelet.image", "KubeletConfig.image"}},
+	{render.APIServer, []string{"cluster.apiServer.image", "KubeAPIServerConfig.image"}},
+	{render.ControllerManager, []string{"cluster.controllerManager.image", "KubeControllerManagerConfig.image"}},
+	{render.Scheduler, []string{"cluster.scheduler.image", "KubeSchedulerConfig.image"}},
+	{render.Proxy, []string{"cluster.proxy.image", "KubeProxyConfig.image"}},
+	{render.Etcd, []string{"cluster.etcd.image"}},
+	{render.CoreDNS, []string{"cluster.coreDNS.image", "KubeCoreDNSConfig.image"}},
 }
 
 // notePins records and reports what must keep a machine from following cluster.yaml: a version of
@@ -51,7 +52,7 @@ func (b *builder) notePins(m *machine) {
 
 // checkFollows renders a machine with other versions of Talos and Kubernetes. Each image must
 // follow them, unless notePins has reported it.
-func (b *builder) checkFollows(m *machine, cluster schema.TalosCluster, object schema.TalosMachine, options talos.RenderOptions) error {
+func (b *builder) checkFollows(m *machine, cluster schema.TalosCluster, object schema.TalosMachine, options render.Options) error {
 	// Another minor version could have other requirements.
 	const unreleased = ".999"
 	talosVersion := semver.MajorMinor(m.TalosVersion) + unreleased
@@ -59,16 +60,16 @@ func (b *builder) checkFollows(m *machine, cluster schema.TalosCluster, object s
 	cluster.Spec.TalosVersion = talosVersion
 	cluster.Spec.KubernetesVersion = kubernetes
 	object.Spec.TalosVersion = ""
-	rendered, err := talos.Render(&cluster, &object, b.Bundle, options)
+	rendered, err := render.Render(&cluster, &object, b.Bundle, options)
 	if err != nil {
 		return fmt.Errorf("cannot render the config with new versions: %w", err)
 	}
 	// Talos chooses the versions of etcd and CoreDNS.
-	wanted := talos.Images{Installer: talosVersion, Kubelet: kubernetes, APIServer: kubernetes, ControllerManager: kubernetes, Scheduler: kubernetes, Proxy: kubernetes}
+	wanted := render.Images{Installer: talosVersion, Kubelet: kubernetes, APIServer: kubernetes, ControllerManager: kubernetes, Scheduler: kubernetes, Proxy: kubernetes}
 	for _, image := range images {
 		name, version := rendered.Desired.Of(image.component), wanted.Of(image.component)
 		mustFollow := name != "" && version != "" && !slices.Contains(m.pinned, image.component)
-		if mustFollow && talos.TagOf(name) != version {
+		if mustFollow && imagename.TagOf(name) != version {
 			return fmt.Errorf("a patch would keep the %s image from following the versions in cluster.yaml", image.component)
 		}
 	}

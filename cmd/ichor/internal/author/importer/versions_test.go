@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
 )
 
 func TestBuild_NotesPinnedImages(t *testing.T) {
@@ -58,9 +58,9 @@ func TestBuild_SharedLayerPinsNoImage(t *testing.T) {
 }
 
 func TestVerify_RefusesUnreportedPin(t *testing.T) {
-	for component, patch := range map[talos.Component]string{
-		talos.Kubelet: "machine: {kubelet: {image: 'ghcr.io/siderolabs/kubelet:v1.35.2'}}",
-		talos.Talos:   "machine: {install: {image: '" + schema.FactoryInstaller + "/" + schema.EmptySchematic + ":v1.13.6'}}",
+	for component, patch := range map[render.Component]string{
+		render.Kubelet: "machine: {kubelet: {image: 'ghcr.io/siderolabs/kubelet:v1.35.2'}}",
+		render.Talos:   "machine: {install: {image: '" + schema.FactoryInstaller + "/" + schema.EmptySchematic + ":v1.13.6'}}",
 	} {
 		c, source := newCluster(t, "v1.13", "v1.13.6")
 		require.NoError(t, source.discover(t.Context(), c, cp, nil, false))

@@ -18,8 +18,9 @@ import (
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/internal/yaml/yamlnode"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/machineconfig/moves"
+	"ichor.maesh.dev/talos/render"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 const onControlPlanes = `machine.role == "controlplane"`
@@ -54,7 +55,7 @@ type editor struct {
 	fleet      *schema.Fleet
 	cluster    *schema.TalosCluster
 	identities *sealed.Identities
-	bundle     *talos.Bundle
+	bundle     *secretbundle.Bundle
 	sources    map[string]*source
 	lists      []list
 	// converted has the patch files by name.
@@ -64,7 +65,7 @@ type editor struct {
 	// invalid is the error of the first other machine.
 	invalid error
 	// idle has the deletions that take effect once they are converted, by machine.
-	idle map[string][]talos.IdleDeletion
+	idle map[string][]render.IdleDeletion
 	// onlyFiles is set if the cluster is valid at the new contract and has no idle deletion, so that only machine.files is converted.
 	onlyFiles bool
 	// deleted has the kinds of the documents that a patch deletes.
@@ -93,7 +94,7 @@ func (e *editor) read(from, ref string) (*source, error) {
 
 // syntaxError prefers the error of the rendering, which has the position.
 func (e *editor) syntaxError(name string) error {
-	if failed, ok := errors.AsType[*talos.RenderError](e.invalid); ok && failed.File == name {
+	if failed, ok := errors.AsType[*render.Error](e.invalid); ok && failed.File == name {
 		return failed
 	}
 	return fmt.Errorf("%s is not valid YAML; 'ichor validate' shows the position", name)

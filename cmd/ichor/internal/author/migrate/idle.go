@@ -4,19 +4,19 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/internal/helper/failure"
-	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/machineconfig/moves"
+	"ichor.maesh.dev/talos/render"
 )
 
 // noteIdleDeletions lists the deletions that take effect once they are converted, and refuses those
 // that cannot be converted.
 func (e *editor) noteIdleDeletions() error {
-	e.idle = map[string][]talos.IdleDeletion{}
+	e.idle = map[string][]render.IdleDeletion{}
 	if e.From != moves.Contract {
 		return nil
 	}
 	for _, m := range e.fleet.MachinesOf(e.cluster.Metadata.Name) {
-		layers, err := talos.LayersOf(e.cluster, m, e.bundle, e.renderOptions(e.fleet))
+		layers, err := render.LayersOf(e.cluster, m, e.bundle, e.renderOptions(e.fleet))
 		if err != nil {
 			continue // The rendering has the same error, and the verification reports it.
 		}
@@ -47,11 +47,11 @@ func (e *editor) checkDeletionsConverted() error {
 	return nil
 }
 
-func atDeletion(d talos.IdleDeletion, message string) error {
-	return &talos.RenderError{Position: d.Position, Message: message}
+func atDeletion(d render.IdleDeletion, message string) error {
+	return &render.Error{Position: d.Position, Message: message}
 }
 
-func refuseDeletion(d talos.IdleDeletion) error {
+func refuseDeletion(d render.IdleDeletion) error {
 	return failure.Refuse(atDeletion(d, "cannot convert the deletion of "+d.Field+", which does not reach the documents of contract "+moves.Contract),
 		"nothing was changed; "+d.Removal()+", and run the command again")
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.yaml.in/yaml/v4"
 
-	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/machineconfig/meaning"
+	"ichor.maesh.dev/talos/render"
 )
 
 func (f files) settings(t *testing.T, machine string) meaning.Settings {
@@ -81,7 +81,7 @@ func TestLong_Prepare_ConvertsTheDeletionOfEachDefault(t *testing.T) {
 			if invalid != nil {
 				return
 			}
-			if i := talos.ImagesOf(configs["cp-1"]); slices.Contains([]string{i.Kubelet, i.APIServer, i.ControllerManager, i.Scheduler, i.Proxy, i.Installer}, "") {
+			if i := render.ImagesOf(configs["cp-1"]); slices.Contains([]string{i.Kubelet, i.APIServer, i.ControllerManager, i.Scheduler, i.Proxy, i.Installer}, "") {
 				return // Import always keeps the images.
 			}
 			converted++

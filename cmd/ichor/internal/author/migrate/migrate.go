@@ -16,10 +16,10 @@ import (
 	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/bundles"
 	"ichor.maesh.dev/talos/machineconfig/moves"
 	"ichor.maesh.dev/talos/machineconfig/talosrelease"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 // Plan is a verified migration that is not yet written.
@@ -75,7 +75,7 @@ func Prepare(fleet *schema.Fleet, cluster *schema.TalosCluster, identities *seal
 
 // PrepareNew plans the conversion of the unencrypted patches of a new cluster that has
 // [moves.Contract]. If there is nothing to convert, it does not report an invalid config.
-func PrepareNew(fleet *schema.Fleet, cluster *schema.TalosCluster, bundle *talos.Bundle) (*Plan, error) {
+func PrepareNew(fleet *schema.Fleet, cluster *schema.TalosCluster, bundle *secretbundle.Bundle) (*Plan, error) {
 	e := &editor{fleet: fleet, cluster: cluster, bundle: bundle}
 	if err := e.prepare(); err != nil {
 		return nil, err

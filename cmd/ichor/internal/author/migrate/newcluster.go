@@ -10,12 +10,12 @@ import (
 	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 // ConvertPatches converts the old-form patches among a new cluster's files, as 'ichor migrate' would.
 // It leaves other mistakes to the caller's validation.
-func ConvertPatches(files map[string][]byte, bundle *talos.Bundle, notes io.Writer) error {
+func ConvertPatches(files map[string][]byte, bundle *secretbundle.Bundle, notes io.Writer) error {
 	tree := fstest.MapFS{}
 	for name, data := range files {
 		tree[name] = &fstest.MapFile{Data: data}

@@ -13,9 +13,9 @@ import (
 
 	"ichor.maesh.dev/internal/yaml/yamlnode"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/machineconfig/meaning"
 	"ichor.maesh.dev/talos/machineconfig/moves"
+	"ichor.maesh.dev/talos/render"
 )
 
 // replay finds what a machine's patches mean if no contract accepts them as they are.
@@ -23,7 +23,7 @@ import (
 // It applies their documents one by one. An old-form document means what Talos makes of it when the
 // config so far is written in the old form, and its conversion must have the same result.
 type replay struct {
-	layers  *talos.Layers
+	layers  *render.Layers
 	spec    schema.ClusterSpec
 	skip    func(moves.Move) bool
 	earlier earlier
@@ -35,7 +35,7 @@ type replay struct {
 
 // run applies the machine's patches, and compares the result with that of the migrated ones. Its
 // errors can quote secrets.
-func (r *replay) run(migrated *talos.Layers) (err error) {
+func (r *replay) run(migrated *render.Layers) (err error) {
 	defer func() {
 		if recover() != nil { // The machinery's accessors expect a validated config.
 			err = errors.New("a patch leaves the config incomplete")
@@ -58,7 +58,7 @@ func (r *replay) run(migrated *talos.Layers) (err error) {
 	return err
 }
 
-func eachDocument(layers *talos.Layers, visit func(*yaml.Node) error) error {
+func eachDocument(layers *render.Layers, visit func(*yaml.Node) error) error {
 	for _, text := range layers.Patches {
 		documents, err := parse(text)
 		if err != nil {

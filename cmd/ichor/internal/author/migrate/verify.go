@@ -17,17 +17,17 @@ import (
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/schema/plainvalues"
-	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/machineconfig/machinefiles"
 	"ichor.maesh.dev/talos/machineconfig/meaning"
 	"ichor.maesh.dev/talos/machineconfig/moves"
+	"ichor.maesh.dev/talos/render"
 	"ichor.maesh.dev/validate"
 )
 
 const byHand = "nothing was changed; remove that setting, migrate, and add it back in the new form before you commit"
 
-func (e *editor) renderOptions(fleet *schema.Fleet) talos.RenderOptions {
-	return talos.RenderOptions{Read: fleet.ReadRef, Identities: e.identities}
+func (e *editor) renderOptions(fleet *schema.Fleet) render.Options {
+	return render.Options{Read: fleet.ReadRef, Identities: e.identities}
 }
 
 // renderAll returns the cluster's valid configs in a fleet by machine, and the first error.
@@ -35,7 +35,7 @@ func (e *editor) renderAll(fleet *schema.Fleet) (configs map[string]config.Provi
 	name := e.cluster.Metadata.Name
 	configs = map[string]config.Provider{}
 	for _, m := range fleet.MachinesOf(name) {
-		rendered, err := talos.Render(fleet.Cluster(name), m, e.bundle, e.renderOptions(fleet))
+		rendered, err := render.Render(fleet.Cluster(name), m, e.bundle, e.renderOptions(fleet))
 		if err != nil {
 			first = cmp.Or(first, err)
 			continue
@@ -113,12 +113,12 @@ func (e *editor) hide(text string) string {
 // refuseInvalid explains the error of a converted config. A setting on the wrong role is a mistake in
 // either form, so its remedy refers to the files as they are.
 func (e *editor) refuseInvalid(invalid error) error {
-	failed, ok := errors.AsType[*talos.RenderError](invalid)
+	failed, ok := errors.AsType[*render.Error](invalid)
 	for _, m := range e.fleet.MachinesOf(e.cluster.Metadata.Name) {
 		if !ok || m.Metadata.Name != failed.Machine {
 			continue
 		}
-		layers, err := talos.LayersOf(e.cluster, m, e.bundle, e.renderOptions(e.fleet))
+		layers, err := render.LayersOf(e.cluster, m, e.bundle, e.renderOptions(e.fleet))
 		if err != nil {
 			break
 		}
@@ -143,7 +143,7 @@ func (e *editor) compare(migrated *schema.Fleet, m *schema.TalosMachine, after c
 			note(&e.Differences, effect, machine)
 		}
 	}
-	_, fields, _ := talos.NeedsReboot(before, after)
+	_, fields, _ := meaning.NeedsReboot(before, after)
 	if fields = machinefiles.WithoutLive(fields, moves.Contract, before, after); len(fields) > 0 {
 		note(&e.Differences, "the machine reboots for "+plural.Join(fields, "and"), machine)
 	}
@@ -156,8 +156,8 @@ func (e *editor) compareByReplay(migrated *schema.Fleet, m *schema.TalosMachine)
 	n := slices.IndexFunc(e.fleet.Machines, func(old *schema.TalosMachine) bool {
 		return old.Metadata.Name == machine && old.Spec.ClusterRef.Name == cluster
 	})
-	before, beforeErr := talos.LayersOf(e.cluster, e.fleet.Machines[n], e.bundle, e.renderOptions(e.fleet))
-	after, afterErr := talos.LayersOf(migrated.Cluster(cluster), m, e.bundle, e.renderOptions(migrated))
+	before, beforeErr := render.LayersOf(e.cluster, e.fleet.Machines[n], e.bundle, e.renderOptions(e.fleet))
+	after, afterErr := render.LayersOf(migrated.Cluster(cluster), m, e.bundle, e.renderOptions(migrated))
 	if err := cmp.Or(beforeErr, afterErr); err != nil {
 		return nil, failure.Refuse(err, "nothing was changed; correct the patch")
 	}

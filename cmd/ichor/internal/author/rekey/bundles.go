@@ -9,15 +9,15 @@ import (
 
 	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 // checkBundles rejects another cluster's secrets bundle, which would make all backups unreadable.
 func (p *Plan) checkBundles() error {
 	fleet, _ := schema.Load(p.repo.Tree, []string{"."})
-	bundles := map[string]*talos.Bundle{}
+	bundles := map[string]*secretbundle.Bundle{}
 	for _, file := range p.Files {
-		bundle, err := talos.LoadBundle(file.plain)
+		bundle, err := secretbundle.Load(file.plain)
 		if err != nil {
 			continue
 		}
@@ -54,7 +54,7 @@ func (p *Plan) checkBundles() error {
 }
 
 // compareBundle compares a bundle with the committed one, since spec.id does not cover its secrets.
-func (p *Plan) compareBundle(file *File, bundle *talos.Bundle) error {
+func (p *Plan) compareBundle(file *File, bundle *secretbundle.Bundle) error {
 	if p.repo.Checkout == nil {
 		return nil
 	}
@@ -66,11 +66,11 @@ func (p *Plan) compareBundle(file *File, bundle *talos.Bundle) error {
 	if errors.Is(err, fs.ErrNotExist) || bytes.Equal(committed, file.old) {
 		return nil
 	}
-	var was *talos.Bundle
+	var was *secretbundle.Bundle
 	if err == nil {
 		var plain []byte
 		if plain, _, err = p.identities.Open(file.Name, committed); err == nil {
-			was, err = talos.LoadBundle(plain)
+			was, err = secretbundle.Load(plain)
 		}
 	}
 	if err != nil {

@@ -16,7 +16,8 @@ import (
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/internal/yaml/yamllimit"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 // Verdict is the result of checking a new text. No error quotes a secret.
@@ -50,7 +51,7 @@ func (f *File) Check(text []byte) Verdict {
 	if err := f.checkResolved(text); err != nil {
 		return refuse(err)
 	}
-	if bundle, err := talos.LoadBundle(f.Plain); err == nil {
+	if bundle, err := secretbundle.Load(f.Plain); err == nil {
 		return refuse(checkBundle(bundle, text))
 	}
 	if isCredentials(f.Plain) || isCredentials(text) && !f.isPatch() {
@@ -103,8 +104,8 @@ func checkCredentials(old, text []byte) error {
 }
 
 // checkBundle lets no value of a bundle change. Machines, backups and the state depend on each of them.
-func checkBundle(old *talos.Bundle, text []byte) error {
-	edited, err := talos.LoadBundle(text)
+func checkBundle(old *secretbundle.Bundle, text []byte) error {
+	edited, err := secretbundle.Load(text)
 	if err != nil {
 		return err
 	}
@@ -125,7 +126,7 @@ func (f *File) checkNotBrokenBundle() error {
 	if f.fleet == nil || !f.fleet.isBundle() {
 		return nil
 	}
-	if _, err := talos.LoadBundle(f.Plain); err != nil {
+	if _, err := secretbundle.Load(f.Plain); err != nil {
 		return failure.Refuse(fmt.Errorf("%s: %w", f.name, err), "restore it from Git history")
 	}
 	return nil
@@ -139,14 +140,14 @@ func (f *File) isPatch() bool {
 			return !use.expanded
 		}
 	}
-	return isMapping(f.Plain) && talos.CheckPatch(f.Plain) == nil
+	return isMapping(f.Plain) && render.CheckPatch(f.Plain) == nil
 }
 
 // checkAlone requires a text to keep its format. It does not depend on any other file.
 func (f *File) checkAlone(text []byte) error {
 	switch {
 	case f.isPatch():
-		return talos.CheckPatch(text)
+		return render.CheckPatch(text)
 	case isMapping(f.Plain):
 		_, err := parseYAML(text)
 		return err

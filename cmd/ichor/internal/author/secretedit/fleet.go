@@ -17,7 +17,7 @@ import (
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
 	"ichor.maesh.dev/validate"
 )
 
@@ -185,7 +185,7 @@ func (s *surroundings) check(encrypted []byte, identities *sealed.Identities) Ve
 
 // errorOf omits the advice to open the file that is already open.
 func (s *surroundings) errorOf(found validate.Finding) error {
-	return errors.New(strings.ReplaceAll(found.String(), talos.HiddenDetails(s.name), ""))
+	return errors.New(strings.ReplaceAll(found.String(), render.HiddenDetails(s.name), ""))
 }
 
 // accountsFor reports whether an earlier error shows that the edit has not caused a finding.

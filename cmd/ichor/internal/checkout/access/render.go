@@ -8,7 +8,7 @@ import (
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/setup"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
 )
 
 // FindMachine returns a machine of a fleet. cluster may be empty if only one has a machine with
@@ -31,7 +31,7 @@ func FindMachine(fleet *schema.Fleet, cluster, name string) (*schema.TalosMachin
 }
 
 // Render returns the config that a fleet declares for the machine that [FindMachine] selects.
-func Render(fleet *schema.Fleet, cluster, name string, identityFiles []string) (*talos.Rendered, error) {
+func Render(fleet *schema.Fleet, cluster, name string, identityFiles []string) (*render.Rendered, error) {
 	machine, err := FindMachine(fleet, cluster, name)
 	if err != nil {
 		return nil, err
@@ -45,5 +45,5 @@ func Render(fleet *schema.Fleet, cluster, name string, identityFiles []string) (
 	if err != nil {
 		return nil, err
 	}
-	return talos.Render(object, machine, bundle, talos.RenderOptions{Read: fleet.ReadRef, Identities: identities})
+	return render.Render(object, machine, bundle, render.Options{Read: fleet.ReadRef, Identities: identities})
 }

@@ -15,7 +15,7 @@ import (
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/backup/revision"
 	"ichor.maesh.dev/internal/helper/failure"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 // File is a local snapshot on its way to a bucket: [File.Prepare], then [File.Upload]. The caller
@@ -46,7 +46,7 @@ type File struct {
 
 // Prepare verifies and encrypts the file, and checks that its name is free. It writes nothing to
 // the destination, which [File.Close] closes.
-func (f *File) Prepare(ctx context.Context, destination *backup.Opened, bundle *talos.Bundle, passphrase backup.Passphrase) error {
+func (f *File) Prepare(ctx context.Context, destination *backup.Opened, bundle *secretbundle.Bundle, passphrase backup.Passphrase) error {
 	f.destination, f.passphrase, f.Name = destination, passphrase, backup.ObjectName(f.TakenAt)
 	plainSum, err := f.read(ctx, bundle)
 	if _, bad := errors.AsType[*revision.BadError](err); bad || corrupt(err) {
@@ -60,7 +60,7 @@ func (f *File) Prepare(ctx context.Context, destination *backup.Opened, bundle *
 }
 
 // read verifies the file and spools its encrypted form. It returns the plaintext's SHA-256.
-func (f *File) read(ctx context.Context, bundle *talos.Bundle) (plainSum []byte, err error) {
+func (f *File) read(ctx context.Context, bundle *secretbundle.Bundle) (plainSum []byte, err error) {
 	info, err := os.Stat(f.Path)
 	if err == nil && !info.Mode().IsRegular() {
 		err = fmt.Errorf("%s is not a regular file", f.Path)
@@ -128,7 +128,7 @@ func (f *File) spoolEncrypted(encrypt bool) error {
 
 // checkSecrets refuses a snapshot whose Secrets were encrypted by another cluster. Restoring it
 // would leave the API servers unable to read any Secret.
-func checkSecrets(ctx context.Context, name, path string, bundle *talos.Bundle, notice func(string)) error {
+func checkSecrets(ctx context.Context, name, path string, bundle *secretbundle.Bundle, notice func(string)) error {
 	samples, err := revision.EncryptedSecrets(ctx, path)
 	switch {
 	case err != nil:

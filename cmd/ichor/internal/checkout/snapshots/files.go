@@ -16,7 +16,7 @@ import (
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 // Files is an authenticated copy of a cluster's files.
@@ -31,7 +31,7 @@ type Files struct {
 
 	key    string
 	fleet  *schema.Fleet
-	bundle *talos.Bundle
+	bundle *secretbundle.Bundle
 	sealer *statefile.Sealer
 }
 

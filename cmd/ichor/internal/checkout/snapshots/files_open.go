@@ -15,8 +15,8 @@ import (
 	"ichor.maesh.dev/reconcile/setup"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/bundles"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 // openFiles opens a copy, and compares it with the index and the record beside it.
@@ -68,7 +68,7 @@ func (s *Source) warnOfRotation(ctx context.Context, store statefile.Store, foun
 }
 
 // hasCAsOf reports whether a bundle has the CAs that machines use after any rotation that other declares.
-func hasCAsOf(bundle, other *talos.Bundle) bool {
+func hasCAsOf(bundle, other *secretbundle.Bundle) bool {
 	wanted := other.Rotated().CAs()
 	return maps.Equal(bundle.CAs(), wanted) || maps.Equal(bundle.Rotated().CAs(), wanted)
 }

@@ -22,8 +22,8 @@ import (
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/schema/plainvalues"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/bundles"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 // Options select a cluster, its snapshots and the keys that decrypt them.
@@ -56,7 +56,7 @@ type Source struct {
 	Identities *sealed.Identities
 	// Fleet is nil if the options do not need a checkout.
 	Fleet  *schema.Fleet
-	Bundle *talos.Bundle
+	Bundle *secretbundle.Bundle
 	Owner  backup.Owner
 	config statefile.S3Config
 	// root and directory replace config for a backup in a directory.
@@ -111,7 +111,7 @@ func (s *Source) loadOwner() error {
 		return failure.New(err, "set --age-identity to the key of one of its recipients")
 	}
 	s.Scrubber.Add(sealed.Scalars(plain)...)
-	bundle, err := talos.LoadBundle(plain)
+	bundle, err := secretbundle.Load(plain)
 	if err != nil {
 		return failure.New(fmt.Errorf("%s: %w", name, err), "")
 	}

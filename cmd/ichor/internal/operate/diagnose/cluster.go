@@ -23,6 +23,7 @@ import (
 	"ichor.maesh.dev/reconcile/setup"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 // readTimeout bounds a read that is not followed.
@@ -36,7 +37,7 @@ type Cluster struct {
 	fleet      *schema.Fleet
 	object     *schema.TalosCluster
 	identities *sealed.Identities
-	bundle     *talos.Bundle
+	bundle     *secretbundle.Bundle
 	client     *talos.Client
 }
 
@@ -73,7 +74,7 @@ type Node struct {
 }
 
 // Connect reaches a machine in either mode, at its endpoint or its maintenance endpoint.
-func (c *Cluster) Connect(ctx context.Context, m *schema.TalosMachine, role talos.Role) (*Node, error) {
+func (c *Cluster) Connect(ctx context.Context, m *schema.TalosMachine, role secretbundle.Role) (*Node, error) {
 	ctx = nodeproxy.Select(ctx, c.object.Metadata.Name)
 	n, err := c.connectAt(ctx, m, m.Spec.Endpoint, role)
 	if other := m.Spec.MaintenanceEndpoint; err != nil && other != "" {
@@ -84,7 +85,7 @@ func (c *Cluster) Connect(ctx context.Context, m *schema.TalosMachine, role talo
 	return n, err
 }
 
-func (c *Cluster) connectAt(ctx context.Context, m *schema.TalosMachine, endpoint string, role talos.Role) (*Node, error) {
+func (c *Cluster) connectAt(ctx context.Context, m *schema.TalosMachine, endpoint string, role secretbundle.Role) (*Node, error) {
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
 	target := talos.Target{Name: m.Metadata.Name, Endpoint: endpoint, ControlPlane: m.Spec.Role == schema.RoleControlPlane}

@@ -7,6 +7,7 @@ import (
 	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
 )
 
 // Config is a machine's config in Git, and how its active one differs. Both are redacted.
@@ -37,17 +38,17 @@ func (c *Cluster) hideUnknown(m *schema.TalosMachine, seen talos.Observation) er
 	if err != nil {
 		return c.Scrubber.Error(err)
 	}
-	unknown, err := talos.UnknownSecrets(seen.Active, rendered)
+	unknown, err := render.UnknownSecrets(seen.Active, rendered)
 	c.Scrubber.AddPrivate(unknown...)
 	return err
 }
 
-func (c *Cluster) render(m *schema.TalosMachine, seen talos.Observation) (*talos.Rendered, error) {
-	options := talos.RenderOptions{Read: c.fleet.ReadRef, Identities: c.identities}
+func (c *Cluster) render(m *schema.TalosMachine, seen talos.Observation) (*render.Rendered, error) {
+	options := render.Options{Read: c.fleet.ReadRef, Identities: c.identities}
 	if seen.Active != nil {
-		options.Running, options.TalosVersion, options.StateAnnotation = talos.VersionsOf(seen.Active), seen.TalosVersion, talos.StateAnnotationOf(seen.Active)
+		options.Running, options.TalosVersion, options.StateAnnotation = render.VersionsOf(seen.Active), seen.TalosVersion, render.StateAnnotationOf(seen.Active)
 	}
-	rendered, err := talos.Render(c.object, m, c.bundle, options)
+	rendered, err := render.Render(c.object, m, c.bundle, options)
 	if err == nil && seen.InContainer && seen.Active != nil {
 		return rendered.WithInstallOf(seen.Active)
 	}
@@ -64,6 +65,6 @@ func (c *Cluster) config(m *schema.TalosMachine, seen talos.Observation) (Config
 	if err != nil || seen.Active == nil {
 		return Config{Desired: clean(desired)}, c.Scrubber.Error(err)
 	}
-	diff, err := talos.Diff(seen.Active, rendered)
+	diff, err := render.Diff(seen.Active, rendered)
 	return Config{Desired: clean(desired), Diff: clean(diff), Compared: err == nil}, c.Scrubber.Error(err)
 }

@@ -20,6 +20,7 @@ import (
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/health"
+	"ichor.maesh.dev/talos/render"
 )
 
 // Description is the state of a machine. Its JSON form is the output of 'ichor node describe'.
@@ -232,7 +233,7 @@ func (n *Node) addConditions(ctx context.Context, d *Description, seen talos.Obs
 	api, err := n.cluster.kubernetes(ctx)
 	if err == nil {
 		short, _, _ := strings.Cut(strings.ToLower(seen.Hostname), ".")
-		conditions, failed := api.NodeConditions(ctx, cmp.Or(talos.NodeName(seen.Active), short))
+		conditions, failed := api.NodeConditions(ctx, cmp.Or(render.NodeName(seen.Active), short))
 		for _, c := range conditions {
 			d.Conditions = append(d.Conditions, Condition{string(c.Type), string(c.Status), c.Reason, c.Message})
 		}

@@ -23,6 +23,7 @@ import (
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 // The bounds of a support bundle, per machine.
@@ -137,7 +138,7 @@ func (s *Support) addMachine(ctx context.Context, m *schema.TalosMachine, tail i
 	defer cancel()
 	dir := "machines/" + m.Metadata.Name
 	defer s.cluster.Scrubber.Recover(func(text string) { s.Note(dir, errors.New(text)) })
-	n, err := s.cluster.Connect(ctx, m, talos.RoleReader)
+	n, err := s.cluster.Connect(ctx, m, secretbundle.RoleReader)
 	if err != nil {
 		s.Note(dir, err)
 		s.addConfig(dir, m, talos.Observation{})

@@ -17,7 +17,7 @@ import (
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/support/storetest"
 )
 
@@ -162,7 +162,7 @@ func (b *between) Put(ctx context.Context, key string, data []byte, cond statefi
 
 // TestWhatAnAgentHadBegunIsWaitedOut: nothing but its age says that a call of another process can't arrive any more.
 func TestWhatAnAgentHadBegunIsWaitedOut(t *testing.T) {
-	bundle, err := talos.GenerateBundle("v1.6") // no RSA key to generate
+	bundle, err := secretbundle.Generate("v1.6") // no RSA key to generate
 	require.NoError(t, err)
 	owner, err := backup.NewOwner("id of prod", "secret", "encryption")
 	require.NoError(t, err)

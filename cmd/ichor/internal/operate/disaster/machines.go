@@ -23,6 +23,8 @@ import (
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/machineconfig/installation"
 	"ichor.maesh.dev/talos/machineconfig/installdisk"
+	"ichor.maesh.dev/talos/render"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 // loadFleet reads the cluster's machines from the checkout.
@@ -143,7 +145,7 @@ func (r *Recovery) comparer(cluster *schema.TalosCluster) *compare.Comparer {
 }
 
 // patchesEncryption reports whether a control plane may encrypt Secrets with keys outside the bundle.
-func patchesEncryption(comparer *compare.Comparer, m *schema.TalosMachine, bundle *talos.Bundle) bool {
+func patchesEncryption(comparer *compare.Comparer, m *schema.TalosMachine, bundle *secretbundle.Bundle) bool {
 	if m.Spec.Role != schema.RoleControlPlane {
 		return false
 	}
@@ -151,7 +153,7 @@ func patchesEncryption(comparer *compare.Comparer, m *schema.TalosMachine, bundl
 	if err != nil || bytes.Contains(rendered.Bytes, []byte("encryption-provider-config")) {
 		return true
 	}
-	used, err := talos.ImportBundle(rendered.Bytes)
+	used, err := render.ImportBundle(rendered.Bytes)
 	return err != nil || !slices.Equal(used.Scalars(), bundle.Scalars())
 }
 
@@ -202,7 +204,7 @@ func earlierData(m *schema.TalosMachine) string {
 	).String()
 }
 
-func firstInstallLosses(cluster *schema.TalosCluster, m *schema.TalosMachine, seen talos.Observation, installer talos.Installer) []installation.Loss {
+func firstInstallLosses(cluster *schema.TalosCluster, m *schema.TalosMachine, seen talos.Observation, installer render.Installer) []installation.Loss {
 	if seen.Preinstalled == fact.Yes {
 		return nil // No installer runs.
 	}

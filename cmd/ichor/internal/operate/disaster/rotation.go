@@ -15,6 +15,7 @@ import (
 	"ichor.maesh.dev/recovery/restorecheck"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/bundles"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 // selectCAs decides which CAs new configs get if the checkout has a next secrets bundle. The state
@@ -22,7 +23,7 @@ import (
 func (r *Recovery) selectCAs(ctx context.Context) error {
 	declared := r.source.Bundle
 	rotation := declared.Rotation()
-	if rotation == (talos.Rotation{}) {
+	if rotation == (secretbundle.Rotation{}) {
 		return nil
 	}
 	state, err := r.loadState(ctx)
@@ -32,7 +33,7 @@ func (r *Recovery) selectCAs(ctx context.Context) error {
 	bundle, err := bundles.Select(declared, state)
 	evidence := "the state"
 	if err != nil || len(state.Cluster.CAs) == 0 {
-		var stage talos.CAStage
+		var stage secretbundle.CAStage
 		stage, evidence = r.stageWithoutState(ctx, declared)
 		bundle = declared.At(stage)
 	}
@@ -45,7 +46,7 @@ func (r *Recovery) selectCAs(ctx context.Context) error {
 	return nil
 }
 
-func (r *Recovery) stageWithoutState(ctx context.Context, declared *talos.Bundle) (stage talos.CAStage, evidence string) {
+func (r *Recovery) stageWithoutState(ctx context.Context, declared *secretbundle.Bundle) (stage secretbundle.CAStage, evidence string) {
 	client := talos.NewClient(declared, talos.ClientOptions{Clock: r.Clock, Scrubber: r.source.Scrubber})
 	defer client.Close()
 	rotation := declared.Rotation()
@@ -53,18 +54,18 @@ func (r *Recovery) stageWithoutState(ctx context.Context, declared *talos.Bundle
 		return stage, evidence
 	}
 	if len(r.marker.snapshots) == 0 {
-		return talos.CAOld, "spec.secrets; if the rotation had completed, run 'ichor secrets rotate --finish' first"
+		return secretbundle.CAOld, "spec.secrets; if the rotation had completed, run 'ichor secrets rotate --finish' first"
 	}
 	if cas := r.marker.snapshots[0].CAs; cas.Talos == rotation.To || cas.Kubernetes == rotation.To {
-		stage = talos.CADrop
+		stage = secretbundle.CADrop
 	}
 	return stage, "the newest snapshot"
 }
 
 // stageOfSurvivors asks workers only if no control plane shows a stage, because workers are less
 // trusted: one that claimed a later stage would make the control planes drop the CA in use.
-func (r *Recovery) stageOfSurvivors(ctx context.Context, nodes reconcile.Observer, rotation talos.Rotation) (stage talos.CAStage, evidence string) {
-	shownBy := func(machines []recovery.Machine) (talos.CAStage, bool) {
+func (r *Recovery) stageOfSurvivors(ctx context.Context, nodes reconcile.Observer, rotation secretbundle.Rotation) (stage secretbundle.CAStage, evidence string) {
+	shownBy := func(machines []recovery.Machine) (secretbundle.CAStage, bool) {
 		var targets []talos.Target
 		for _, m := range machines {
 			targets = append(targets, talos.Target{Name: m.Name, Endpoint: m.Endpoint})
@@ -77,7 +78,7 @@ func (r *Recovery) stageOfSurvivors(ctx context.Context, nodes reconcile.Observe
 	if stage, shown := shownBy(r.workers); shown {
 		return stage, "the machines that still run"
 	}
-	return talos.CAOld, ""
+	return secretbundle.CAOld, ""
 }
 
 // dropEarlierCAs removes what a snapshot may have brought back of an earlier Kubernetes CA. A failure

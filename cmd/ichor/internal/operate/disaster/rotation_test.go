@@ -11,6 +11,8 @@ import (
 
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 type survivors map[string]talos.Observation
@@ -20,24 +22,24 @@ func (s survivors) Observe(_ context.Context, target talos.Target) talos.Observa
 }
 
 func TestStageOfSurvivors_PrefersControlPlanes(t *testing.T) {
-	current, err := talos.GenerateBundle("v1.6") // no RSA key to generate
+	current, err := secretbundle.Generate("v1.6") // no RSA key to generate
 	require.NoError(t, err)
-	next, err := current.GenerateNext(talos.AuthorityTalos, time.Now())
+	next, err := current.GenerateNext(secretbundle.AuthorityTalos, time.Now())
 	require.NoError(t, err)
 	both, err := current.WithNext(next)
 	require.NoError(t, err)
-	at := func(stage talos.CAStage) talos.Observation {
-		rendered, err := talos.SetCAs(container.NewV1Alpha1(&v1alpha1.Config{
+	at := func(stage secretbundle.CAStage) talos.Observation {
+		rendered, err := render.SetCAs(container.NewV1Alpha1(&v1alpha1.Config{
 			ConfigVersion: "v1alpha1", MachineConfig: &v1alpha1.MachineConfig{MachineType: "worker"}, ClusterConfig: &v1alpha1.ClusterConfig{}}), both.At(stage))
 		require.NoError(t, err)
 		return talos.Observation{Mode: talos.ModeConfigured, Active: rendered.Config}
 	}
 	r := &Recovery{machines: []recovery.Machine{{Name: "cp-1"}}, workers: []recovery.Machine{{Name: "w-1"}}}
 
-	stage, _ := r.stageOfSurvivors(t.Context(), survivors{"cp-1": at(talos.CAAccept), "w-1": at(talos.CADrop)}, both.Rotation())
-	require.Equal(t, talos.CAAccept, stage)
-	stage, _ = r.stageOfSurvivors(t.Context(), survivors{"w-1": at(talos.CADrop)}, both.Rotation())
-	require.Equal(t, talos.CADrop, stage)
+	stage, _ := r.stageOfSurvivors(t.Context(), survivors{"cp-1": at(secretbundle.CAAccept), "w-1": at(secretbundle.CADrop)}, both.Rotation())
+	require.Equal(t, secretbundle.CAAccept, stage)
+	stage, _ = r.stageOfSurvivors(t.Context(), survivors{"w-1": at(secretbundle.CADrop)}, both.Rotation())
+	require.Equal(t, secretbundle.CADrop, stage)
 	_, evidence := r.stageOfSurvivors(t.Context(), survivors{}, both.Rotation())
 	require.Empty(t, evidence)
 }

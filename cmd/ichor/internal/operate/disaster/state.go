@@ -10,7 +10,7 @@ import (
 	"ichor.maesh.dev/internal/helper/sleep"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 // loadState returns the cluster's state, or an empty one if there is none.
@@ -106,7 +106,7 @@ func (r *Recovery) takeFence(ctx context.Context, m *recovery.Marker) (recovery.
 	fence := r.fence(m.ID)
 	fence.Revision, fence.Replaces = m.Snapshot.Highest(), replaced
 	// A new state starts at the current bundle. The agent finds a rotation on the machines.
-	identity := statefile.ClusterIdentity{Name: r.Name, ID: r.source.Owner.ClusterID, BundleFingerprint: r.source.Bundle.Fingerprint(), CAs: r.source.Bundle.At(talos.CAOld).CAs()}
+	identity := statefile.ClusterIdentity{Name: r.Name, ID: r.source.Owner.ClusterID, BundleFingerprint: r.source.Bundle.Fingerprint(), CAs: r.source.Bundle.At(secretbundle.CAOld).CAs()}
 	if err := fence.Take(ctx, identity, r.Clock.Now().UTC()); err != nil {
 		return nil, r.stateError(err)
 	}

@@ -9,12 +9,13 @@ import (
 	"ichor.maesh.dev/kube/storage"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
 )
 
 func TestWipes_CountsLostMachinesAsGone(t *testing.T) {
 	configured := func(data fact.Fact, dedicated string) recovery.Seen {
 		return recovery.Seen{Observation: talos.Observation{
-			Mode: talos.ModeConfigured, Etcd: talos.EtcdObservation{Data: data}, Installation: talos.Installation{Dedicated: dedicated},
+			Mode: talos.ModeConfigured, Etcd: talos.EtcdObservation{Data: data}, Installation: render.Installation{Dedicated: dedicated},
 		}}
 	}
 	r := &Recovery{Options: Options{Without: []string{"off"}}}

@@ -18,6 +18,7 @@ import (
 	"ichor.maesh.dev/internal/text/bytesize"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/web/ui"
 )
 
@@ -113,7 +114,7 @@ func (i *inspection) close() {
 }
 
 func (i *inspection) logs(ctx context.Context) (report ui.Report, err error) {
-	node, err := i.cluster.Connect(ctx, i.machine, talos.RoleReader)
+	node, err := i.cluster.Connect(ctx, i.machine, secretbundle.RoleReader)
 	if err != nil {
 		return report, err
 	}
@@ -135,7 +136,7 @@ func (i *inspection) logs(ctx context.Context) (report ui.Report, err error) {
 func (i *inspection) config(ctx context.Context) (report ui.Report, err error) {
 	var config diagnose.Config
 	pending := ui.Text{Title: "Differences from Git", Caption: "− on the machine, + in Git", Diff: true, Empty: "Not known, because no active config could be read from the machine."}
-	if node, unreachable := i.cluster.Connect(ctx, i.machine, talos.RoleReader); unreachable != nil {
+	if node, unreachable := i.cluster.Connect(ctx, i.machine, secretbundle.RoleReader); unreachable != nil {
 		report.Problems = []ui.Problem{{Message: i.cluster.Scrubber.Text(unreachable.Error())}}
 		config, err = i.cluster.DesiredConfig(i.machine)
 	} else {
@@ -156,7 +157,7 @@ func (i *inspection) config(ctx context.Context) (report ui.Report, err error) {
 }
 
 func (i *inspection) services(ctx context.Context) (ui.Report, error) {
-	node, err := i.cluster.Connect(ctx, i.machine, talos.RoleReader)
+	node, err := i.cluster.Connect(ctx, i.machine, secretbundle.RoleReader)
 	if err != nil {
 		return ui.Report{}, err
 	}

@@ -11,16 +11,16 @@ import (
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 // checkIdentity returns the cluster's secrets, or nil.
-func (c *checker) checkIdentity(cluster *schema.TalosCluster) *talos.Bundle {
+func (c *checker) checkIdentity(cluster *schema.TalosCluster) *secretbundle.Bundle {
 	if c.Personal && !c.HasIdentity {
 		c.report("identity", skipped("none is set; you need one only to read node logs, secrets and backups, and to restore"))
 		return nil
 	}
-	var bundle *talos.Bundle
+	var bundle *secretbundle.Bundle
 	identities, err := c.Identities()
 	if err == nil {
 		bundle, err = reconcile.OpenBundle(c.fleet, cluster, identities)

@@ -17,11 +17,12 @@ import (
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 const parallelNodes = 32
 
-func (c *checker) checkNodes(ctx context.Context, cluster string, bundle *talos.Bundle) {
+func (c *checker) checkNodes(ctx context.Context, cluster string, bundle *secretbundle.Bundle) {
 	ctx = nodeproxy.Select(ctx, cluster)
 	machines := c.fleet.MachinesOf(cluster)
 	results := make([]Result, len(machines))

@@ -24,6 +24,7 @@ import (
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/validate"
 )
 
@@ -75,7 +76,7 @@ type Environment struct {
 	SigningKey ssh.PublicKey
 
 	// Observe contacts a machine. The bundle is nil if it could not be decrypted.
-	Observe func(context.Context, *talos.Bundle, talos.Target) talos.Observation
+	Observe func(context.Context, *secretbundle.Bundle, talos.Target) talos.Observation
 	Trusted []netip.Prefix
 
 	// Timeout limits each check that uses the network.

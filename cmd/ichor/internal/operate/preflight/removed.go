@@ -9,12 +9,13 @@ import (
 	"ichor.maesh.dev/reconcile/setup"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/validate/reuse"
 )
 
 // removedMachines returns the machines that the state records as removed. If it cannot be read,
 // which the state and identity checks report, all machines are checked as members.
-func (c *checker) removedMachines(ctx context.Context, cluster string, bundle *talos.Bundle) map[string]bool {
+func (c *checker) removedMachines(ctx context.Context, cluster string, bundle *secretbundle.Bundle) map[string]bool {
 	if bundle == nil || c.stateLocation == "" {
 		return nil
 	}

@@ -12,7 +12,7 @@ import (
 	"ichor.maesh.dev/reconcile/setup"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 const (
@@ -68,7 +68,7 @@ func readState(ctx context.Context, store statefile.Store) error {
 	return err
 }
 
-func (c *checker) checkBackups(ctx context.Context, cluster string, bundle *talos.Bundle) {
+func (c *checker) checkBackups(ctx context.Context, cluster string, bundle *secretbundle.Bundle) {
 	found := false
 	for _, b := range c.fleet.Backups {
 		if b.Spec.ClusterRef.Name == cluster {
@@ -83,7 +83,7 @@ func (c *checker) checkBackups(ctx context.Context, cluster string, bundle *talo
 	}
 }
 
-func (c *checker) checkBackup(ctx context.Context, b *schema.TalosEtcdBackup, bundle *talos.Bundle) Result {
+func (c *checker) checkBackup(ctx context.Context, b *schema.TalosEtcdBackup, bundle *secretbundle.Bundle) Result {
 	if bundle == nil {
 		return skipped("needs the cluster's secrets")
 	}

@@ -26,7 +26,7 @@ import (
 	"ichor.maesh.dev/reconcile/setup"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/validate"
 )
 
@@ -55,7 +55,7 @@ type Sources struct {
 	Runner remedy.Runner
 	// OpenKubernetes, if set, lets the plan name the disruption budgets that block its drain, and
 	// the volumes that it wipes.
-	OpenKubernetes func(*talos.Bundle, []string) (gate.Kubernetes, error)
+	OpenKubernetes func(*secretbundle.Bundle, []string) (gate.Kubernetes, error)
 }
 
 // Request describes an operation and its destination. Prepare sets Confirm, and Life if that is zero.

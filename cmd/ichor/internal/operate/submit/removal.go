@@ -11,6 +11,7 @@ import (
 	"ichor.maesh.dev/reconcile/compare"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/machineconfig/installdisk"
+	"ichor.maesh.dev/talos/render"
 )
 
 // prepareRemoval names the declared volumes that a reset keeps and erases. If the machine was not
@@ -46,7 +47,7 @@ func (p *preparer) requireInstallDisk(disks []talos.Disk) {
 	if wanted == nil || len(disks) == 0 {
 		return
 	}
-	choice := talos.DiskChoiceOf(wanted)
+	choice := render.DiskChoiceOf(wanted)
 	if !slices.ContainsFunc(disks, func(disk talos.Disk) bool { return !installdisk.Rejects(choice, disk) }) {
 		p.disks.Blockers = append(p.disks.Blockers,
 			fmt.Sprintf("%s has no disk that its config in Git selects, so it could not be installed again; correct its install disk first", p.request.Target))

@@ -25,6 +25,7 @@ import (
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/bundles"
+	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/validate"
 )
 
@@ -102,7 +103,7 @@ func (p *preparer) promisesCopy() bool {
 }
 
 // openSecrets decrypts the cluster's secrets bundle and registers it for redaction.
-func (p *preparer) openSecrets() (*talos.Bundle, *sealed.Identities, error) {
+func (p *preparer) openSecrets() (*secretbundle.Bundle, *sealed.Identities, error) {
 	identities, err := setup.LoadIdentities(p.IdentityFiles)
 	if err != nil {
 		return nil, nil, err
@@ -146,7 +147,7 @@ func (p *preparer) checkStoreLocations() {
 
 // observeControlPlanes records the status of the control planes. If none responds, the status is
 // unknown, because this host may have no route to them.
-func (p *preparer) observeControlPlanes(ctx context.Context, bundle *talos.Bundle) {
+func (p *preparer) observeControlPlanes(ctx context.Context, bundle *secretbundle.Bundle) {
 	if p.Restore.SkipObserve {
 		p.known.NotAsked = "--no-look"
 		return
@@ -156,7 +157,7 @@ func (p *preparer) observeControlPlanes(ctx context.Context, bundle *talos.Bundl
 	state := cmp.Or(p.state, &statefile.State{})
 	targets := xslices.Filter(core.Targets(p.target.Cluster, state), func(target talos.Target) bool { return target.ControlPlane })
 	observed := p.observeWithRetry(ctx, gate.NewNodes(client), targets)
-	if rotation := bundle.Rotation(); p.state == nil && rotation != (talos.Rotation{}) {
+	if rotation := bundle.Rotation(); p.state == nil && rotation != (secretbundle.Rotation{}) {
 		// Git does not say which of its two bundles is in use.
 		stage, _ := bundles.ShownStage(rotation, observed)
 		p.known.Authorities = bundles.Authorities(bundle.At(stage))

@@ -5,8 +5,8 @@ import (
 
 	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/reconcile/setup"
-	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/bundles"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 // prepareRotation takes the two CAs of a rotation from the secrets bundles in Git.
@@ -24,7 +24,7 @@ func (p *preparer) prepareRotation() error {
 		return failure.Refuse(err, "")
 	}
 	rotation := bundle.Rotation()
-	if rotation == (talos.Rotation{}) {
+	if rotation == (secretbundle.Rotation{}) {
 		return failure.Refuse(fmt.Errorf("%s has no next secrets bundle (%s) on the watched branch", cluster.Metadata.Name, cluster.Spec.NextSecrets().File),
 			"run 'ichor secrets rotate talos' or 'ichor secrets rotate kubernetes', and merge the result")
 	}

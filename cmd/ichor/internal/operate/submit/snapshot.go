@@ -15,11 +15,11 @@ import (
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 // readSnapshot finds the snapshot in the authenticated index and verifies it.
-func (p *preparer) readSnapshot(ctx context.Context, bundle *talos.Bundle, identities *sealed.Identities) error {
+func (p *preparer) readSnapshot(ctx context.Context, bundle *secretbundle.Bundle, identities *sealed.Identities) error {
 	destination, err := p.openBackups(ctx, bundle, identities)
 	if err != nil {
 		return p.withoutBucket(err)
@@ -76,7 +76,7 @@ func (p *preparer) withoutBucket(err error) error {
 	return nil
 }
 
-func (p *preparer) openBackups(ctx context.Context, bundle *talos.Bundle, identities *sealed.Identities) (*backup.Opened, error) {
+func (p *preparer) openBackups(ctx context.Context, bundle *secretbundle.Bundle, identities *sealed.Identities) (*backup.Opened, error) {
 	material := bundle.SealingMaterial()
 	owner, err := backup.NewOwner(material.ClusterID, material.ClusterSecret, material.EncryptionSecret)
 	if err != nil {

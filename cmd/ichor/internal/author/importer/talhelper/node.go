@@ -19,8 +19,9 @@ import (
 	"ichor.maesh.dev/internal/yaml/yamllimit"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/schema/schematic"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 	"ichor.maesh.dev/talos/machineconfig/talosrelease"
+	"ichor.maesh.dev/talos/render"
 )
 
 // node evaluates one entry of nodes.
@@ -101,7 +102,7 @@ func (n *node) add(g *generator) {
 	if talosrelease.AtLeast(n.version, splitContract) {
 		n.checkConflicts()
 	}
-	if tagged := talos.ReleaseOf(talos.ImagesOf(n.Config).Of(talos.Kubelet)); tagged != "" && tagged != "v"+g.settings.kubernetes {
+	if tagged := imagename.ReleaseOf(render.ImagesOf(n.Config).Of(render.Kubelet)); tagged != "" && tagged != "v"+g.settings.kubernetes {
 		n.source.Notef("the files specify Kubernetes v%s but a patch sets the kubelet to %s; the fleet declares the version of most kubelets", g.settings.kubernetes, tagged)
 	}
 	if address := n.own["ipAddress"]; address.empty() {

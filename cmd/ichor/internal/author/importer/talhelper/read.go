@@ -13,7 +13,7 @@ import (
 	"golang.org/x/mod/semver"
 
 	"ichor.maesh.dev/cmd/ichor/internal/author/importer"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 // defaultTalosVersion is what talhelper assumes.
@@ -185,7 +185,7 @@ func (r *reader) readBundle() {
 		return
 	}
 	if r.NewSecrets {
-		r.source.Bundle, err = talos.GenerateBundle(r.source.Contract)
+		r.source.Bundle, err = secretbundle.Generate(r.source.Contract)
 		r.source.Notef("the secrets are new, so this fleet cannot manage the existing cluster")
 		r.ok(r.File, err)
 		return
@@ -197,7 +197,7 @@ func (r *reader) readBundle() {
 	}
 	secrets := r.open("secrets", name)
 	secrets.secret = true
-	r.source.Bundle, err = talos.LoadBundle(r.encode(name, r.expand(secrets, r.parse(secrets))...))
+	r.source.Bundle, err = secretbundle.Load(r.encode(name, r.expand(secrets, r.parse(secrets))...))
 	if r.ok(name, err) {
 		r.source.Secrets.Add(r.source.Bundle.Scalars()...)
 	}

@@ -10,7 +10,7 @@ import (
 
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/schema/schematic"
-	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/render"
 )
 
 // runtimeData is what topf reads from a running node.
@@ -36,7 +36,7 @@ func runtimeDataOf(n *node) runtimeData {
 }
 
 func (n *node) installerSchematic() string {
-	name, _, _ := strings.Cut(talos.ImagesOf(n.Config).Installer, ":v")
+	name, _, _ := strings.Cut(render.ImagesOf(n.Config).Installer, ":v")
 	_, id := schematic.SplitImage(name)
 	return id
 }

@@ -1,0 +1,6 @@
+package yamlnode
+
+func NestedMap(fields map[string]any, key string) map[string]any {
+	inner, _ := fields[key].(map[string]any)
+	return inner
+}
