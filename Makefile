@@ -162,11 +162,11 @@ test-renovate: ## the real Renovate on a generated fleet, offline (RENOVATE=/pat
 
 .PHONY: test-radosgw
 test-radosgw: ## the state, backups and a restore on Ceph's gateway, started on loopback (Debian: radosgw ceph-mon ceph-osd)
-	ICHOR_RADOSGW=1 go test -count=1 -p 1 -timeout 30m -ldflags=-w -v -run '^TestRadosGW$$' ./statefile ./test/e2e
+	ICHOR_RADOSGW=1 go test -count=1 -p 1 -timeout 30m -ldflags=-w -v -run '^TestRadosGW$$' ./statefile/objectstore ./test/e2e
 
 .PHONY: test-seaweedfs
 test-seaweedfs: ## the store suite against SeaweedFS, started on loopback (WEED=/path/to/weed)
-	ICHOR_WEED=$(WEED) go test -count=1 -ldflags=-w -v -run '^TestSeaweedFS$$' ./statefile
+	ICHOR_WEED=$(WEED) go test -count=1 -ldflags=-w -v -run '^TestSeaweedFS$$' ./statefile/objectstore
 
 # The test binary is run directly, because `go test` would not pass the typed confirmation to it.
 test-talos: build $(if $(NODES),,kube-servers) ## the acceptance run of docs/dev/acceptance.md: on the simulator, or on NODES, which it wipes

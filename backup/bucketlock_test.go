@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/backup"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/test/support/s3quirks"
 	"ichor.maesh.dev/test/support/tier"
 )
@@ -15,14 +15,14 @@ func TestBucketLock_RemedyWorks(t *testing.T) {
 	tier.Integration(t)
 	server, ctx := startS3(t), t.Context()
 	lockedAt := func(prefix string) *backup.Opened {
-		d, err := backup.OpenDestination(ctx, statefile.S3Config{
+		d, err := backup.OpenDestination(ctx, objectstore.S3Config{
 			Endpoint: s3quirks.Start(t, server.Endpoint, access, secret, s3quirks.BucketLock("/backups/"+prefix)), Bucket: "backups",
-			Prefix: "r2", Credentials: &statefile.S3Credentials{AccessKeyID: access, SecretAccessKey: secret}}, prod.owner(t))
+			Prefix: "r2", Credentials: &objectstore.S3Credentials{AccessKeyID: access, SecretAccessKey: secret}}, prod.owner(t))
 		require.NoError(t, err)
 		return d
 	}
 	_, err := lockedAt("").Probe(ctx)
-	require.ErrorIs(t, err, statefile.ErrLocked)
+	require.ErrorIs(t, err, objectstore.ErrLocked)
 	require.ErrorContains(t, err, "HTTP 409 ObjectLockedByBucketPolicy")
 	require.ErrorContains(t, err, "the prefix r2/etcd-2")
 

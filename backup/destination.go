@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 const (
@@ -39,10 +40,10 @@ const (
 // Objects provides the objects under a destination's prefix. [*statefile.Bucket] and
 // [*statefile.Directory] implement it.
 type Objects interface {
-	statefile.Store
-	Stat(ctx context.Context, key string) (statefile.Stat, error)
-	Upload(ctx context.Context, key string, content *io.SectionReader, metadata map[string]string) (statefile.Stat, error)
-	Download(ctx context.Context, key string) (io.ReadCloser, statefile.Stat, error)
+	objectstore.Store
+	Stat(ctx context.Context, key string) (objectstore.Stat, error)
+	Upload(ctx context.Context, key string, content *io.SectionReader, metadata map[string]string) (objectstore.Stat, error)
+	Download(ctx context.Context, key string) (io.ReadCloser, objectstore.Stat, error)
 	Remove(ctx context.Context, key string) error
 }
 
@@ -54,7 +55,7 @@ type Destination struct {
 	passphrase Passphrase
 	sealer     *statefile.Sealer
 	// indexStore writes the index. A lost update only leaves a snapshot unlisted, so conditions are optional.
-	indexStore statefile.Store
+	indexStore objectstore.Store
 	// owners remembers whose an object that isn't listed is, by its name and time.
 	owners sync.Map
 	// digests remembers the SHA-256 of objects whose ETag isn't the one in the index, by name and ETag.
@@ -74,7 +75,7 @@ type Owner struct {
 // objects, because the index's MAC covers it.
 func NewDestination(objects Objects, prefix string, owner Owner) *Destination {
 	return &Destination{objects: objects, prefix: strings.Trim(prefix, "/"), clusterID: owner.ClusterID, passphrase: owner.Passphrase,
-		sealer: owner.Sealer, indexStore: statefile.OptionalConditions(objects)}
+		sealer: owner.Sealer, indexStore: objectstore.OptionalConditions(objects)}
 }
 
 // Location identifies the destination, without credentials. Messages use [DisplayLocation] of it.
@@ -105,11 +106,11 @@ func (d *Destination) sealedKey(key string) string {
 // Probe tests the "read", "write", "list" and "delete" permissions with a temporary object. A
 // missing permission is an error, except for delete, which only prevents pruning. A store without
 // conditional writes is tested with their emulation, which the index then uses.
-func (d *Destination) Probe(ctx context.Context) (*statefile.ProbeResult, error) {
-	result, err := statefile.ProbeKey(ctx, d.objects, probeKey, "the backup destination "+DisplayLocation(d.Location()))
-	if err == nil || errors.Is(err, statefile.ErrNoConditions) {
+func (d *Destination) Probe(ctx context.Context) (*objectstore.ProbeResult, error) {
+	result, err := objectstore.ProbeKey(ctx, d.objects, probeKey, "the backup destination "+DisplayLocation(d.Location()))
+	if err == nil || errors.Is(err, objectstore.ErrNoConditions) {
 		err = d.objects.Delete(ctx, probeKey)
-		if errors.Is(err, statefile.ErrPermission) {
+		if errors.Is(err, objectstore.ErrPermission) {
 			err = nil
 		}
 	}
@@ -119,7 +120,7 @@ func (d *Destination) Probe(ctx context.Context) (*statefile.ProbeResult, error)
 // ReadOnly reports whether the bucket refuses a temporary object.
 func (d *Destination) ReadOnly(ctx context.Context) (bool, error) {
 	_, err := needsLog(ctx, d.objects)
-	if errors.Is(err, statefile.ErrPermission) {
+	if errors.Is(err, objectstore.ErrPermission) {
 		return true, nil
 	}
 	return false, err
@@ -173,9 +174,9 @@ func (d *Destination) Contents(ctx context.Context) (Contents, error) {
 // authenticated with another bundle. It then sets IndexProblem and reports every snapshot as
 // Foreign or Unlisted.
 func (d *Destination) Look(ctx context.Context) (Contents, error) {
-	found := map[string]statefile.ObjectInfo{}
+	found := map[string]objectstore.ObjectInfo{}
 	c := Contents{Sizes: map[string]int64{}}
-	err := d.objects.List(ctx, namePrefix, "", func(o statefile.ObjectInfo) error {
+	err := d.objects.List(ctx, namePrefix, "", func(o objectstore.ObjectInfo) error {
 		if _, ok := ParseName(o.Key); ok {
 			if len(found) == mostObjects {
 				return fmt.Errorf("more than %d objects in %s are named like snapshots; "+
@@ -211,10 +212,10 @@ func (d *Destination) Look(ctx context.Context) (Contents, error) {
 		object, ok := found[s.Name]
 		if !ok && !s.Deleting { // it may have come after the listing
 			stat, err := d.objects.Stat(ctx, s.Name)
-			if err != nil && !errors.Is(err, statefile.ErrNotFound) {
+			if err != nil && !errors.Is(err, objectstore.ErrNotFound) {
 				return Contents{}, err
 			}
-			object, ok = statefile.ObjectInfo{Key: s.Name, Size: stat.Size, ETag: stat.ETag}, err == nil
+			object, ok = objectstore.ObjectInfo{Key: s.Name, Size: stat.Size, ETag: stat.ETag}, err == nil
 		}
 		s.Missing = !ok
 		if ok {
@@ -257,7 +258,7 @@ func unreached(err error) bool {
 }
 
 // sort says of objects that aren't listed whose they are. Where many are, as without an index, they are asked for side by side.
-func (d *Destination) sort(ctx context.Context, found map[string]statefile.ObjectInfo, c *Contents) error {
+func (d *Destination) sort(ctx context.Context, found map[string]objectstore.ObjectInfo, c *Contents) error {
 	names := slices.Sorted(maps.Keys(found))
 	owners := make([]string, len(names))
 	gone := make([]bool, len(names))
@@ -267,7 +268,7 @@ func (d *Destination) sort(ctx context.Context, found map[string]statefile.Objec
 		group.Go(func() error {
 			var err error
 			owners[n], err = d.owner(ctx, found[name])
-			if errors.Is(err, statefile.ErrNotFound) { // deleted meanwhile
+			if errors.Is(err, objectstore.ErrNotFound) { // deleted meanwhile
 				gone[n] = true
 				return nil
 			}
@@ -290,7 +291,7 @@ func (d *Destination) sort(ctx context.Context, found map[string]statefile.Objec
 }
 
 // owner asks once for whose an object says it is.
-func (d *Destination) owner(ctx context.Context, o statefile.ObjectInfo) (string, error) {
+func (d *Destination) owner(ctx context.Context, o objectstore.ObjectInfo) (string, error) {
 	key := o.Key + "@" + o.Modified.UTC().Format(time.RFC3339Nano)
 	if owner, ok := d.owners.Load(key); ok {
 		return owner.(string), nil
@@ -405,7 +406,7 @@ func (d *Destination) Finish(ctx context.Context, s Snapshot) (stored bool, err 
 	}
 	digest, size, etag, err := d.digest(ctx, s.Name)
 	switch {
-	case errors.Is(err, statefile.ErrNotFound):
+	case errors.Is(err, objectstore.ErrNotFound):
 		return false, nil
 	case err != nil:
 		return false, err

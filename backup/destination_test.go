@@ -17,6 +17,7 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/test/support/s3gateway"
 	"ichor.maesh.dev/test/support/tier"
 )
@@ -54,10 +55,10 @@ func (c cluster) owner(t *testing.T) backup.Owner {
 
 var prod = cluster{"prod-id", "prod-secret"}
 
-func bucketAt(t *testing.T, server *s3gateway.Child, prefix string) *statefile.Bucket {
+func bucketAt(t *testing.T, server *s3gateway.Child, prefix string) *objectstore.Bucket {
 	t.Helper()
-	bucket, err := statefile.OpenBucket(t.Context(), statefile.S3Config{Endpoint: server.Endpoint, Bucket: "backups", Prefix: prefix, WriteGap: time.Nanosecond,
-		Credentials: &statefile.S3Credentials{AccessKeyID: access, SecretAccessKey: secret}})
+	bucket, err := objectstore.OpenBucket(t.Context(), objectstore.S3Config{Endpoint: server.Endpoint, Bucket: "backups", Prefix: prefix, WriteGap: time.Nanosecond,
+		Credentials: &objectstore.S3Credentials{AccessKeyID: access, SecretAccessKey: secret}})
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, bucket.Close()) })
 	return bucket
@@ -189,7 +190,7 @@ func TestWhatIsMissingReplacedForeignOrUnlistedIsSaid(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, whole, found)
 	_, err = contents.Find(gone.Name)
-	require.ErrorIs(t, err, statefile.ErrNotFound)
+	require.ErrorIs(t, err, objectstore.ErrNotFound)
 
 	_, err = d.Prune(t.Context(), backup.Retention{Last: 1}, backup.Guard{}, nil)
 	var foreignError *backup.ForeignError
@@ -226,8 +227,8 @@ type renamed struct {
 	downloads int
 }
 
-func (r *renamed) List(ctx context.Context, prefix, after string, fn func(statefile.ObjectInfo) error) error {
-	return r.Objects.List(ctx, prefix, after, func(o statefile.ObjectInfo) error {
+func (r *renamed) List(ctx context.Context, prefix, after string, fn func(objectstore.ObjectInfo) error) error {
+	return r.Objects.List(ctx, prefix, after, func(o objectstore.ObjectInfo) error {
 		if r.etag != "" {
 			o.ETag = r.etag
 		}
@@ -235,7 +236,7 @@ func (r *renamed) List(ctx context.Context, prefix, after string, fn func(statef
 	})
 }
 
-func (r *renamed) Upload(ctx context.Context, key string, content *io.SectionReader, metadata map[string]string) (statefile.Stat, error) {
+func (r *renamed) Upload(ctx context.Context, key string, content *io.SectionReader, metadata map[string]string) (objectstore.Stat, error) {
 	stat, err := r.Objects.Upload(ctx, key, content, metadata)
 	if r.hidden {
 		stat.ETag = ""
@@ -243,7 +244,7 @@ func (r *renamed) Upload(ctx context.Context, key string, content *io.SectionRea
 	return stat, err
 }
 
-func (r *renamed) Download(ctx context.Context, key string) (io.ReadCloser, statefile.Stat, error) {
+func (r *renamed) Download(ctx context.Context, key string) (io.ReadCloser, objectstore.Stat, error) {
 	r.downloads++
 	body, stat, err := r.Objects.Download(ctx, key)
 	if r.etag != "" {
@@ -310,7 +311,7 @@ func (c *cutOff) step() error {
 	return nil
 }
 
-func (c *cutOff) Put(ctx context.Context, key string, data []byte, cond statefile.If) (string, error) {
+func (c *cutOff) Put(ctx context.Context, key string, data []byte, cond objectstore.If) (string, error) {
 	if err := c.step(); err != nil {
 		return "", err
 	}
@@ -321,13 +322,13 @@ func (c *cutOff) Put(ctx context.Context, key string, data []byte, cond statefil
 	return etag, err
 }
 
-func (c *cutOff) Upload(ctx context.Context, key string, content *io.SectionReader, metadata map[string]string) (statefile.Stat, error) {
+func (c *cutOff) Upload(ctx context.Context, key string, content *io.SectionReader, metadata map[string]string) (objectstore.Stat, error) {
 	if err := c.step(); err != nil {
-		return statefile.Stat{}, err
+		return objectstore.Stat{}, err
 	}
 	stat, err := c.Objects.Upload(ctx, key, content, metadata)
 	if cut := c.step(); cut != nil {
-		return statefile.Stat{}, cut
+		return objectstore.Stat{}, cut
 	}
 	return stat, err
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/backup"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 func openDirectory(t *testing.T, root, name string) *backup.Destination {
@@ -40,7 +40,7 @@ func TestDirectory_StoresVerifiesAndPrunes(t *testing.T) {
 	own, foreign := backup.ObjectName(at("2026-11-29 09:00:00")), backup.ObjectName(at("2026-11-29 09:30:00"))
 	require.NoError(t, d.Put(t.Context(), own, take(t, prod, old.Time).Sealed(), 1))
 	require.NoError(t, d.Put(t.Context(), foreign, take(t, cluster{"other-id", "other-secret"}, old.Time).Sealed(), 1))
-	require.ErrorIs(t, d.Put(t.Context(), own, take(t, prod, old.Time).Sealed(), 1), statefile.ErrConflict)
+	require.ErrorIs(t, d.Put(t.Context(), own, take(t, prod, old.Time).Sealed(), 1), objectstore.ErrConflict)
 	require.NoError(t, os.WriteFile(file(damaged.Name), make([]byte, damaged.SealedSize), 0o600))
 	require.NoError(t, os.Chtimes(file(damaged.Name), damaged.Time, damaged.Time))
 	contents, err := d.Contents(t.Context())
@@ -86,7 +86,7 @@ func TestDirectory_MarkerExcludesSecondWriter(t *testing.T) {
 		require.NoError(t, err)
 	}
 	require.NoError(t, first.Swap(t.Context(), []byte(`{"phase":"first"}`)))
-	require.ErrorIs(t, second.Swap(t.Context(), []byte(`{"phase":"second"}`)), statefile.ErrConflict)
+	require.ErrorIs(t, second.Swap(t.Context(), []byte(`{"phase":"second"}`)), objectstore.ErrConflict)
 	log, err := filepath.Glob(filepath.Join(root, "prod", "etcd-restore.log.*"))
 	require.NoError(t, err)
 	require.NotEmpty(t, log, "the marker must not depend on file locks")
@@ -97,7 +97,7 @@ func TestDirectory_CopyIsReadOnce(t *testing.T) {
 	moved := store(t, openDirectory(t, root, "prod"), prod, at("2026-11-29 10:00:00"))
 	require.NoError(t, os.CopyFS(other, os.DirFS(root)))
 	require.NoError(t, os.Chtimes(filepath.Join(other, "prod", moved.Name), moved.Time, moved.Time))
-	directory, err := statefile.OpenDirectory(other, "prod")
+	directory, err := objectstore.OpenDirectory(other, "prod")
 	require.NoError(t, err)
 	defer directory.Close()
 	counted := &renamed{Objects: directory}

@@ -10,7 +10,7 @@ import (
 	"io"
 	"slices"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 // ErrReplaced means that an object differs from the one that was stored.
@@ -33,7 +33,7 @@ func (d *Destination) digest(ctx context.Context, name string) (digest string, s
 
 // isReplaced says whether an object that is listed is another one than was stored. Its size tells, and its ETag: one that changed may be
 // that of a copy (a store gives its own to each, and to each way of uploading), so that the content is read then, once.
-func (d *Destination) isReplaced(ctx context.Context, s Snapshot, object statefile.ObjectInfo) (bool, error) {
+func (d *Destination) isReplaced(ctx context.Context, s Snapshot, object objectstore.ObjectInfo) (bool, error) {
 	if object.Size != s.SealedSize {
 		return true, nil
 	}
@@ -46,7 +46,7 @@ func (d *Destination) isReplaced(ctx context.Context, s Snapshot, object statefi
 	}
 	digest, _, etag, err := d.digest(ctx, s.Name)
 	switch {
-	case errors.Is(err, statefile.ErrNotFound): // deleted meanwhile
+	case errors.Is(err, objectstore.ErrNotFound): // deleted meanwhile
 		return true, nil
 	case err != nil:
 		return false, fmt.Errorf("reading %s, whose ETag changed: %w", s.Name, err)
@@ -200,7 +200,7 @@ func (c Contents) Find(name string) (Snapshot, error) {
 				return Snapshot{}, fmt.Errorf("snapshot %s has %d bytes in the destination but %d in the index: %w", name, size, s.SealedSize, ErrReplaced)
 			}
 			return Snapshot{}, fmt.Errorf("snapshot %s is in the index but missing from the destination; use another "+
-				"snapshot, and check who can delete there: %w", name, statefile.ErrNotFound)
+				"snapshot, and check who can delete there: %w", name, objectstore.ErrNotFound)
 		case name == s.Name, name == "" && !s.Missing && !s.Deleting && !s.PreRestore:
 			return s, nil
 		}
@@ -209,7 +209,7 @@ func (c Contents) Find(name string) (Snapshot, error) {
 		return Snapshot{}, ErrOnlyPreRestore
 	}
 	if name == "" {
-		return Snapshot{}, fmt.Errorf("there is no snapshot yet: %w", statefile.ErrNotFound)
+		return Snapshot{}, fmt.Errorf("there is no snapshot yet: %w", objectstore.ErrNotFound)
 	}
-	return Snapshot{}, fmt.Errorf("snapshot %s is not in the index: %w", name, statefile.ErrNotFound)
+	return Snapshot{}, fmt.Errorf("snapshot %s is not in the index: %w", name, objectstore.ErrNotFound)
 }

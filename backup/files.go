@@ -10,6 +10,7 @@ import (
 	"ichor.maesh.dev/backup/clustercopy"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 // Files opens and authenticates the copy of the applied commit's files.
@@ -21,10 +22,10 @@ func (d *Destination) Files(ctx context.Context, identities *sealed.Identities) 
 func (d *Destination) HasFiles(ctx context.Context) (bool, error) {
 	for _, key := range []string{clustercopy.RecordKey, clustercopy.Key} {
 		_, err := d.objects.Get(ctx, key, "")
-		if err == nil || errors.Is(err, statefile.ErrTooLarge) {
+		if err == nil || errors.Is(err, objectstore.ErrTooLarge) {
 			return true, nil
 		}
-		if !errors.Is(err, statefile.ErrNotFound) {
+		if !errors.Is(err, objectstore.ErrNotFound) {
 			return false, err
 		}
 	}
@@ -54,7 +55,7 @@ func (d *Destination) StoreFilesAt(ctx context.Context, key string, files *clust
 	if _, err := d.openFiles(data, identities); err != nil {
 		return err
 	}
-	_, err = d.objects.Put(ctx, key, data, statefile.If{})
+	_, err = d.objects.Put(ctx, key, data, objectstore.If{})
 	return err
 }
 
@@ -80,7 +81,7 @@ func (d *Destination) SwapFilesRecord(ctx context.Context, next func(*clustercop
 	if err != nil {
 		return err
 	}
-	data, err := statefile.EncodeRecord(d.sealer, clustercopy.RecordKey, 1, statefile.NewNonce(), content)
+	data, err := statefile.EncodeRecord(d.sealer, clustercopy.RecordKey, 1, objectstore.NewNonce(), content)
 	if err != nil {
 		return err
 	}
@@ -89,17 +90,17 @@ func (d *Destination) SwapFilesRecord(ctx context.Context, next func(*clustercop
 }
 
 // readFilesRecord also returns the condition under which the record may be replaced.
-func readFilesRecord(ctx context.Context, store statefile.Store, dir string, sealer *statefile.Sealer) (*clustercopy.Record, statefile.If, error) {
+func readFilesRecord(ctx context.Context, store objectstore.Store, dir string, sealer *statefile.Sealer) (*clustercopy.Record, objectstore.If, error) {
 	object, err := store.Get(ctx, path.Join(dir, clustercopy.RecordKey), "")
 	switch {
-	case errors.Is(err, statefile.ErrNotFound):
-		return nil, statefile.IfAbsent(), nil
-	case errors.Is(err, statefile.ErrTooLarge):
-		return nil, statefile.If{}, nil
+	case errors.Is(err, objectstore.ErrNotFound):
+		return nil, objectstore.IfAbsent(), nil
+	case errors.Is(err, objectstore.ErrTooLarge):
+		return nil, objectstore.If{}, nil
 	case err != nil:
-		return nil, statefile.If{}, err
+		return nil, objectstore.If{}, err
 	}
-	unchanged := statefile.IfMatch(object.ETag)
+	unchanged := objectstore.IfMatch(object.ETag)
 	decoded, err := statefile.DecodeRecord(sealer, clustercopy.RecordKey, object.Data)
 	if _, forged := errors.AsType[*statefile.StateForgedError](err); forged {
 		return nil, unchanged, nil
@@ -121,7 +122,7 @@ func (d *Destination) FilesEvidence(ctx context.Context) (clustercopy.Evidence, 
 
 // FilesEvidenceIn is like [Destination.FilesEvidence] for a directory of a store. It returns a
 // [*statefile.StateForgedError] if the sealer does not authenticate the index there.
-func FilesEvidenceIn(ctx context.Context, store statefile.Store, dir string, sealer *statefile.Sealer) (clustercopy.Evidence, error) {
+func FilesEvidenceIn(ctx context.Context, store objectstore.Store, dir string, sealer *statefile.Sealer) (clustercopy.Evidence, error) {
 	newest, err := newestIndexed(ctx, store, dir, sealer)
 	if err != nil {
 		return clustercopy.Evidence{}, err
@@ -131,9 +132,9 @@ func FilesEvidenceIn(ctx context.Context, store statefile.Store, dir string, sea
 }
 
 // newestIndexed returns the name of the newest snapshot in the index of a directory, or "".
-func newestIndexed(ctx context.Context, store statefile.Store, dir string, sealer *statefile.Sealer) (string, error) {
+func newestIndexed(ctx context.Context, store objectstore.Store, dir string, sealer *statefile.Sealer) (string, error) {
 	object, err := store.Get(ctx, path.Join(dir, indexKey), "")
-	if errors.Is(err, statefile.ErrNotFound) {
+	if errors.Is(err, objectstore.ErrNotFound) {
 		return "", nil
 	}
 	if err != nil {

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 // flooded is a bucket that somebody fills with objects that are named like snapshots.
@@ -18,10 +18,10 @@ type flooded struct {
 
 func (f *flooded) Location() string { return "s3://s3.example.com/backups/prod" }
 
-func (f *flooded) List(_ context.Context, _, _ string, each func(statefile.ObjectInfo) error) error {
+func (f *flooded) List(_ context.Context, _, _ string, each func(objectstore.ObjectInfo) error) error {
 	for at := time.Unix(0, 0); ; at = at.Add(time.Second) {
 		f.listed++
-		if err := each(statefile.ObjectInfo{Key: ObjectName(at), Size: 1, ETag: "e"}); err != nil {
+		if err := each(objectstore.ObjectInfo{Key: ObjectName(at), Size: 1, ETag: "e"}); err != nil {
 			return err
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 const (
@@ -71,7 +72,7 @@ type indexAt struct {
 // readIndex reads and checks the index: one with a wrong seal is a [*statefile.StateForgedError].
 func (d *Destination) readIndex(ctx context.Context) (*indexAt, error) {
 	object, err := d.objects.Get(ctx, indexKey, "")
-	if errors.Is(err, statefile.ErrNotFound) {
+	if errors.Is(err, objectstore.ErrNotFound) {
 		return &indexAt{index: index{SchemaVersion: indexVersion, ClusterID: d.clusterID}}, nil
 	}
 	if err != nil {
@@ -96,7 +97,7 @@ func (d *Destination) readIndex(ctx context.Context) (*indexAt, error) {
 // conditional read.
 func (d *Destination) IndexChanged(ctx context.Context, etag string) bool {
 	object, err := d.objects.Get(ctx, indexKey, etag)
-	if errors.Is(err, statefile.ErrNotFound) {
+	if errors.Is(err, objectstore.ErrNotFound) {
 		return etag != ""
 	}
 	return err == nil && object.ETag != etag
@@ -149,17 +150,17 @@ func (d *Destination) swapIndex(ctx context.Context, change func(*index) error) 
 			return err
 		}
 	}
-	return fmt.Errorf("writing %s: it was modified concurrently %d times: %w", indexKey, indexRaces, statefile.ErrConflict)
+	return fmt.Errorf("writing %s: it was modified concurrently %d times: %w", indexKey, indexRaces, objectstore.ErrConflict)
 }
 
 // writeIndex makes one write; done is false when another came first. After a write that got no answer, only a read that shows its
 // own nonce tells that it was done.
 func (d *Destination) writeIndex(ctx context.Context, have *indexAt, content []byte) (done bool, err error) {
-	generation, condition := uint64(1), statefile.IfAbsent()
+	generation, condition := uint64(1), objectstore.IfAbsent()
 	if have.record != nil {
-		generation, condition = have.record.Generation+1, statefile.IfMatch(have.etag)
+		generation, condition = have.record.Generation+1, objectstore.IfMatch(have.etag)
 	}
-	nonce := statefile.NewNonce()
+	nonce := objectstore.NewNonce()
 	data, err := statefile.EncodeRecord(d.sealer, d.sealedKey(indexKey), generation, nonce, content)
 	if err != nil {
 		return false, err
@@ -168,7 +169,7 @@ func (d *Destination) writeIndex(ctx context.Context, have *indexAt, content []b
 	if err == nil {
 		return true, nil
 	}
-	if !errors.Is(err, statefile.ErrConflict) && !errors.Is(err, statefile.ErrUnacknowledged) {
+	if !errors.Is(err, objectstore.ErrConflict) && !errors.Is(err, objectstore.ErrUnacknowledged) {
 		return false, err
 	}
 	now, readErr := d.readIndex(ctx)
@@ -177,7 +178,7 @@ func (d *Destination) writeIndex(ctx context.Context, have *indexAt, content []b
 		return false, fmt.Errorf("%w; reading it back failed: %w", err, readErr)
 	case now.record != nil && now.record.Nonce == nonce:
 		return true, nil
-	case errors.Is(err, statefile.ErrUnacknowledged) && sameRecord(have.record, now.record):
+	case errors.Is(err, objectstore.ErrUnacknowledged) && sameRecord(have.record, now.record):
 		return false, err // not there, and may come yet
 	}
 	return false, nil

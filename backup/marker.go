@@ -8,6 +8,7 @@ import (
 	"fmt"
 
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 // MarkerDone is the phase of a marker whose restore has ended. Every marker's content is a JSON
@@ -18,7 +19,7 @@ const MarkerDone = "done"
 // by compare-and-swap and that is never deleted. In a bucket without conditional writes, the object
 // points to a log. A Marker is not safe for concurrent use.
 type Marker struct {
-	store  statefile.Store
+	store  objectstore.Store
 	sealer *statefile.Sealer
 	// prefix is authenticated with each key.
 	prefix string
@@ -38,7 +39,7 @@ func (d *Destination) Marker() *Marker {
 
 // NewMarker returns a handle to a standalone marker in store, for a cluster without a backup
 // bucket. It sends no request.
-func NewMarker(store statefile.Store, sealer *statefile.Sealer) *Marker {
+func NewMarker(store objectstore.Store, sealer *statefile.Sealer) *Marker {
 	return &Marker{store: store, sealer: sealer}
 }
 
@@ -73,7 +74,7 @@ func (m *Marker) load(ctx context.Context) (err error) {
 // readRecord returns nil if the object does not exist.
 func (m *Marker) readRecord(ctx context.Context, key string) (record *statefile.Record, etag string, err error) {
 	object, err := m.store.Get(ctx, key, "")
-	if errors.Is(err, statefile.ErrNotFound) {
+	if errors.Is(err, objectstore.ErrNotFound) {
 		return nil, "", nil
 	}
 	if err != nil {
@@ -84,7 +85,7 @@ func (m *Marker) readRecord(ctx context.Context, key string) (record *statefile.
 }
 
 func (m *Marker) encode(key string, generation uint64, content json.RawMessage) (*statefile.Record, []byte, error) {
-	record := &statefile.Record{Key: m.prefix + key, Generation: generation, Nonce: statefile.NewNonce(), Content: content, Checked: true}
+	record := &statefile.Record{Key: m.prefix + key, Generation: generation, Nonce: objectstore.NewNonce(), Content: content, Checked: true}
 	data, err := statefile.EncodeRecord(m.sealer, record.Key, generation, record.Nonce, content)
 	return record, data, err
 }
@@ -106,9 +107,9 @@ func (m *Marker) Swap(ctx context.Context, content json.RawMessage) error {
 }
 
 func (m *Marker) swap(ctx context.Context, content json.RawMessage) (err error) {
-	generation, condition := uint64(1), statefile.IfAbsent()
+	generation, condition := uint64(1), objectstore.IfAbsent()
 	if m.record != nil {
-		generation, condition = m.record.Generation+1, statefile.IfMatch(m.etag)
+		generation, condition = m.record.Generation+1, objectstore.IfMatch(m.etag)
 	}
 	useLog := m.logged
 	if !useLog {
@@ -127,7 +128,7 @@ func (m *Marker) swap(ctx context.Context, content json.RawMessage) (err error) 
 	switch {
 	case err == nil:
 		m.read, m.record, m.etag = true, record, etag
-	case errors.Is(err, statefile.ErrConflict), errors.Is(err, statefile.ErrUnacknowledged):
+	case errors.Is(err, objectstore.ErrConflict), errors.Is(err, objectstore.ErrUnacknowledged):
 		// Only the nonce proves that this write took effect.
 		if m.load(ctx) == nil && sameRecord(m.record, record) && bytes.Equal(m.record.Content, content) {
 			m.read, err = true, nil

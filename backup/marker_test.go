@@ -8,6 +8,7 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/test/support/storetest"
 )
 
@@ -28,14 +29,14 @@ func TestAMarkerIsSwappedByOneAtATime(t *testing.T) {
 		require.Nil(t, content)
 	}
 	require.NoError(t, first.Swap(t.Context(), json.RawMessage(`{"phase":"a"}`)))
-	require.ErrorIs(t, second.Swap(t.Context(), json.RawMessage(`{"phase":"b"}`)), statefile.ErrConflict)
+	require.ErrorIs(t, second.Swap(t.Context(), json.RawMessage(`{"phase":"b"}`)), objectstore.ErrConflict)
 	require.ErrorContains(t, second.Swap(t.Context(), json.RawMessage(`{"phase":"b"}`)), "must be read before it is updated")
 	require.NoError(t, first.Swap(t.Context(), json.RawMessage(`{"phase":"c"}`)), "who wrote it last goes on from that")
 	content, err := second.Read(t.Context())
 	require.NoError(t, err)
 	require.JSONEq(t, `{"phase":"c"}`, string(content))
 	require.NoError(t, second.Swap(t.Context(), json.RawMessage(`{"phase":"d"}`)))
-	require.ErrorIs(t, first.Swap(t.Context(), json.RawMessage(`{"phase":"e"}`)), statefile.ErrConflict)
+	require.ErrorIs(t, first.Swap(t.Context(), json.RawMessage(`{"phase":"e"}`)), objectstore.ErrConflict)
 }
 
 func TestAWriteOfTheMarkerWhoseAnswerIsLostIsFoundByItsNonce(t *testing.T) {
@@ -64,7 +65,7 @@ func TestAWriteOfTheMarkerWhoseAnswerIsLostIsFoundByItsNonce(t *testing.T) {
 				require.NoError(t, m.Swap(t.Context(), json.RawMessage(`{"phase":"b"}`)))
 				return
 			}
-			require.ErrorIs(t, err, statefile.ErrUnacknowledged)
+			require.ErrorIs(t, err, objectstore.ErrUnacknowledged)
 		})
 	}
 }
@@ -100,7 +101,7 @@ func TestAMarkerStopsBackupsUntilItsRestoreHasEnded(t *testing.T) {
 	under, ended = look()
 	require.True(t, !under && ended)
 	// Who can write the bucket can't say that a restore has ended.
-	_, err = bucket.Put(t.Context(), backup.MarkerKey, []byte(`{"phase":"done"}`), statefile.If{})
+	_, err = bucket.Put(t.Context(), backup.MarkerKey, []byte(`{"phase":"done"}`), objectstore.If{})
 	require.NoError(t, err)
 	under, ended = look()
 	require.True(t, under && !ended)

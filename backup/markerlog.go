@@ -9,6 +9,7 @@ import (
 	"strconv"
 
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 // In a bucket without conditional writes, a late or concurrent PUT could erase an intent from the
@@ -41,7 +42,7 @@ func (e logEntry) key() string {
 
 // scanLog returns the last entry after a key, and the last one that is not a claim.
 func (m *Marker) scanLog(ctx context.Context, after string) (last, head logEntry, err error) {
-	err = m.store.List(ctx, logPrefix, after, func(o statefile.ObjectInfo) error {
+	err = m.store.List(ctx, logPrefix, after, func(o objectstore.ObjectInfo) error {
 		if parts := logName.FindStringSubmatch(o.Key); parts != nil {
 			term, _ := strconv.Atoi(parts[1]) // The pattern admits only numbers that fit.
 			version, _ := strconv.Atoi(parts[3])
@@ -87,16 +88,16 @@ func (m *Marker) appendLog(ctx context.Context, generation uint64, content json.
 	}
 	if !m.logged {
 		if _, err := m.writeRecord(ctx, MarkerKey, generation, json.RawMessage(logPointer)); err != nil {
-			return fmt.Errorf("%w: %w", statefile.ErrUnacknowledged, err)
+			return fmt.Errorf("%w: %w", objectstore.ErrUnacknowledged, err)
 		}
 	}
 	switch last, _, err := m.scanLog(ctx, previous.key()); {
 	case err != nil:
-		return fmt.Errorf("%w: %w", statefile.ErrUnacknowledged, err)
+		return fmt.Errorf("%w: %w", objectstore.ErrUnacknowledged, err)
 	case last.key() > next.key(): // The other writer may or may not have seen this version.
-		return fmt.Errorf("%w: another process is taking over", statefile.ErrUnacknowledged)
+		return fmt.Errorf("%w: another process is taking over", objectstore.ErrUnacknowledged)
 	case last != next:
-		return fmt.Errorf("%w: it does not list %s, and a restore needs conditional writes or consistent listings", statefile.ErrUnacknowledged, next.key())
+		return fmt.Errorf("%w: it does not list %s, and a restore needs conditional writes or consistent listings", objectstore.ErrUnacknowledged, next.key())
 	}
 	m.read, m.logged, m.record, m.written = true, true, record, next
 	if ended(content) {
@@ -111,8 +112,8 @@ func (m *Marker) claimTerm(ctx context.Context) (logEntry, error) {
 	if err != nil {
 		return logEntry{}, err
 	}
-	claim := logEntry{term: last.term + 1, writer: statefile.NewNonce()}
-	if _, err := m.store.Put(ctx, claim.key(), []byte("{}\n"), statefile.If{}); err != nil {
+	claim := logEntry{term: last.term + 1, writer: objectstore.NewNonce()}
+	if _, err := m.store.Put(ctx, claim.key(), []byte("{}\n"), objectstore.If{}); err != nil {
 		return logEntry{}, err
 	}
 	expected := m.record
@@ -120,7 +121,7 @@ func (m *Marker) claimTerm(ctx context.Context) (logEntry, error) {
 		return logEntry{}, err
 	}
 	if !sameRecord(expected, m.record) {
-		return logEntry{}, statefile.ErrConflict
+		return logEntry{}, objectstore.ErrConflict
 	}
 	return claim, nil
 }
@@ -128,14 +129,14 @@ func (m *Marker) claimTerm(ctx context.Context) (logEntry, error) {
 func (m *Marker) writeRecord(ctx context.Context, key string, generation uint64, content json.RawMessage) (*statefile.Record, error) {
 	record, data, err := m.encode(key, generation, content)
 	if err == nil {
-		_, err = m.store.Put(ctx, key, data, statefile.If{})
+		_, err = m.store.Put(ctx, key, data, objectstore.If{})
 	}
 	return record, err
 }
 
 // compactLog deletes the entries before the committed one. Leftovers are harmless.
 func (m *Marker) compactLog(ctx context.Context) {
-	_ = m.store.List(ctx, logPrefix, "", func(o statefile.ObjectInfo) error {
+	_ = m.store.List(ctx, logPrefix, "", func(o objectstore.ObjectInfo) error {
 		if !logName.MatchString(o.Key) || o.Key >= m.written.key() {
 			return nil
 		}
@@ -150,13 +151,13 @@ type conditionProber interface {
 
 // needsLog probes a store. The key is unique because a concurrent probe deletes its object, which
 // would look like an ignored condition.
-func needsLog(ctx context.Context, store statefile.Store) (bool, error) {
+func needsLog(ctx context.Context, store objectstore.Store) (bool, error) {
 	prober, ok := store.(conditionProber)
 	if !ok {
 		return false, nil
 	}
-	err := prober.ProbeConditions(ctx, "etcd-probe-"+statefile.NewNonce()+".json")
-	if errors.Is(err, statefile.ErrNoConditions) {
+	err := prober.ProbeConditions(ctx, "etcd-probe-"+objectstore.NewNonce()+".json")
+	if errors.Is(err, objectstore.ErrNoConditions) {
 		return true, nil
 	}
 	return false, err

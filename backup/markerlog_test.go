@@ -15,6 +15,7 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/test/support/s3quirks"
 	"ichor.maesh.dev/test/support/storetest"
 	"ichor.maesh.dev/test/support/tier"
@@ -22,7 +23,7 @@ import (
 
 // slowStore delays every call, and lets some writes arrive long after they have timed out.
 type slowStore struct {
-	statefile.Store
+	objectstore.Store
 	random  *rand.Rand
 	pending *sync.WaitGroup
 }
@@ -31,24 +32,24 @@ func (s slowStore) delay() time.Duration {
 	return time.Duration(s.random.Int64N(1 << (20 + s.random.IntN(8))))
 }
 
-func (s slowStore) Get(ctx context.Context, key, known string) (*statefile.Object, error) {
+func (s slowStore) Get(ctx context.Context, key, known string) (*objectstore.Object, error) {
 	time.Sleep(s.delay())
 	return s.Store.Get(ctx, key, known)
 }
 
-func (s slowStore) List(ctx context.Context, prefix, after string, fn func(statefile.ObjectInfo) error) error {
+func (s slowStore) List(ctx context.Context, prefix, after string, fn func(objectstore.ObjectInfo) error) error {
 	time.Sleep(s.delay())
 	return s.Store.List(ctx, prefix, after, fn)
 }
 
-func (s slowStore) Put(ctx context.Context, key string, data []byte, cond statefile.If) (string, error) {
+func (s slowStore) Put(ctx context.Context, key string, data []byte, cond objectstore.If) (string, error) {
 	delay := s.delay()
 	if s.random.IntN(6) == 0 {
 		s.pending.Go(func() {
 			time.Sleep(20 * delay)
 			_, _ = s.Store.Put(ctx, key, data, cond)
 		})
-		return "", statefile.ErrUnacknowledged
+		return "", objectstore.ErrUnacknowledged
 	}
 	time.Sleep(delay)
 	return s.Store.Put(ctx, key, data, cond)
@@ -105,7 +106,7 @@ func TestMarkerLog_LosesNoAcknowledgedWrite(t *testing.T) {
 func TestMarkerLog_ContinuesPlainMarkerAndCompacts(t *testing.T) {
 	bucket, sealer := storetest.NewMemory(), sealerOf(t, "a")
 	previous := ""
-	for n, store := range []statefile.Store{bucket, s3quirks.Unconditional{Store: bucket}, bucket} {
+	for n, store := range []objectstore.Store{bucket, s3quirks.Unconditional{Store: bucket}, bucket} {
 		m := backup.NewMarker(store, sealer)
 		content, err := m.Read(t.Context())
 		require.NoError(t, err)
@@ -139,8 +140,8 @@ func TestDestination_WithoutConditionalWrites(t *testing.T) {
 		"if-match-refused": s3quirks.RejectsIfMatch, "versioned-ceph": s3quirks.VersionedCeph} {
 		t.Run(name, func(t *testing.T) {
 			ctx := t.Context()
-			d, err := backup.OpenDestination(ctx, statefile.S3Config{Endpoint: s3quirks.Start(t, server.Endpoint, access, secret, quirk), Bucket: "backups",
-				WriteGap: time.Nanosecond, Prefix: name, Credentials: &statefile.S3Credentials{AccessKeyID: access, SecretAccessKey: secret}}, prod.owner(t))
+			d, err := backup.OpenDestination(ctx, objectstore.S3Config{Endpoint: s3quirks.Start(t, server.Endpoint, access, secret, quirk), Bucket: "backups",
+				WriteGap: time.Nanosecond, Prefix: name, Credentials: &objectstore.S3Credentials{AccessKeyID: access, SecretAccessKey: secret}}, prod.owner(t))
 			require.NoError(t, err)
 			_, err = d.Probe(ctx)
 			require.NoError(t, err)
@@ -155,7 +156,7 @@ func TestDestination_WithoutConditionalWrites(t *testing.T) {
 				require.NoError(t, err)
 			}
 			require.NoError(t, first.Swap(ctx, json.RawMessage(`{"phase":"joining"}`)))
-			require.ErrorIs(t, second.Swap(ctx, json.RawMessage(`{"phase":"done"}`)), statefile.ErrConflict)
+			require.ErrorIs(t, second.Swap(ctx, json.RawMessage(`{"phase":"done"}`)), objectstore.ErrConflict)
 			contents, err := d.Contents(ctx)
 			require.NoError(t, err)
 			require.True(t, contents.Marker)

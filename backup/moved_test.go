@@ -9,6 +9,7 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 func TestMoved_OnlyThisClustersIndexIsAccepted(t *testing.T) {
@@ -22,7 +23,7 @@ func TestMoved_OnlyThisClustersIndexIsAccepted(t *testing.T) {
 	index, err := bucket.Get(t.Context(), "etcd-index.json", "")
 	require.NoError(t, err)
 	relabelled := bytes.Replace(index.Data, []byte(`"old/`), []byte(`"new/`), 1)
-	_, err = bucket.Put(t.Context(), "etcd-index.json", relabelled, statefile.If{})
+	_, err = bucket.Put(t.Context(), "etcd-index.json", relabelled, objectstore.If{})
 	require.NoError(t, err)
 	_, err = backup.NewDestination(bucket, "new", prod.owner(t)).Contents(t.Context())
 	require.ErrorAs(t, err, &forged, "the MAC covers the key")

@@ -8,6 +8,7 @@ import (
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 // NewOwner derives an Owner from a secrets bundle's cluster.id, cluster.secret and encryption
@@ -27,12 +28,12 @@ func NewOwner(clusterID, clusterSecret, encryptionSecret string) (Owner, error) 
 // BucketOf returns a backup's S3 configuration from its document and the files that it references.
 // If the backup has no credentials, the caller chooses them. The identities record decrypted values
 // for redaction. Errors name a file but never quote its content.
-func BucketOf(fleet *schema.Fleet, b *schema.TalosEtcdBackup, identities *sealed.Identities) (statefile.S3Config, error) {
+func BucketOf(fleet *schema.Fleet, b *schema.TalosEtcdBackup, identities *sealed.Identities) (objectstore.S3Config, error) {
 	s3 := b.Spec.Destination.S3
 	if s3 == nil {
-		return statefile.S3Config{}, fmt.Errorf("backup %s has no destination.s3", b.Metadata.Name)
+		return objectstore.S3Config{}, fmt.Errorf("backup %s has no destination.s3", b.Metadata.Name)
 	}
-	config := statefile.S3Config{Endpoint: s3.Endpoint, Region: s3.Region, Bucket: s3.Bucket, Prefix: s3.Prefix, Addressing: s3.Addressing}
+	config := objectstore.S3Config{Endpoint: s3.Endpoint, Region: s3.Region, Bucket: s3.Bucket, Prefix: s3.Prefix, Addressing: s3.Addressing}
 	read := func(ref schema.FileRef) (string, []byte, error) {
 		name, data, err := fleet.ReadRef(b.Source.File, ref)
 		if err != nil {
@@ -44,17 +45,17 @@ func BucketOf(fleet *schema.Fleet, b *schema.TalosEtcdBackup, identities *sealed
 	if s3.Credentials != nil {
 		name, data, err := read(*s3.Credentials)
 		if err != nil {
-			return statefile.S3Config{}, fmt.Errorf("the credentials of backup %s: %w", b.Metadata.Name, err)
+			return objectstore.S3Config{}, fmt.Errorf("the credentials of backup %s: %w", b.Metadata.Name, err)
 		}
-		if config.Credentials, err = statefile.ParseS3Credentials(data); err != nil {
-			return statefile.S3Config{}, fmt.Errorf("the credentials of backup %s: %s: %w", b.Metadata.Name, name, err)
+		if config.Credentials, err = objectstore.ParseS3Credentials(data); err != nil {
+			return objectstore.S3Config{}, fmt.Errorf("the credentials of backup %s: %s: %w", b.Metadata.Name, name, err)
 		}
 		config.CA = config.Credentials.CA
 	}
 	if s3.CA != nil {
 		_, data, err := read(*s3.CA)
 		if err != nil {
-			return statefile.S3Config{}, fmt.Errorf("the CA of backup %s: %w", b.Metadata.Name, err)
+			return objectstore.S3Config{}, fmt.Errorf("the CA of backup %s: %w", b.Metadata.Name, err)
 		}
 		config.CA = data
 	}
@@ -64,18 +65,18 @@ func BucketOf(fleet *schema.Fleet, b *schema.TalosEtcdBackup, identities *sealed
 // Opened is a Destination that owns its connections or files and must be closed.
 type Opened struct {
 	*Destination
-	store statefile.Store
+	store objectstore.Store
 }
 
 // Close closes the connections.
 func (o *Opened) Close() error { return o.store.Close() }
 
 // OpenDestination opens a destination without sending a request.
-func OpenDestination(ctx context.Context, config statefile.S3Config, owner Owner) (*Opened, error) {
+func OpenDestination(ctx context.Context, config objectstore.S3Config, owner Owner) (*Opened, error) {
 	if owner.ClusterID == "" {
 		return nil, errors.New("cannot open a backup destination without the cluster's secrets bundle")
 	}
-	bucket, err := statefile.OpenBucket(ctx, config)
+	bucket, err := objectstore.OpenBucket(ctx, config)
 	if err != nil {
 		return nil, fmt.Errorf("opening the backup bucket: %w", err)
 	}
@@ -88,7 +89,7 @@ func OpenDirectory(root, name string, owner Owner) (*Opened, error) {
 	if root == "" {
 		return nil, fmt.Errorf("the backup directory %s needs a root; set --backup-root DIR, or run 'ichor config set backup-root DIR'; restart an agent that is running", name)
 	}
-	directory, err := statefile.OpenDirectory(root, name)
+	directory, err := objectstore.OpenDirectory(root, name)
 	if err != nil {
 		return nil, fmt.Errorf("cannot use the backup directory: %w; check that --backup-root is correct and mounted", err)
 	}

@@ -11,7 +11,7 @@ import (
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 const backupDocument = `apiVersion: ichor.maesh.dev/v1alpha1
@@ -39,8 +39,8 @@ func TestABucketIsOpenedAsTheDocumentAndItsFilesSay(t *testing.T) {
 	require.NoError(t, err)
 	config, err := backup.BucketOf(fleet, fleet.Backups[0], identities)
 	require.NoError(t, err)
-	require.Equal(t, statefile.S3Config{Endpoint: "https://s3.example.com", Region: "eu-1", Bucket: "backups", Prefix: "prod/etcd", Addressing: "host",
-		CA: []byte("an authority"), Credentials: &statefile.S3Credentials{AccessKeyID: "key", SecretAccessKey: "canary-of-the-secret",
+	require.Equal(t, objectstore.S3Config{Endpoint: "https://s3.example.com", Region: "eu-1", Bucket: "backups", Prefix: "prod/etcd", Addressing: "host",
+		CA: []byte("an authority"), Credentials: &objectstore.S3Credentials{AccessKeyID: "key", SecretAccessKey: "canary-of-the-secret",
 			SessionToken: "canary-of-the-token", CA: []byte("other")}}, config)
 	scrubber := scrub.New()
 	identities.HideIn(scrubber)

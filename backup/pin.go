@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"io"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 // PinnedName returns the key of a restore's private copy of a snapshot. The hex digest is that of
@@ -42,7 +42,7 @@ func (d *Destination) Pin(ctx context.Context, spool *Spool, name, digest, pinne
 
 // Unpin deletes a pinned copy if it exists.
 func (d *Destination) Unpin(ctx context.Context, pinned string) error {
-	if err := d.objects.Remove(ctx, pinned); err != nil && !errors.Is(err, statefile.ErrNotFound) {
+	if err := d.objects.Remove(ctx, pinned); err != nil && !errors.Is(err, objectstore.ErrNotFound) {
 		return fmt.Errorf("deleting %s: %w", pinned, err)
 	}
 	return nil

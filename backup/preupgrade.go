@@ -5,7 +5,7 @@ import (
 
 	"golang.org/x/mod/semver"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 // PreUpgradeAlias stands for the result of [Contents.FindPreUpgrade] where a snapshot is named.
@@ -19,5 +19,5 @@ func (c Contents) FindPreUpgrade(kubernetesVersion string) (Snapshot, error) {
 			return s, nil
 		}
 	}
-	return Snapshot{}, fmt.Errorf("there is no pre-upgrade snapshot of Kubernetes %s: %w", release, statefile.ErrNotFound)
+	return Snapshot{}, fmt.Errorf("there is no pre-upgrade snapshot of Kubernetes %s: %w", release, objectstore.ErrNotFound)
 }

@@ -9,7 +9,7 @@ import (
 	"syscall"
 
 	"ichor.maesh.dev/internal/text/plural"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 // Pruned is the result of [Destination.Prune].
@@ -62,7 +62,7 @@ func (d *Destination) Prune(ctx context.Context, retention Retention, guard Guar
 		case err == nil:
 			result.Deleted = append(result.Deleted, name)
 			continue
-		case errors.Is(err, statefile.ErrLocked), errors.Is(err, statefile.ErrPermission):
+		case errors.Is(err, objectstore.ErrLocked), errors.Is(err, objectstore.ErrPermission):
 			spared = append(spared, name) // it is there, and stays
 		case ctx.Err() != nil:
 			return result, err

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // Snapshot is an entry of the index: a snapshot that this cluster took and stored.
@@ -27,7 +27,7 @@ type Snapshot struct {
 	TalosVersion      string `json:"talosVersion,omitempty"`
 	KubernetesVersion string `json:"kubernetesVersion,omitempty"`
 	// CAs lets a restore detect a rotation since the snapshot.
-	CAs statefile.SnapshotCAs `json:"cas,omitzero"`
+	CAs clusterstate.SnapshotCAs `json:"cas,omitzero"`
 	// PreRestore marks the safety snapshot of the data that a restore was about to replace. It is
 	// never a default.
 	PreRestore bool `json:"preRestore,omitempty"`

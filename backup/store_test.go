@@ -19,7 +19,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/backup"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/test/support/s3gateway"
 	"ichor.maesh.dev/test/support/tier"
 )
@@ -74,8 +74,8 @@ func through(t *testing.T, server *s3gateway.Child, token string, answer func(w 
 		}
 	}))
 	t.Cleanup(box.Close)
-	d, err := backup.OpenDestination(t.Context(), statefile.S3Config{Endpoint: box.URL, Bucket: "backups", Prefix: "/prod/etcd/",
-		Credentials: &statefile.S3Credentials{AccessKeyID: access, SecretAccessKey: secret, SessionToken: token}}, prod.owner(t))
+	d, err := backup.OpenDestination(t.Context(), objectstore.S3Config{Endpoint: box.URL, Bucket: "backups", Prefix: "/prod/etcd/",
+		Credentials: &objectstore.S3Credentials{AccessKeyID: access, SecretAccessKey: secret, SessionToken: token}}, prod.owner(t))
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, d.Close()) })
 	return d

@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/backup"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/test/support/s3gateway"
 	"ichor.maesh.dev/test/support/s3quirks"
 )
@@ -22,7 +22,7 @@ func TestFinish_ListsSnapshotThatVersionedCephRefused(t *testing.T) {
 			first := store(t, old, prod, at("2026-11-29 10:00:00"))
 			taken := take(t, prod, at("2026-11-29 11:00:00"))
 			stuck := old.Describe(taken, "", "")
-			require.ErrorIs(t, old.Store(t.Context(), stuck, taken), statefile.ErrConflict)
+			require.ErrorIs(t, old.Store(t.Context(), stuck, taken), objectstore.ErrConflict)
 
 			d := backup.NewDestination(bucketAt(t, server, prefix), prefix, prod.owner(t))
 			want := []string{stuck.Name, first.Name}

@@ -14,7 +14,7 @@ import (
 	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/render"
 	"ichor.maesh.dev/test/support/decidetest"
@@ -39,9 +39,9 @@ func (l *lab) byHand(name, mark string) {
 }
 
 // saysOf is the reason that a report's only cluster has for a machine; empty while there is none.
-func saysOf(r Report, machine string) statefile.Condition {
+func saysOf(r Report, machine string) clusterstate.Condition {
 	if len(r.Clusters) == 0 || r.Clusters[0].State == nil || r.Clusters[0].State.Machines[machine] == nil {
-		return statefile.Condition{}
+		return clusterstate.Condition{}
 	}
 	return r.Clusters[0].State.Machines[machine].Ready
 }
@@ -81,10 +81,10 @@ func TestASignedAdoptTakesMachinesOver(t *testing.T) {
 
 		// The lab backdates its files, so after the first takeover only one that names the state runs.
 		forThisState := fmt.Sprintf("  stateID: %q\n", report.Clusters[0].State.StateID)
-		adopted := func(machine, state string) *statefile.OperationState {
+		adopted := func(machine, state string) *clusterstate.OperationState {
 			l.push("adopt-"+machine, "ichor-operation@prod", state+adoptBody(machine, l.uuid(machine)))
-			op := decidetest.OperationNamed(l.run(l.config("adopts-"+machine), inPhase("adopt-"+machine, statefile.OperationCompleted)).Clusters[0].State, "adopt-"+machine)
-			require.Equal(t, statefile.OperationCompleted, op.Phase, op.Message)
+			op := decidetest.OperationNamed(l.run(l.config("adopts-"+machine), inPhase("adopt-"+machine, clusterstate.OperationCompleted)).Clusters[0].State, "adopt-"+machine)
+			require.Equal(t, clusterstate.OperationCompleted, op.Phase, op.Message)
 			return op // the rollout that follows may have the lock already
 		}
 		op := adopted("w-1", "")
@@ -108,7 +108,7 @@ func TestASignedAdoptTakesMachinesOver(t *testing.T) {
 		}
 		require.Equal(t, map[string]int{"cp-1": 1}, l.accepted("Bootstrap"))
 		require.Empty(t, l.cordonedNodes())
-		op = l.does("adopt-again", forThisState+adoptBody("w-1", l.uuid("w-1")), statefile.OperationPaused)
+		op = l.does("adopt-again", forThisState+adoptBody("w-1", l.uuid("w-1")), clusterstate.OperationPaused)
 		require.Contains(t, op.FailureReason, "w-1 is already managed by this Ichor instance")
 	})
 }
@@ -122,7 +122,7 @@ func refusedOperations(r Report) map[string]string {
 	reasons := map[string]string{}
 	if len(r.Clusters) > 0 && r.Clusters[0].State != nil {
 		for _, op := range r.Clusters[0].State.Operations {
-			if op.Phase == statefile.OperationRefused {
+			if op.Phase == clusterstate.OperationRefused {
 				reasons[op.Name] = op.Refusal
 			}
 		}
@@ -177,12 +177,12 @@ func TestASignedBootstrapGoesOnBesideASnapshotOnce(t *testing.T) {
 		l.push("begin", "ichor-override@prod", bootstrapBody("cp-2", l.uuid("cp-2"), "prod"))
 		patient := l.config("agent-3")
 		patient.Timing.Patience = ample
-		report = l.run(patient, func(r Report) bool { return inPhase("begin", statefile.OperationCompleted)(r) && allReady(r) })
+		report = l.run(patient, func(r Report) bool { return inPhase("begin", clusterstate.OperationCompleted)(r) && allReady(r) })
 		require.True(t, allReady(report), "%+v", report.Problems())
 		require.Equal(t, map[string]int{"cp-2": 1}, l.accepted("Bootstrap"))
 
 		l.push("again", "ichor-override@prod", bootstrapBody("cp-3", l.uuid("cp-3"), "prod"))
-		report = l.run(l.config("agent-4"), inPhase("again", statefile.OperationPaused))
+		report = l.run(l.config("agent-4"), inPhase("again", clusterstate.OperationPaused))
 		require.Contains(t, decidetest.OperationNamed(report.Clusters[0].State, "again").FailureReason, "etcd is already running on ")
 		require.Equal(t, map[string]int{"cp-2": 1}, l.accepted("Bootstrap"))
 	})

@@ -28,6 +28,7 @@ import (
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/secretbundle"
 )
 
@@ -346,7 +347,7 @@ func (a *Agent) quietLeft() time.Duration {
 	longest := time.Duration(0)
 	for _, w := range a.current() {
 		r := w.report()
-		if s := r.State; s != nil && !r.Blocked && slices.ContainsFunc(s.Intents(), func(i *statefile.Intent) bool { return i.Writer.Epoch != s.Writer.Epoch }) {
+		if s := r.State; s != nil && !r.Blocked && slices.ContainsFunc(s.Intents(), func(i *clusterstate.Intent) bool { return i.Writer.Epoch != s.Writer.Epoch }) {
 			longest = max(longest, a.timing.WriterQuiet-w.writer.age())
 		}
 	}
@@ -367,7 +368,7 @@ func (a *Agent) trying() bool {
 // Only an agent that stays for a while can give up on that drain, or prove that the call never started.
 func (a *Agent) preparingReboot() bool {
 	return slices.ContainsFunc(a.Report().Clusters, func(c ClusterReport) bool {
-		return c.State != nil && !c.Blocked && slices.ContainsFunc(c.State.AllFlights(), func(f statefile.Flight) bool {
+		return c.State != nil && !c.Blocked && slices.ContainsFunc(c.State.AllFlights(), func(f clusterstate.Flight) bool {
 			draining := f.Rollout != nil && f.Rollout.Phase == core.PhaseDrain && f.Rollout.Stopped == "" && c.State.Lock != nil
 			return draining || f.Intent != nil && f.Intent.Outcome == "" && f.Intent.Action == string(core.ActReboot)
 		})
@@ -381,7 +382,7 @@ func (a *Agent) operating() bool {
 			continue
 		}
 		for _, op := range c.State.Operations {
-			if op.Phase == statefile.OperationRunning && op.Kind != string(schema.OperationEtcdBackup) {
+			if op.Phase == clusterstate.OperationRunning && op.Kind != string(schema.OperationEtcdBackup) {
 				return true
 			}
 		}

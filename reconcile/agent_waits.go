@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/reconcile/engine/core"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // holdingGate reports whether an open gate must stay open for longer. A single run waits for that,
@@ -15,7 +15,7 @@ func (a *Agent) holdingGate() bool {
 			continue
 		}
 		for _, w := range c.State.GateWaits {
-			if slices.ContainsFunc(w.Gates, func(g statefile.GateStatus) bool { return g.Message != "" && !g.OpenSince.IsZero() }) {
+			if slices.ContainsFunc(w.Gates, func(g clusterstate.GateStatus) bool { return g.Message != "" && !g.OpenSince.IsZero() }) {
 				return true
 			}
 		}

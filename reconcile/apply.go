@@ -10,7 +10,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
-
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/contract"
 )
 
@@ -167,15 +167,15 @@ func restAfterRefusal(report ClusterReport, refused []contract.Disruption, limit
 
 // permittedWorkRuns reports whether a call, an operation or the change of a machine is under way
 // that the contract has not refused.
-func permittedWorkRuns(s *statefile.State, refused []contract.Disruption) bool {
+func permittedWorkRuns(s *clusterstate.State, refused []contract.Disruption) bool {
 	if len(s.Intents()) > 0 {
 		return true
 	}
 	if op := core.LockOwner(s); op != nil {
 		isRefused := slices.ContainsFunc(refused, func(d contract.Disruption) bool { return d.Operation == op.Digest })
-		return op.Phase == statefile.OperationRunning && !isRefused
+		return op.Phase == clusterstate.OperationRunning && !isRefused
 	}
-	return slices.ContainsFunc(s.AllFlights(), func(f statefile.Flight) bool {
+	return slices.ContainsFunc(s.AllFlights(), func(f clusterstate.Flight) bool {
 		if slices.ContainsFunc(refused, func(d contract.Disruption) bool { return d.Machine == f.Machine() }) {
 			return false
 		}
@@ -188,8 +188,8 @@ func permittedWorkRuns(s *statefile.State, refused []contract.Disruption) bool {
 }
 
 // Unfinished describes what stays on the machines if nothing continues from a state.
-func Unfinished(s *statefile.State) (lines []string) {
-	cordon := func(machine string, e *statefile.Evacuation) {
+func Unfinished(s *clusterstate.State) (lines []string) {
+	cordon := func(machine string, e *clusterstate.Evacuation) {
 		if drain.CordonPending(e) {
 			lines = append(lines, machine+" may be cordoned until the work continues")
 		}

@@ -13,7 +13,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/reconcile/revisions"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/exclusion"
 	"ichor.maesh.dev/talos"
 )
@@ -95,7 +95,9 @@ type backupRunner struct {
 // dueRound returns the function that runs the due backups, or nil.
 func (br *backupRunner) dueRound() func(context.Context) { return br.due }
 
-func (br *backupRunner) addLabels(details *statefile.Details) { details.Snapshots = br.keeper.Labels() }
+func (br *backupRunner) addLabels(details *clusterstate.Details) {
+	details.Snapshots = br.keeper.Labels()
+}
 
 // stop ends the backups that run. A later pass can start them again.
 func (br *backupRunner) stop() {
@@ -162,7 +164,7 @@ func (br *backupRunner) tend(ctx context.Context, desired core.Cluster, plan cor
 
 // toRestore are the snapshots that accepted restores name, by backup, and what the restores are called. Until its marker a restore has no copy of
 // its own, and may wait for days.
-func toRestore(state *statefile.State) map[string]map[string]string {
+func toRestore(state *clusterstate.State) map[string]map[string]string {
 	named := map[string]map[string]string{}
 	for _, op := range state.Operations {
 		if op.Phase.Over() || op.AcceptedAt.IsZero() || op.Kind != string(schema.OperationEtcdRestore) {

@@ -7,7 +7,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/revisions"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // commitHistory implements keeper.History for a worker's cluster.
@@ -32,7 +32,7 @@ func (h commitHistory) Load(commit string) (*schema.Fleet, time.Time, error) {
 }
 
 // managesAnyMachine reports whether a machine has shown in this pass that no other state has taken it over.
-func managesAnyMachine(in *core.Input, state *statefile.State) bool {
+func managesAnyMachine(in *core.Input, state *clusterstate.State) bool {
 	for name, seen := range in.Seen {
 		record := state.Machines[name]
 		if record == nil || !record.Managed {

@@ -20,6 +20,8 @@ import (
 	"ichor.maesh.dev/backup/keeper"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/test/support/fleettest"
 	"ichor.maesh.dev/test/support/s3gateway"
 	"ichor.maesh.dev/test/support/storetest"
@@ -38,7 +40,7 @@ func (l *lab) withBackups(t testing.TB, spec string) *vault {
 		store := &countedStore{Store: storetest.NewMemory()}
 		v.objects = fleettest.Bucket{Store: locatedStore{store, "s3://s3.example.com/backups/prod"}, Metadata: &sync.Map{}}
 		v.outage = func() func() {
-			store.fail(statefile.ErrUnavailable)
+			store.fail(objectstore.ErrUnavailable)
 			return func() { store.fail(nil) }
 		}
 	} else {
@@ -62,7 +64,7 @@ spec:
 
 // locatedStore reports the location of the bucket that it stands for.
 type locatedStore struct {
-	statefile.Store
+	objectstore.Store
 	location string
 }
 
@@ -72,8 +74,8 @@ func (v *vault) startServer(t testing.TB) (endpoint string) {
 	server, err := s3gateway.StartChild(t.Context(), s3gateway.Options{Dir: t.TempDir(), Access: backupAccess, Secret: backupSecret, Buckets: []string{"backups"}})
 	require.NoError(t, err)
 	t.Cleanup(func() { server.Stop() })
-	v.objects, err = statefile.OpenBucket(t.Context(), statefile.S3Config{Endpoint: server.Endpoint, Region: s3gateway.Region, Bucket: "backups", Prefix: "prod",
-		Credentials: &statefile.S3Credentials{AccessKeyID: backupAccess, SecretAccessKey: backupSecret}, Timeout: time.Minute})
+	v.objects, err = objectstore.OpenBucket(t.Context(), objectstore.S3Config{Endpoint: server.Endpoint, Region: s3gateway.Region, Bucket: "backups", Prefix: "prod",
+		Credentials: &objectstore.S3Credentials{AccessKeyID: backupAccess, SecretAccessKey: backupSecret}, Timeout: time.Minute})
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, v.objects.Close()) })
 	v.outage = func() func() {
@@ -97,17 +99,17 @@ func inHalfADay() string { return fmt.Sprintf("30 %d * * *", (time.Now().UTC().H
 // leave puts an object into the bucket that is no snapshot of this cluster's.
 func (v *vault) leave(t testing.TB, name string) {
 	t.Helper()
-	_, err := v.objects.Put(t.Context(), name, []byte("something"), statefile.IfAbsent())
+	_, err := v.objects.Put(t.Context(), name, []byte("something"), objectstore.IfAbsent())
 	require.NoError(t, err)
 }
 
-func backupIn(r Report, name string) *statefile.BackupState {
+func backupIn(r Report, name string) *clusterstate.BackupState {
 	for _, c := range r.Clusters {
 		if c.State != nil && c.State.Backups[name] != nil {
 			return c.State.Backups[name]
 		}
 	}
-	return &statefile.BackupState{}
+	return &clusterstate.BackupState{}
 }
 
 func TestASnapshotIsTakenStoredAndDrilledWithoutBeingAskedFor(t *testing.T) {
@@ -157,7 +159,7 @@ func TestAFreshClusterWithASnapshotInItsBucketIsNotBootstrapped(t *testing.T) {
 		// An object that another cluster, or nobody, put there is proof enough.
 		v.leave(t, "etcd-20250101T000000Z.snapshot.age")
 		report := l.run(l.config("agent-1"), func(r Report) bool {
-			return len(r.Clusters) > 0 && r.Clusters[0].State != nil && r.Clusters[0].State.Origin == statefile.OriginLost &&
+			return len(r.Clusters) > 0 && r.Clusters[0].State != nil && r.Clusters[0].State.Origin == clusterstate.OriginLost &&
 				strings.Contains(strings.Join(r.Problems(), "\n"), "--recover-cluster")
 		})
 		require.Contains(t, strings.Join(report.Problems(), "\n"), "restore a snapshot with 'ichor restore --recover-cluster --cluster prod'")
@@ -172,7 +174,7 @@ func TestLong_EveryTroubleOfABackupNamesItsPartAndPasses(t *testing.T) {
 	onBoth(t, 1, 0, func(t *testing.T, l *lab) {
 		k := newKeeping(t, l)
 		node := k.lab.farm[0]
-		once := func(names ...string) statefile.BackupState {
+		once := func(names ...string) clusterstate.BackupState {
 			k.process().Once(t.Context(), k.want(names...))
 			return k.memory()
 		}
@@ -203,9 +205,9 @@ func TestLong_EveryTroubleOfABackupNamesItsPartAndPasses(t *testing.T) {
 				[]string{"member: ", "no leader"}},
 			{"a member that gives no status", inject(talossim.Fault{Method: "EtcdStatus", Kind: talossim.Fail, Code: codes.Unavailable, Text: "no route to etcd"}), "Failed",
 				[]string{"member: ", "cannot read the etcd status of cp-1", "no route to etcd"}},
-			{"a store that answers 503", on("upload snapshot", fmt.Errorf("uploading: %w: it answered 503 SlowDown", statefile.ErrUnavailable)), "Failed",
+			{"a store that answers 503", on("upload snapshot", fmt.Errorf("uploading: %w: it answered 503 SlowDown", objectstore.ErrUnavailable)), "Failed",
 				[]string{"store: ", "503", "the store is unreachable"}},
-			{"a store that can't be listed", on("list", fmt.Errorf("listing: %w (it answered 403 AccessDenied)", statefile.ErrPermission)), "DestinationUnusable",
+			{"a store that can't be listed", on("list", fmt.Errorf("listing: %w (it answered 403 AccessDenied)", objectstore.ErrPermission)), "DestinationUnusable",
 				[]string{"store: ", "403", "read, write and list permissions"}},
 			{"an index with a wrong seal", on("get etcd-index.json", &statefile.StateForgedError{Key: "prod/etcd-index.json", Why: "its seal is wrong"}), "IndexForged",
 				[]string{"store: ", "check who can write to the bucket"}},
@@ -308,7 +310,7 @@ func TestLong_EveryTroubleOfABackupNamesItsPartAndPasses(t *testing.T) {
 				k.lost = func(at string) error {
 					if at == call && !lost {
 						lost = true
-						return fmt.Errorf("writing: %w", statefile.ErrUnacknowledged)
+						return fmt.Errorf("writing: %w", objectstore.ErrUnacknowledged)
 					}
 					return nil
 				}
@@ -341,7 +343,7 @@ func TestLong_EveryTroubleOfABackupNamesItsPartAndPasses(t *testing.T) {
 		})
 		step(t, "while a restore's marker stands nothing is taken, and nothing counts as failed", func(t *testing.T) {
 			bucket := k.vault.objects
-			_, err := bucket.Put(t.Context(), "etcd-restore.marker.json", []byte("{}"), statefile.IfAbsent())
+			_, err := bucket.Put(t.Context(), "etcd-restore.marker.json", []byte("{}"), objectstore.IfAbsent())
 			require.NoError(t, err)
 			k.clock.Step(time.Hour)
 			before := k.memory()
@@ -362,7 +364,7 @@ func TestLong_EveryTroubleOfABackupNamesItsPartAndPasses(t *testing.T) {
 
 			newest, err := bucket.Get(t.Context(), "etcd-index.json", "")
 			require.NoError(t, err)
-			_, err = bucket.Put(t.Context(), "etcd-index.json", older.Data, statefile.IfMatch(newest.ETag))
+			_, err = bucket.Put(t.Context(), "etcd-index.json", older.Data, objectstore.IfMatch(newest.ETag))
 			require.NoError(t, err)
 			k.clock.Step(time.Minute)
 			m = once("cp-1")
@@ -375,7 +377,7 @@ func TestLong_EveryTroubleOfABackupNamesItsPartAndPasses(t *testing.T) {
 			}
 			require.True(t, m.Ready.Status, "%+v", m.Ready)
 
-			_, err = bucket.Put(t.Context(), "etcd-20250101T000000Z.snapshot.age", []byte("something"), statefile.IfAbsent())
+			_, err = bucket.Put(t.Context(), "etcd-20250101T000000Z.snapshot.age", []byte("something"), objectstore.IfAbsent())
 			require.NoError(t, err)
 			k.clock.Step(time.Hour)
 			m = once("cp-1")
@@ -402,8 +404,8 @@ func (k *keeping) ask(t *testing.T, digest string) {
 	require.NoError(t, err)
 	_, err = state.TakeOver(t.Context())
 	require.NoError(t, err)
-	require.NoError(t, state.Swap(t.Context(), func(s *statefile.State) error {
-		s.Backups["hourly"].Request = &statefile.BackupRequest{Digest: digest, At: k.clock.Now().UTC()}
+	require.NoError(t, state.Swap(t.Context(), func(s *clusterstate.State) error {
+		s.Backups["hourly"].Request = &clusterstate.BackupRequest{Digest: digest, At: k.clock.Now().UTC()}
 		return nil
 	}))
 }

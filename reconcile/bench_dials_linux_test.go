@@ -34,6 +34,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/support/storetest"
@@ -58,7 +59,7 @@ const (
 func benchDials(b *testing.B, machines int) {
 	store := storetest.NewMemory()
 	sizes := append([]int{machines}, slices.Repeat([]int{10}, 20)...)
-	world := newSettledWorldOf(b, sizes, statefile.LocationHash(store), func(cluster, number int) string {
+	world := newSettledWorldOf(b, sizes, objectstore.LocationHash(store), func(cluster, number int) string {
 		if cluster == 0 {
 			return hangingAddress(number - 1)
 		}

@@ -21,6 +21,7 @@ import (
 
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/test/support/fleettest"
 	"ichor.maesh.dev/test/support/gittest"
 	"ichor.maesh.dev/test/support/s3gateway"
@@ -141,7 +142,7 @@ func benchHanging(b *testing.B, machines int) {
 	const rounds = 50
 	store := storetest.NewMemory()
 	sizes := append([]int{machines}, slices.Repeat([]int{10}, 20)...)
-	world := newSettledWorldOf(b, sizes, statefile.LocationHash(store), farAway)
+	world := newSettledWorldOf(b, sizes, objectstore.LocationHash(store), farAway)
 	timing := core.DefaultTiming()
 	timing.Observe = time.Hour // they hang until the benchmark lets them go
 	clock := clocktesting.NewFakeClock(time.Date(2026, 11, 30, 12, 0, 0, 0, time.UTC))
@@ -189,8 +190,8 @@ func passOnce(workers []*worker) {
 type loadedFleet struct {
 	shape  loadShape
 	world  *settledWorld
-	store  statefile.Store
-	sent   *statefile.Requests
+	store  objectstore.Store
+	sent   *objectstore.Requests
 	clock  *clocktesting.FakeClock
 	agents []*settledAgent
 	leases [][]*statefile.Lease // by agent
@@ -202,13 +203,13 @@ func newLoadedFleet(b *testing.B, shape loadShape) *loadedFleet {
 	server, err := s3gateway.StartChild(b.Context(), s3gateway.Options{Dir: b.TempDir(), Access: backupAccess, Secret: backupSecret, Buckets: []string{"state"}})
 	require.NoError(b, err)
 	b.Cleanup(server.Stop)
-	f := &loadedFleet{shape: shape, sent: &statefile.Requests{}, clock: clocktesting.NewFakeClock(time.Date(2026, 11, 30, 12, 0, 0, 0, time.UTC)), tb: b}
-	f.store, err = statefile.OpenS3(b.Context(), statefile.S3Config{Endpoint: server.Endpoint, Region: s3gateway.Region, Bucket: "state", Prefix: "load",
-		Credentials: &statefile.S3Credentials{AccessKeyID: backupAccess, SecretAccessKey: backupSecret}, Addressing: "path", Requests: f.sent,
-		Use: statefile.BucketOfState, Timeout: 5 * time.Minute}) // the server shares the processors with all of this
+	f := &loadedFleet{shape: shape, sent: &objectstore.Requests{}, clock: clocktesting.NewFakeClock(time.Date(2026, 11, 30, 12, 0, 0, 0, time.UTC)), tb: b}
+	f.store, err = objectstore.OpenS3(b.Context(), objectstore.S3Config{Endpoint: server.Endpoint, Region: s3gateway.Region, Bucket: "state", Prefix: "load",
+		Credentials: &objectstore.S3Credentials{AccessKeyID: backupAccess, SecretAccessKey: backupSecret}, Addressing: "path", Requests: f.sent,
+		Use: objectstore.BucketOfState, Timeout: 5 * time.Minute}) // the server shares the processors with all of this
 	require.NoError(b, err)
 	b.Cleanup(func() { f.store.Close() })
-	f.world = newSettledWorld(b, shape.clusters, shape.machines, statefile.LocationHash(f.store))
+	f.world = newSettledWorld(b, shape.clusters, shape.machines, objectstore.LocationHash(f.store))
 	return f
 }
 
@@ -222,7 +223,7 @@ func (f *loadedFleet) Now() statefile.Instant {
 func (f *loadedFleet) start(b *testing.B, ctx context.Context) {
 	f.agents, f.leases = nil, nil
 	for range f.shape.agents {
-		holder := statefile.NewNonce()
+		holder := objectstore.NewNonce()
 		config := Config{Clock: f.clock, Clocks: f, Bell: statefile.NewBell(f.store).Rings}
 		config.Inbox = func(ctx context.Context, cluster string) ([]statefile.InboxFile, bool, error) {
 			return statefile.ReadInbox(ctx, f.store, cluster, time.Time{})

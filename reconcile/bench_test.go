@@ -24,6 +24,7 @@ import (
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/support/cputime"
@@ -34,16 +35,16 @@ import (
 
 // countingStore counts what is asked of a store.
 type countingStore struct {
-	statefile.Store
+	objectstore.Store
 	reads, writes atomic.Int64
 }
 
-func (s *countingStore) Get(ctx context.Context, key, known string) (*statefile.Object, error) {
+func (s *countingStore) Get(ctx context.Context, key, known string) (*objectstore.Object, error) {
 	s.reads.Add(1)
 	return s.Store.Get(ctx, key, known)
 }
 
-func (s *countingStore) Put(ctx context.Context, key string, data []byte, cond statefile.If) (string, error) {
+func (s *countingStore) Put(ctx context.Context, key string, data []byte, cond objectstore.If) (string, error) {
 	s.writes.Add(1)
 	return s.Store.Put(ctx, key, data, cond)
 }
@@ -206,7 +207,7 @@ type settledAgent struct {
 }
 
 // newAgent makes an agent as the command does. What the benchmark gives in the config stays.
-func (w *settledWorld) newAgent(tb testing.TB, store statefile.Store, given Config) *settledAgent {
+func (w *settledWorld) newAgent(tb testing.TB, store objectstore.Store, given Config) *settledAgent {
 	tb.Helper()
 	engine, err := validate.New()
 	require.NoError(tb, err)
@@ -214,12 +215,12 @@ func (w *settledWorld) newAgent(tb testing.TB, store statefile.Store, given Conf
 	a.source, err = gitsource.Open(gitsource.Config{URL: w.repository.URL(), Cache: tb.TempDir()}, clock.RealClock{})
 	require.NoError(tb, err)
 	tb.Cleanup(func() { a.source.Close() })
-	writer := statefile.NewNonce()
-	given.Source, given.Validator, given.Mark = a.source, engine, statefile.LocationHash(store)
+	writer := objectstore.NewNonce()
+	given.Source, given.Validator, given.Mark = a.source, engine, objectstore.LocationHash(store)
 	given.Log, given.Scrubber = slog.New(slog.DiscardHandler), scrub.New()
 	given.Identities = func() (*sealed.Identities, error) { return w.identities, nil }
 	given.OpenNodes = func(bundle *secretbundle.Bundle) gate.Nodes { return w.nodes[bundle.ClusterID()] }
-	states := statefile.InTurn(store, statefile.AtOnce)
+	states := objectstore.InTurn(store, objectstore.AtOnce)
 	given.OpenState = func(cluster string, bundle *secretbundle.Bundle) (gate.StateStore, error) {
 		sealer := fleettest.Sealer(bundle)
 		return statefile.OpenCluster(states, statefile.Options{Name: cluster, Sealer: sealer, WriterID: writer, Clock: given.Clock})
@@ -265,11 +266,11 @@ func BenchmarkNoOpPass1000Machines(b *testing.B) {
 	for _, shape := range []struct{ clusters, machines int }{{100, 10}, {1, 1000}} {
 		b.Run(fmt.Sprintf("%d clusters of %d machines", shape.clusters, shape.machines), func(b *testing.B) {
 			var before, after runtime.MemStats
-			folder, err := statefile.OpenFolder(b.TempDir(), statefile.FolderOptions{})
+			folder, err := objectstore.OpenFolder(b.TempDir(), objectstore.FolderOptions{})
 			require.NoError(b, err)
 			b.Cleanup(func() { folder.Close() })
 			store := &countingStore{Store: folder}
-			world := newSettledWorld(b, shape.clusters, shape.machines, statefile.LocationHash(store))
+			world := newSettledWorld(b, shape.clusters, shape.machines, objectstore.LocationHash(store))
 			runtime.GC()
 			runtime.ReadMemStats(&before)
 			ctx := context.Background()

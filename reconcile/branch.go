@@ -8,7 +8,7 @@ import (
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/reconcile/internal/journal"
 	"ichor.maesh.dev/schema/teamfile"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // publishedCommits is how many commits of the branch a status reader can put in order.
@@ -17,7 +17,7 @@ const publishedCommits = 50
 // watchedBranch is what the last poll has found. The agent writes it, and workers read it. It is safe for concurrent use.
 type watchedBranch struct {
 	// described has the newest revision and its ancestors.
-	described atomic.Pointer[statefile.Branch]
+	described atomic.Pointer[clusterstate.Branch]
 
 	mu      sync.Mutex
 	newest  *gitsource.Revision
@@ -54,7 +54,7 @@ func (a *Agent) describeBranch(head *gitsource.Revision) {
 	if head == nil {
 		return
 	}
-	branch := &statefile.Branch{Checkout: a.config.WatchesCheckout, Protected: teamfile.ProtectsBranch(head.Tree)}
+	branch := &clusterstate.Branch{Checkout: a.config.WatchesCheckout, Protected: teamfile.ProtectsBranch(head.Tree)}
 	if named, is := a.source.(interface{ Branch() string }); is {
 		branch.Name = named.Branch()
 	}

@@ -18,7 +18,8 @@ import (
 
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/gate"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/support/decidetest"
@@ -190,7 +191,7 @@ func TestAStateDeletedUnderARunningAgentIsMadeAnewAndNothingIsBootstrappedAgain(
 			if !deleted && allReady(r) {
 				deleted = true
 				var keys []string
-				require.NoError(t, l.store.List(context.Background(), "prod/", "", func(o statefile.ObjectInfo) error {
+				require.NoError(t, l.store.List(context.Background(), "prod/", "", func(o objectstore.ObjectInfo) error {
 					keys = append(keys, o.Key)
 					return nil
 				}))
@@ -200,11 +201,11 @@ func TestAStateDeletedUnderARunningAgentIsMadeAnewAndNothingIsBootstrappedAgain(
 				}
 				return false
 			}
-			return deleted && allReady(r) && r.Clusters[0].State.Origin == statefile.OriginLost
+			return deleted && allReady(r) && r.Clusters[0].State.Origin == clusterstate.OriginLost
 		})
 		require.True(t, allReady(report), "%v", report.Problems())
 		state := report.Clusters[0].State
-		require.Equal(t, statefile.OriginLost, state.Origin)
+		require.Equal(t, clusterstate.OriginLost, state.Origin)
 		require.True(t, state.Bootstrap != nil && state.Bootstrap.Adopted, "the etcd that runs is adopted")
 		require.Equal(t, map[string]int{"cp-1": 1}, l.accepted("Bootstrap"))
 		require.Equal(t, map[string]int{"cp-1": 1}, l.accepted("ApplyConfiguration"))
@@ -253,7 +254,7 @@ func TestTheWayOutOfABootstrapWhoseMachineIsGoneForGood(t *testing.T) {
 		l.farm.Node("cp-1").Inject(talossim.Fault{Method: "Bootstrap", Kind: talossim.DropEffect})
 		off := false
 		report := l.run(l.config("agent-1"), func(r Report) bool {
-			if state := stateOf(r); state != nil && state.Intent != nil && state.Intent.Action == string(core.ActBootstrap) && state.Intent.Outcome == statefile.OutcomeOK && !off {
+			if state := stateOf(r); state != nil && state.Intent != nil && state.Intent.Action == string(core.ActBootstrap) && state.Intent.Outcome == clusterstate.OutcomeOK && !off {
 				off = true
 				require.NoError(t, l.farm.Node("cp-1").PowerOff())
 			}
@@ -270,7 +271,7 @@ func TestTheWayOutOfABootstrapWhoseMachineIsGoneForGood(t *testing.T) {
 		require.Empty(t, l.accepted("Bootstrap"), "that of cp-1 was dropped")
 
 		l.push("begin", "ichor-override@prod", bootstrapBody("cp-2", l.uuid("cp-2"), "prod"))
-		report = l.run(l.config("agent-3"), inPhase("begin", statefile.OperationPaused))
+		report = l.run(l.config("agent-3"), inPhase("begin", clusterstate.OperationPaused))
 		op := decidetest.OperationNamed(report.Clusters[0].State, "begin")
 		require.Contains(t, op.FailureReason, "wait 30 minutes for its discovery entry to expire")
 		l.run(l.config("agent-4"), func(Report) bool {
@@ -286,10 +287,10 @@ func TestTheWayOutOfABootstrapWhoseMachineIsGoneForGood(t *testing.T) {
 		patient := l.config("agent-5")
 		patient.Timing.Patience = ample
 		report = l.run(patient, func(r Report) bool {
-			return inPhase("begin", statefile.OperationCompleted)(r) || inPhase("begin", statefile.OperationPaused)(r) && op.Pause < decidetest.OperationNamed(stateOf(r), "begin").Pause
+			return inPhase("begin", clusterstate.OperationCompleted)(r) || inPhase("begin", clusterstate.OperationPaused)(r) && op.Pause < decidetest.OperationNamed(stateOf(r), "begin").Pause
 		})
 		op = decidetest.OperationNamed(report.Clusters[0].State, "begin")
-		require.Equal(t, statefile.OperationCompleted, op.Phase, op.Message)
+		require.Equal(t, clusterstate.OperationCompleted, op.Phase, op.Message)
 		require.Equal(t, map[string]int{"cp-2": 1}, l.accepted("Bootstrap"))
 	})
 }

@@ -17,6 +17,7 @@ import (
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/schema/initialmanifest"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/render"
 )
@@ -148,9 +149,9 @@ func (cs *callSender) blameTry(ctx context.Context, action core.Action, failure 
 
 // settled ends the intent of a first config that the machine took: its answer is all the proof there is, and enough. Nil: the
 // intent stands, and the next look at the machines settles it.
-func (cs *callSender) settled(ctx context.Context, base *statefile.State) (*statefile.State, error) {
+func (cs *callSender) settled(ctx context.Context, base *clusterstate.State) (*clusterstate.State, error) {
 	intent := *base.Intent
-	if intent.Action != string(core.ActFirstConfig) || intent.Outcome != statefile.OutcomeOK {
+	if intent.Action != string(core.ActFirstConfig) || intent.Outcome != clusterstate.OutcomeOK {
 		return nil, nil
 	}
 	if err := cs.writer.resolveFirstConfig(ctx, intent); err != nil {
@@ -160,7 +161,7 @@ func (cs *callSender) settled(ctx context.Context, base *statefile.State) (*stat
 }
 
 // call puts together what an action is sent with.
-func (cs *callSender) call(desired core.Cluster, action core.Action, in core.Input, base *statefile.State) (gate.Call, error) {
+func (cs *callSender) call(desired core.Cluster, action core.Action, in core.Input, base *clusterstate.State) (gate.Call, error) {
 	carrier, found := reached(desired, base, core.Recipient(action))
 	if !found && !core.Idempotent(action.Kind) { // what is asked of Kubernetes is carried by no machine
 		return gate.Call{}, trouble("NotDone", "%s on %s: the machine is no longer in Git or in the state", action.Kind, action.Machine)
@@ -228,7 +229,7 @@ type reachable struct {
 }
 
 // reached says where a machine is reached: by Git, else by what the state remembers of it.
-func reached(desired core.Cluster, s *statefile.State, name string) (reachable, bool) {
+func reached(desired core.Cluster, s *clusterstate.State, name string) (reachable, bool) {
 	if m := desired.Machine(name); m != nil {
 		return reachable{talos.Target{Name: name, Endpoint: m.Spec.Endpoint, ControlPlane: core.IsControlPlane(m)}, m.Spec.UUID}, true
 	}
@@ -268,12 +269,12 @@ func (cs *callSender) notSent(nonce string) {
 
 // settleUnsent says of an intent that stands without an outcome that its call was not made, where this process knows that: its write was not
 // acknowledged and arrived all the same. Nobody could say so later, and a machine that loses its power meanwhile would seem to have done it.
-func (cs *callSender) settleUnsent(s *statefile.State) {
+func (cs *callSender) settleUnsent(s *clusterstate.State) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	for _, i := range s.Intents() {
 		if i.Outcome == "" && slices.Contains(cs.unsent, i.Nonce) {
-			i.Outcome, i.Message, i.OutcomeAt = statefile.OutcomeRefused, statefile.WithdrawnMessage("writing its intent was not acknowledged in time"), core.Stamp(cs.clock.Now())
+			i.Outcome, i.Message, i.OutcomeAt = clusterstate.OutcomeRefused, clusterstate.WithdrawnMessage("writing its intent was not acknowledged in time"), core.Stamp(cs.clock.Now())
 		}
 	}
 }

@@ -5,7 +5,7 @@ import (
 
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/ops"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // settleShutdown ends the intent of a cluster shutdown's call that the machine accepted, and
@@ -13,7 +13,7 @@ import (
 // agent's own machine, would never come.
 func (cs *callSender) settleShutdown(ctx context.Context) (accepted bool, err error) {
 	state := cs.secrets.knownState()
-	if state == nil || state.Intent == nil || state.Intent.Outcome != statefile.OutcomeOK {
+	if state == nil || state.Intent == nil || state.Intent.Outcome != clusterstate.OutcomeOK {
 		return false, nil
 	}
 	next := core.CloneState(state)

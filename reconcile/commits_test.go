@@ -16,6 +16,8 @@ import (
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/support/decidetest"
 	"ichor.maesh.dev/test/support/fleettest"
@@ -68,8 +70,8 @@ func (b *signedBench) known(name string, bundle *secretbundle.Bundle) {
 	sealer := fleettest.Sealer(bundle)
 	handle, err := statefile.OpenCluster(b.store, statefile.Options{Name: name, Sealer: sealer, WriterID: "before"})
 	require.NoError(b.t, err)
-	require.NoError(b.t, handle.Create(context.Background(), &statefile.State{SchemaVersion: statefile.SchemaVersion, Origin: statefile.OriginNew,
-		Cluster: statefile.ClusterIdentity{Name: name, ID: schema.ClusterID(bundle.ClusterID()), BundleFingerprint: bundle.Fingerprint(), CAs: bundle.CAs()}}))
+	require.NoError(b.t, handle.Create(context.Background(), &clusterstate.State{SchemaVersion: clusterstate.SchemaVersion, Origin: clusterstate.OriginNew,
+		Cluster: clusterstate.ClusterIdentity{Name: name, ID: schema.ClusterID(bundle.ClusterID()), BundleFingerprint: bundle.Fingerprint(), CAs: bundle.CAs()}}))
 }
 
 func (b *signedBench) bundle(name string) *secretbundle.Bundle {
@@ -156,7 +158,7 @@ func TestAFirstStartOnAnUnsignedCommitDoesNothingAndSaysSo(t *testing.T) {
 	b.branch.Push(b.commit(earlier))
 	c := b.until("prod", reason("RevisionRefused"))
 	require.Contains(t, c.Ready.Message, "it is not signed")
-	require.NoError(t, b.store.List(context.Background(), "prod/", "", func(object statefile.ObjectInfo) error {
+	require.NoError(t, b.store.List(context.Background(), "prod/", "", func(object objectstore.ObjectInfo) error {
 		t.Errorf("%s was written", object.Key)
 		return nil
 	}))
@@ -221,7 +223,7 @@ func (f *twoClusters) start() (stop func()) {
 	config := f.config()
 	config.Timing, config.PollInterval, config.Clocks = core.DefaultTiming(), time.Hour, bubbleClocks{time.Now()}
 	config.Timing.Busy = config.Timing.Steady
-	lease, err := statefile.NewLease(f.store, statefile.LeaseOptions{Holder: statefile.NewNonce(), Clocks: config.Clocks})
+	lease, err := statefile.NewLease(f.store, statefile.LeaseOptions{Holder: objectstore.NewNonce(), Clocks: config.Clocks})
 	require.NoError(f.t, err)
 	config.Leases = []ShardLease{lease}
 	f.agent, stop = start(config)
@@ -329,7 +331,7 @@ func TestCommit_SurvivesACrash(t *testing.T) {
 		f.changeProd()
 		commit := f.changeProd()
 		f.wait(time.Minute)
-		f.store.fail(statefile.ErrUnavailable)
+		f.store.fail(objectstore.ErrUnavailable)
 		stop()
 		f.store.fail(nil)
 		f.requireStored("staging", f.first)

@@ -23,6 +23,8 @@ import (
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/crashmatrix"
@@ -70,7 +72,7 @@ func (k *keeping) process() *keeper.Keeper {
 	require.NoError(k.t, err)
 	// Processes that die young leave their audit events to the next ones.
 	for len(taken.Audit.Pending) > 20 {
-		require.NoError(k.t, state.Swap(k.t.Context(), func(*statefile.State) error { return nil }, statefile.Event{Action: "Test"}))
+		require.NoError(k.t, state.Swap(k.t.Context(), func(*clusterstate.State) error { return nil }, statefile.Event{Action: "Test"}))
 		taken, _ = state.Known()
 	}
 	spool, err := backup.OpenSpool(k.vault.spool)
@@ -126,9 +128,9 @@ type countedAttempts struct {
 	inner *statefile.Cluster
 }
 
-func (s countedAttempts) Known() (*statefile.State, uint64) { return s.inner.Known() }
+func (s countedAttempts) Known() (*clusterstate.State, uint64) { return s.inner.Known() }
 
-func (s countedAttempts) Swap(ctx context.Context, change func(*statefile.State) error, events ...statefile.Event) error {
+func (s countedAttempts) Swap(ctx context.Context, change func(*clusterstate.State) error, events ...statefile.Event) error {
 	name, begins := "", false
 	before, _ := s.inner.Known()
 	probe, _ := s.inner.Known()
@@ -165,12 +167,12 @@ func (s countedAttempts) Swap(ctx context.Context, change func(*statefile.State)
 	})
 }
 
-func sameBackups(a, b *statefile.State) bool {
+func sameBackups(a, b *clusterstate.State) bool {
 	left, right := status.StatusOf(a, nil), status.StatusOf(b, nil)
 	return fmt.Sprintf("%+v", left.Backups) == fmt.Sprintf("%+v", right.Backups) && fmt.Sprintf("%+v", memoryOf(a)) == fmt.Sprintf("%+v", memoryOf(b))
 }
 
-func memoryOf(s *statefile.State) string {
+func memoryOf(s *clusterstate.State) string {
 	m := s.Backups["hourly"]
 	if m == nil {
 		return ""
@@ -200,12 +202,12 @@ func keyKind(key string) string {
 	return key
 }
 
-func (o tappedObjects) Get(ctx context.Context, key, known string) (object *statefile.Object, err error) {
+func (o tappedObjects) Get(ctx context.Context, key, known string) (object *objectstore.Object, err error) {
 	err = o.k.around("get "+keyKind(key), func() error { object, err = o.Objects.Get(ctx, key, known); return err })
 	return object, err
 }
 
-func (o tappedObjects) Put(ctx context.Context, key string, data []byte, cond statefile.If) (etag string, err error) {
+func (o tappedObjects) Put(ctx context.Context, key string, data []byte, cond objectstore.If) (etag string, err error) {
 	err = o.k.around("put "+keyKind(key), func() error { etag, err = o.Objects.Put(ctx, key, data, cond); return err })
 	return etag, err
 }
@@ -214,21 +216,21 @@ func (o tappedObjects) Delete(ctx context.Context, key string) error {
 	return o.k.around("delete "+keyKind(key), func() error { return o.Objects.Delete(ctx, key) })
 }
 
-func (o tappedObjects) List(ctx context.Context, prefix, after string, fn func(statefile.ObjectInfo) error) error {
+func (o tappedObjects) List(ctx context.Context, prefix, after string, fn func(objectstore.ObjectInfo) error) error {
 	return o.k.around("list", func() error { return o.Objects.List(ctx, prefix, after, fn) })
 }
 
-func (o tappedObjects) Stat(ctx context.Context, key string) (stat statefile.Stat, err error) {
+func (o tappedObjects) Stat(ctx context.Context, key string) (stat objectstore.Stat, err error) {
 	err = o.k.around("stat "+keyKind(key), func() error { stat, err = o.Objects.Stat(ctx, key); return err })
 	return stat, err
 }
 
-func (o tappedObjects) Upload(ctx context.Context, key string, content *io.SectionReader, metadata map[string]string) (stat statefile.Stat, err error) {
+func (o tappedObjects) Upload(ctx context.Context, key string, content *io.SectionReader, metadata map[string]string) (stat objectstore.Stat, err error) {
 	err = o.k.around("upload "+keyKind(key), func() error { stat, err = o.Objects.Upload(ctx, key, content, metadata); return err })
 	return stat, err
 }
 
-func (o tappedObjects) Download(ctx context.Context, key string) (body io.ReadCloser, stat statefile.Stat, err error) {
+func (o tappedObjects) Download(ctx context.Context, key string) (body io.ReadCloser, stat objectstore.Stat, err error) {
 	err = o.k.around("download "+keyKind(key), func() error { body, stat, err = o.Objects.Download(ctx, key); return err })
 	return body, stat, err
 }
@@ -270,14 +272,14 @@ func (s tappedStream) Read(p []byte) (n int, err error) {
 }
 
 // memory is what the state remembers.
-func (k *keeping) memory() statefile.BackupState {
+func (k *keeping) memory() clusterstate.BackupState {
 	k.t.Helper()
 	handle, err := statefile.OpenCluster(k.lab.store, statefile.Options{Name: "prod"})
 	require.NoError(k.t, err)
 	s, err := handle.Load(k.t.Context())
 	require.NoError(k.t, err)
 	if s.Backups["hourly"] == nil {
-		return statefile.BackupState{}
+		return clusterstate.BackupState{}
 	}
 	return *s.Backups["hourly"]
 }

@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/support/crashmatrix"
 	"ichor.maesh.dev/test/support/decidetest"
 	"ichor.maesh.dev/test/support/fleettest"
@@ -191,7 +191,7 @@ func TestAnAgentKilledAtEveryPointOfARemoval(t *testing.T) {
 		l.run(l.config("bring-up"), allReady)
 		lowerCount(l, 1)
 		l.push("remove-cp-3", "ichor-override@prod", fleettest.NodeAction("cp-3", l.uuid("cp-3"), "remove")+"    confirm: cp-3\n    then: reboot\n")
-		l.killedAtEachPoint("remove", "remove-cp-3", statefile.OperationCompleted, []string{"after state Intent remove-member cp-3", "after state Intent reset-machine cp-3", "before Reset cp-3"},
+		l.killedAtEachPoint("remove", "remove-cp-3", clusterstate.OperationCompleted, []string{"after state Intent remove-member cp-3", "after state Intent reset-machine cp-3", "before Reset cp-3"},
 			"after RemoveMember cp-1", "after Reset cp-3", "after DeleteNode cp-3", "after Cordon cp-3")
 		require.Equal(t, 1, l.accepted("Reset")["cp-3"])
 		require.Empty(t, l.cordonedNodes())
@@ -204,11 +204,11 @@ func TestAnAgentKilledAtEveryPointOfAShutdown(t *testing.T) {
 	onModel(t, 1, 2, func(t *testing.T, l *lab) {
 		l.run(l.config("bring-up"), allReady)
 		l.push("stop", "ichor-operation@prod", fleettest.NodeAction("w-1", l.uuid("w-1"), "shutdown"))
-		l.killedAtEachPoint("shutdown", "stop", statefile.OperationShutDown, []string{"after state Intent shutdown w-1", "before Shutdown w-1"}, "after Shutdown w-1",
+		l.killedAtEachPoint("shutdown", "stop", clusterstate.OperationShutDown, []string{"after state Intent shutdown w-1", "before Shutdown w-1"}, "after Shutdown w-1",
 			"before state Resolved shutdown w-1")
 		l.await(func() bool { return !l.farm.Node("w-1").Powered() })
 		l.farm.Node("w-1").PowerOn()
-		l.comes("stop", statefile.OperationCompleted)
+		l.comes("stop", clusterstate.OperationCompleted)
 		require.Equal(t, map[string]int{"w-1": 1}, l.accepted("Shutdown"))
 	})
 }
@@ -216,7 +216,7 @@ func TestAnAgentKilledAtEveryPointOfAShutdown(t *testing.T) {
 // killedAtEachPoint kills agents until the operation is in a phase: each at the first point that none was killed at before, in an ordinary
 // run at one in four. Not at those after which nobody can know whether the call was sent, which the modelled machines have. The points in
 // must have been among them.
-func (l *lab) killedAtEachPoint(procedure, name string, phase statefile.OperationPhase, unknowable []string, must ...string) {
+func (l *lab) killedAtEachPoint(procedure, name string, phase clusterstate.OperationPhase, unknowable []string, must ...string) {
 	l.t.Helper()
 	seen := map[string]bool{}
 	for _, point := range unknowable {

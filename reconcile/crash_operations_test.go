@@ -10,6 +10,8 @@ import (
 
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/test/support/crashmatrix"
 	"ichor.maesh.dev/test/support/decidetest"
 	"ichor.maesh.dev/test/support/fleettest"
@@ -104,7 +106,7 @@ func everyOperation() []killed {
 
 func powerOn(name string) func(*world) {
 	return func(w *world) {
-		if op := decidetest.OperationNamed(w.state(), "asked"); op != nil && op.Phase == statefile.OperationShutDown && !w.model.Nodes[name].Powered {
+		if op := decidetest.OperationNamed(w.state(), "asked"); op != nil && op.Phase == clusterstate.OperationShutDown && !w.model.Nodes[name].Powered {
 			w.model.Nodes[name].BootUp()
 		}
 	}
@@ -113,9 +115,9 @@ func powerOn(name string) func(*world) {
 // dropsAReboot leaves a reboot paused that its machine answered with OK and dropped; somebody boots the machine then.
 func dropsAReboot(w *world) {
 	w.sign("reboot-w-1", aboutNode("w-1", "reboot")(w))
-	w.live(nil, func(s *statefile.State) bool {
+	w.live(nil, func(s *clusterstate.State) bool {
 		op := decidetest.OperationNamed(s, "reboot-w-1")
-		return op != nil && op.Phase == statefile.OperationPaused && w.quiet(s)
+		return op != nil && op.Phase == clusterstate.OperationPaused && w.quiet(s)
 	})
 	w.model.Nodes["w-1"].ClearFaults()
 	w.model.Nodes["w-1"].BootUp()
@@ -135,16 +137,16 @@ func (k killed) begin(t *testing.T, m *mortals) *world {
 }
 
 // settled says whether all operations have come to an end or a pause, and nothing is left behind.
-func (k killed) settled(w *world) func(*statefile.State) bool {
-	return func(s *statefile.State) bool {
+func (k killed) settled(w *world) func(*clusterstate.State) bool {
+	return func(s *clusterstate.State) bool {
 		if k.meanwhile != nil {
 			k.meanwhile(w)
 		}
 		if len(s.Operations) < len(w.files) || !w.quiet(s) {
 			return false
 		}
-		return !slices.ContainsFunc(s.Operations, func(op *statefile.OperationState) bool {
-			return !op.Phase.Over() && op.Phase != statefile.OperationPaused
+		return !slices.ContainsFunc(s.Operations, func(op *clusterstate.OperationState) bool {
+			return !op.Phase.Over() && op.Phase != clusterstate.OperationPaused
 		})
 	}
 }
@@ -215,9 +217,9 @@ func (k killed) kill(t *testing.T, m *mortals, deaths []int) (signed bool) {
 	w.live(nil, k.settled(w))
 	op := decidetest.OperationNamed(w.state(), "asked")
 	if !paused {
-		require.Equal(t, statefile.OperationCompleted, op.Phase, "killed %s: %s", where, op.Message)
+		require.Equal(t, clusterstate.OperationCompleted, op.Phase, "killed %s: %s", where, op.Message)
 	} else {
-		require.Equal(t, statefile.OperationPaused, op.Phase, "killed %s: %s", where, op.Message)
+		require.Equal(t, clusterstate.OperationPaused, op.Phase, "killed %s: %s", where, op.Message)
 		require.NotEmpty(t, op.FailureReason, "killed %s", where)
 		k.goOn(t, w, op)
 	}
@@ -246,7 +248,7 @@ func (k killed) doubts(w *world) bool {
 }
 
 // goOn is what a person does about a pause.
-func (k killed) goOn(t *testing.T, w *world, op *statefile.OperationState) {
+func (k killed) goOn(t *testing.T, w *world, op *clusterstate.OperationState) {
 	t.Helper()
 	if !k.again {
 		w.sign("away-with-it", fmt.Sprintf("  kind: cancel\n  cancel:\n    operation: %s\n    digest: %s\n", op.Name, op.Digest))
@@ -265,7 +267,7 @@ func (k killed) completed(t *testing.T, w *world) {
 		if op.Name == "go-on" {
 			resumed = 1
 		}
-		require.True(t, op.Phase == statefile.OperationCompleted || op.Phase == statefile.OperationCancelled && decidetest.OperationNamed(state, "away-with-it") != nil,
+		require.True(t, op.Phase == clusterstate.OperationCompleted || op.Phase == clusterstate.OperationCancelled && decidetest.OperationNamed(state, "away-with-it") != nil,
 			"%s is %s: %s", op.Name, op.Phase, op.Message)
 	}
 	for call, count := range w.model.Accepted {
@@ -283,7 +285,7 @@ func (k killed) completed(t *testing.T, w *world) {
 	require.Nil(t, state.Lock)
 	require.Nil(t, state.Intent)
 	keys := 0
-	require.NoError(t, w.store.List(t.Context(), "prod/audit/once/", "", func(statefile.ObjectInfo) error { keys++; return nil }))
+	require.NoError(t, w.store.List(t.Context(), "prod/audit/once/", "", func(objectstore.ObjectInfo) error { keys++; return nil }))
 	require.Equal(t, len(w.files), keys, "one object for each operation that was begun")
 	audit, err := statefile.VerifyAudit(t.Context(), w.store, fleettest.Sealer(w.bundle), "prod")
 	require.NoError(t, err)
@@ -302,8 +304,8 @@ const rolledReboot = threeMachines + `machine w-1 reboot-because=machine.files
 func TestAnAgentKilledAnywhereInARolledReboot(t *testing.T) {
 	t.Parallel()
 	m := newMortals(t)
-	over := func(w *world) func(*statefile.State) bool {
-		return func(s *statefile.State) bool {
+	over := func(w *world) func(*clusterstate.State) bool {
+		return func(s *clusterstate.State) bool {
 			ended := s.Rollout == nil && w.model.Nodes["w-1"].Observe().ActiveDigest == "config-2"
 			return w.quiet(s) && (ended || s.Rollout != nil && s.Rollout.Stopped != "")
 		}
@@ -354,7 +356,7 @@ func TestAnIntentOfWhichOnlyTheAcknowledgementIsLostIsTakenBack(t *testing.T) {
 				w.live(nil, k.settled(w))
 				require.NotEmpty(t, where)
 				op := decidetest.OperationNamed(w.state(), "asked")
-				require.Equal(t, statefile.OperationCompleted, op.Phase, "%s: %s %s", where, op.Message, op.FailureReason)
+				require.Equal(t, clusterstate.OperationCompleted, op.Phase, "%s: %s %s", where, op.Message, op.FailureReason)
 				k.completed(t, w)
 				for _, call := range k.calls {
 					require.Equal(t, 1, w.model.Accepted[call], "%s: %v", where, w.model.Accepted)
@@ -375,7 +377,7 @@ func TestAShutdownThatNobodySawIsNoSuccess(t *testing.T) {
 	w.model.Advance(aTurn)
 	w.live(nil, k.settled(w))
 	op := decidetest.OperationNamed(w.state(), "asked")
-	require.Equal(t, statefile.OperationPaused, op.Phase, op.Message)
+	require.Equal(t, clusterstate.OperationPaused, op.Phase, op.Message)
 	require.Contains(t, op.FailureReason, "the shutdown request may not have reached it")
 	require.Zero(t, w.model.Accepted["shutdown w-1"])
 }

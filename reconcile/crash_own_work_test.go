@@ -9,7 +9,7 @@ import (
 
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/test/support/crashmatrix"
 )
@@ -126,14 +126,14 @@ func (u unasked) begin(t *testing.T, m *mortals) *world {
 	return w
 }
 
-func (u unasked) over(w *world) func(*statefile.State) bool {
-	return func(s *statefile.State) bool {
+func (u unasked) over(w *world) func(*clusterstate.State) bool {
+	return func(s *clusterstate.State) bool {
 		return w.quiet(s) && (u.ended(w) && s.Rollout == nil && len(s.Joins) == 0 || u.stuck(s) != "")
 	}
 }
 
 // stuck says why an agent goes no further by itself; empty while it does.
-func (u unasked) stuck(s *statefile.State) string {
+func (u unasked) stuck(s *clusterstate.State) string {
 	if s.Rollout != nil && s.Rollout.Stopped != "" {
 		return s.Rollout.Stopped
 	}
@@ -165,7 +165,7 @@ func (u unasked) kill(t *testing.T, m *mortals, point string, n int) (neededPers
 				w.model.Nodes[name].PowerCycle()
 			}
 		}
-		w.live(nil, func(s *statefile.State) bool { return w.quiet(s) && u.ended(w) && len(s.Joins) == 0 })
+		w.live(nil, func(s *clusterstate.State) bool { return w.quiet(s) && u.ended(w) && len(s.Joins) == 0 })
 	} else {
 		require.Empty(t, stuck)
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/recovery"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/support/crashmatrix"
 	"ichor.maesh.dev/test/support/decidetest"
 )
@@ -176,7 +176,7 @@ func (l *restoreLab) begunOnce(digest string) {
 			counts[e.Action]++
 		}
 	}
-	for _, action := range []string{"OperationAccepted", "OperationStarted", "Operation" + string(statefile.OperationCompleted)} {
+	for _, action := range []string{"OperationAccepted", "OperationStarted", "Operation" + string(clusterstate.OperationCompleted)} {
 		require.Equal(l.t, 1, counts[action], "%s: %v", action, counts)
 	}
 }

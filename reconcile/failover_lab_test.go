@@ -13,16 +13,18 @@ import (
 
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/test/support/fleettest"
 )
 
 // tappedStore is the store of one agent behind its tap, for the lease.
 type tappedStore struct {
-	statefile.Store
+	objectstore.Store
 	tap *tap
 }
 
-func (s tappedStore) Get(ctx context.Context, key, known string) (*statefile.Object, error) {
+func (s tappedStore) Get(ctx context.Context, key, known string) (*objectstore.Object, error) {
 	if s.tap.Hook != nil {
 		s.tap.Hook("store")
 	}
@@ -32,7 +34,7 @@ func (s tappedStore) Get(ctx context.Context, key, known string) (*statefile.Obj
 	return s.Store.Get(ctx, key, known)
 }
 
-func (s tappedStore) Put(ctx context.Context, key string, data []byte, cond statefile.If) (string, error) {
+func (s tappedStore) Put(ctx context.Context, key string, data []byte, cond objectstore.If) (string, error) {
 	if s.tap.Hook != nil {
 		s.tap.Hook("store")
 	}
@@ -90,11 +92,11 @@ func TestFailover_RunsEachOperationOnce(t *testing.T) {
 			l.push(name, "ichor-operation@prod", fleettest.NodeAction(name, l.uuid(name), "reboot"))
 			l.await(func() bool { return l.accepted("Reboot")[name] > 0 })
 			if name == "w-2" {
-				store.fail(statefile.ErrUnavailable)
+				store.fail(objectstore.ErrUnavailable)
 				l.turn(time.Minute)
 				store.fail(nil)
 			}
-			either(inPhase(name, statefile.OperationCompleted))
+			either(inPhase(name, clusterstate.OperationCompleted))
 		}
 		require.True(t, killed.Load())
 		require.Equal(t, map[string]int{"w-1": 1, "w-2": 1, "w-3": 1}, l.accepted("Reboot"))
@@ -185,7 +187,7 @@ func TestAnAgentOnAnotherStateTouchesNothing(t *testing.T) {
 		calls := l.mutating()
 
 		other := *l
-		store, err := statefile.OpenFolder(t.TempDir(), statefile.FolderOptions{})
+		store, err := objectstore.OpenFolder(t.TempDir(), objectstore.FolderOptions{})
 		require.NoError(t, err)
 		defer store.Close()
 		other.store = store
@@ -207,7 +209,7 @@ func TestAnAgentOnAnotherStateTouchesNothing(t *testing.T) {
 }
 
 func TestAnotherNumberOfShardsIsRefused(t *testing.T) {
-	store, err := statefile.OpenFolder(t.TempDir(), statefile.FolderOptions{})
+	store, err := objectstore.OpenFolder(t.TempDir(), objectstore.FolderOptions{})
 	require.NoError(t, err)
 	defer store.Close()
 	require.NoError(t, statefile.AgreeShards(context.Background(), store, 2))

@@ -13,6 +13,7 @@ import (
 	"ichor.maesh.dev/reconcile/report/announce"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // journalTimeout bounds one request for the journal. It excludes describing commits, which can take longer.
@@ -20,8 +21,8 @@ const journalTimeout = 5 * time.Second
 
 // journalStore is a StateStore that keeps a journal; *statefile.Cluster is one.
 type journalStore interface {
-	LoadJournal(ctx context.Context) (statefile.Journal, error)
-	StoreJournal(ctx context.Context, stored statefile.Journal) error
+	LoadJournal(ctx context.Context) (clusterstate.Journal, error)
+	StoreJournal(ctx context.Context, stored clusterstate.Journal) error
 }
 
 // journalStore returns the store without its redaction, because the journal is built from redacted text.
@@ -33,7 +34,7 @@ func (sb *secretsBundle) journalStore() (store journalStore, keeps bool) {
 
 // readJournal returns the stored entries, which a worker has no copy of until its first pass has ended.
 // A forged journal counts as empty.
-func (sb *secretsBundle) readJournal(ctx context.Context) ([]statefile.HistoryEntry, error) {
+func (sb *secretsBundle) readJournal(ctx context.Context) ([]clusterstate.HistoryEntry, error) {
 	store, keeps := sb.journalStore()
 	if !keeps {
 		return nil, nil
@@ -47,7 +48,7 @@ func (sb *secretsBundle) readJournal(ctx context.Context) ([]statefile.HistoryEn
 
 // historyLog is a worker's copy of its cluster's journal.
 type historyLog struct {
-	statefile.Journal
+	clusterstate.Journal
 	// epoch is the writer epoch in which it was loaded, and unstored is set while a write is due.
 	epoch    uint64
 	unstored bool
@@ -68,13 +69,13 @@ type historyKeeper struct {
 	journal historyLog
 }
 
-func (hk *historyKeeper) entries() statefile.Journal { return hk.journal.Journal }
+func (hk *historyKeeper) entries() clusterstate.Journal { return hk.journal.Journal }
 
-func (hk *historyKeeper) recorded() []statefile.HistoryEntry { return hk.journal.Entries }
+func (hk *historyKeeper) recorded() []clusterstate.HistoryEntry { return hk.journal.Entries }
 
 // explainHolds tells a decision which commits are behind each hold.
-func (hk *historyKeeper) explainHolds(ctx context.Context, state *statefile.State, in *core.Input) {
-	hk.tracer.ExplainHolds(state, in, func() ([]statefile.HistoryEntry, error) { return hk.secrets.readJournal(ctx) })
+func (hk *historyKeeper) explainHolds(ctx context.Context, state *clusterstate.State, in *core.Input) {
+	hk.tracer.ExplainHolds(state, in, func() ([]clusterstate.HistoryEntry, error) { return hk.secrets.readJournal(ctx) })
 }
 
 // record updates the journal after a pass, and sends the notifications that follow from it.
@@ -131,7 +132,7 @@ func (hk *historyKeeper) save(ctx context.Context, store journalStore) error {
 	return err
 }
 
-func (hk *historyKeeper) advance(state *statefile.State) {
+func (hk *historyKeeper) advance(state *clusterstate.State) {
 	now, next := core.Stamp(hk.clock.Now()), hk.journal.Journal
 	c := status.StatusOf(state, nil)
 	c.Branch = hk.branch.described.Load()

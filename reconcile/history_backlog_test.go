@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 func TestHistory_AfterALongBacklog(t *testing.T) {
@@ -30,7 +30,7 @@ func TestHistory_AfterALongBacklog(t *testing.T) {
 	once()
 
 	var commits []string
-	for n := range statefile.MaxHistory {
+	for n := range clusterstate.MaxHistory {
 		commits = append(commits, tune(1+n))
 	}
 	refused := push("machine: {noSuchField: 1}\n")
@@ -41,12 +41,12 @@ func TestHistory_AfterALongBacklog(t *testing.T) {
 	report := once()
 
 	require.Equal(t, b.source.Tip(), report.State.Revision.Applied)
-	require.Len(t, report.History, statefile.MaxHistory)
+	require.Len(t, report.History, clusterstate.MaxHistory)
 	status := report.Status(report.State.Latest)
 	status.History = report.History
 	var checked []string
 	for n, e := range report.History {
-		require.Equal(t, commits[len(commits)-statefile.MaxHistory+n], e.Hash, "the history has a gap")
+		require.Equal(t, commits[len(commits)-clusterstate.MaxHistory+n], e.Hash, "the history has a gap")
 		if !e.WasPassedOver() {
 			checked = append(checked, e.Hash)
 			continue
@@ -55,10 +55,10 @@ func TestHistory_AfterALongBacklog(t *testing.T) {
 		require.Empty(t, e.Files, "a mistake in it must excuse no later one")
 		require.Equal(t, e.CommitOutcome, status.OutcomeOf(e.Hash))
 	}
-	correction := commits[statefile.MaxHistory+1]
-	require.Equal(t, []string{commits[statefile.MaxHistory-1], refused, correction, b.source.Tip()}, checked)
+	correction := commits[clusterstate.MaxHistory+1]
+	require.Equal(t, []string{commits[clusterstate.MaxHistory-1], refused, correction, b.source.Tip()}, checked)
 	require.Equal(t, "RevisionRefused", status.OutcomeOf(refused).Reason)
-	settings := report.History[statefile.MaxHistory-1].Changes.Settings
+	settings := report.History[clusterstate.MaxHistory-1].Changes.Settings
 	require.Len(t, settings, 2)
 	require.Contains(t, settings[0], "the other commits since "+correction[:12])
 	require.Contains(t, settings[1], "1009")

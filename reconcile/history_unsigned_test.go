@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/internal/helper/xslices"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 func TestHistory_RecordsAnUnsignedCommitAfterARefusedOneOnce(t *testing.T) {
@@ -29,6 +29,6 @@ func TestHistory_RecordsAnUnsignedCommitAfterARefusedOneOnce(t *testing.T) {
 	unsigned := b.branch.Push(b.commit())
 	awaitRow(unsigned)
 
-	rows := xslices.Map(b.morePasses("prod").History, func(e statefile.HistoryEntry) string { return e.Hash })
+	rows := xslices.Map(b.morePasses("prod").History, func(e clusterstate.HistoryEntry) string { return e.Hash })
 	require.Equal(t, []string{first, invalid, unsigned}, rows)
 }

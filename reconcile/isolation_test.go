@@ -15,6 +15,7 @@ import (
 	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/talos/secretbundle"
 )
 
@@ -139,7 +140,7 @@ func TestEachTroubleIsOneSentenceAndPassesWithItsCause(t *testing.T) {
 	b.mu.Unlock()
 	b.until("prod", applied(first))
 
-	b.store.fail(fmt.Errorf("writing s3://b/prod/state.json: %w", statefile.ErrUnavailable))
+	b.store.fail(fmt.Errorf("writing s3://b/prod/state.json: %w", objectstore.ErrUnavailable))
 	c = b.until("prod", reason("StateUnavailable"))
 	require.Contains(t, c.Ready.Message, "the store is unreachable")
 	b.store.fail(nil)
@@ -257,7 +258,7 @@ func TestAStoreThatIsAwayForTheInboxIsSaidOnce(t *testing.T) {
 				config.Timing.Inbox = time.Nanosecond
 				config.Inbox = func(context.Context, string) ([]statefile.InboxFile, bool, error) {
 					if test.away(reads.Add(1)) {
-						return nil, false, fmt.Errorf("listing the inbox of prod: %w", statefile.ErrUnavailable)
+						return nil, false, fmt.Errorf("listing the inbox of prod: %w", objectstore.ErrUnavailable)
 					}
 					return nil, false, nil
 				}

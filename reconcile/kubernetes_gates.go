@@ -7,17 +7,17 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/healthgate"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // observeGates evaluates the cluster's health gates and reads what the next state needs of its storage.
-func (kc *kubeClient) observeGates(ctx context.Context, in *core.Input, next *statefile.State) *healthgate.View {
+func (kc *kubeClient) observeGates(ctx context.Context, in *core.Input, next *clusterstate.State) *healthgate.View {
 	request := in.Gates.Storage.Request(in.Cluster.Object)
-	request.OSDs = slices.ContainsFunc(next.Operations, func(op *statefile.OperationState) bool {
+	request.OSDs = slices.ContainsFunc(next.Operations, func(op *clusterstate.OperationState) bool {
 		return (op.Action == schema.ActionRemove || op.Kind == string(schema.OperationShutdown)) && !op.Phase.Over()
 	})
-	request.AllOSDs = slices.ContainsFunc(next.Operations, func(op *statefile.OperationState) bool {
-		return op.Action == schema.ActionReclaim && op.Phase == statefile.OperationRunning
+	request.AllOSDs = slices.ContainsFunc(next.Operations, func(op *clusterstate.OperationState) bool {
+		return op.Action == schema.ActionReclaim && op.Phase == clusterstate.OperationRunning
 	})
 	for _, e := range next.Evictions {
 		request.LonghornNamespaces = append(request.LonghornNamespaces, e.Namespace)

@@ -27,6 +27,7 @@ import (
 	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/crashmatrix"
@@ -61,7 +62,7 @@ type lab struct {
 
 	fleet    *labFleet
 	source   *memorySource
-	store    statefile.Store
+	store    objectstore.Store
 	vault    *vault
 	alice    *decidetest.Signer
 	clock    aheadClock
@@ -142,7 +143,7 @@ func (l *lab) config(writer string) Config {
 	require.NoError(l.t, err)
 	signers := decidetest.SignersOf(l.t, l.alice.Line("alice", `namespaces="ichor-operation@prod,ichor-override@prod"`))
 	c := Config{
-		Source: l.source, Validator: engine, Leases: []ShardLease{&heldLease{token: 1}}, Mark: statefile.LocationHash(l.store),
+		Source: l.source, Validator: engine, Leases: []ShardLease{&heldLease{token: 1}}, Mark: objectstore.LocationHash(l.store),
 		TrustedNetworks: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}, Clock: l.clock, Clocks: aheadClocks{l.clock, time.Now()},
 		PollInterval: 30 * time.Second, Timing: core.DefaultTiming(), RecoveryTiming: recovery.DefaultTiming(),
 		Log: slog.New(l.scrubber.Handler(slog.NewTextHandler(l.log, nil))), Scrubber: l.scrubber,

@@ -10,7 +10,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/revisions"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/render"
 )
@@ -111,7 +111,7 @@ func (mo *machineObserver) renewComparer(desired core.Cluster, identities *seale
 
 // previous returns the cluster at the applied commit if a newer one changes it, or nil. Without
 // that commit, as after a force-push, no upgrade starts.
-func (mo *machineObserver) previous(state *statefile.State) *core.Previous {
+func (mo *machineObserver) previous(state *clusterstate.State) *core.Previous {
 	if state.Revision.Applied == "" || mo.revision.filesUnchanged(state) {
 		return nil
 	}

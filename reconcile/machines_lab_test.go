@@ -22,7 +22,8 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/reconcile/report/status"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/decidetest"
@@ -54,7 +55,7 @@ func (l *lab) declareAddress(name, endpoint, static string) {
 
 // pushUntil pushes the working tree and runs an agent until a machine has the reason. Ready applies
 // to the whole cluster.
-func (l *lab) pushUntil(name, reason string) *statefile.MachineState {
+func (l *lab) pushUntil(name, reason string) *clusterstate.MachineState {
 	l.t.Helper()
 	commit := l.source.Push(l.fleet.files)
 	return l.run(l.config(fmt.Sprint("agent-", l.source.Len())), func(r Report) bool {
@@ -75,7 +76,7 @@ func (l *restoreLab) backsUpAndRestores() {
 	m := l.moment()
 	l.restores("restore", m, accepting)
 	op := l.operation(l.agent(stands("restore")), "restore")
-	require.Equal(l.t, statefile.OperationCompleted, op.Phase, op.FailureReason)
+	require.Equal(l.t, clusterstate.OperationCompleted, op.Phase, op.FailureReason)
 }
 
 func withModelLab(t *testing.T, controlPlanes, workers int, scenario func(*testing.T, *lab)) {
@@ -257,7 +258,7 @@ func TestLong_Firewall_OnRealConnections(t *testing.T) {
 
 // behindProxy runs an agent whose proxy has no witness, until an operation is in a phase. The
 // model opens no connection, so only the conclusions differ.
-func (l *lab) behindProxy(name string, phase statefile.OperationPhase) (op *statefile.OperationState) {
+func (l *lab) behindProxy(name string, phase clusterstate.OperationPhase) (op *clusterstate.OperationState) {
 	agent, stop := startIn(nodeproxy.With(context.Background(), nodeproxy.Routes{"prod": {}}), l.config("proxied-"+name))
 	defer stop()
 	l.await(func() bool {
@@ -277,20 +278,20 @@ func TestNodeProxy_SilenceNeedsAWitness(t *testing.T) {
 	onModel(t, 1, 1, func(t *testing.T, l *lab) {
 		l.run(l.config("bring-up"), allReady)
 		l.push("worker", override, fleettest.NodeAction("w-1", l.uuid("w-1"), "shutdown"))
-		l.behindProxy("worker", statefile.OperationShutDown) // cp-1 responds.
+		l.behindProxy("worker", clusterstate.OperationShutDown) // cp-1 responds.
 		l.farm.Node("w-1").PowerOn()
-		l.comes("worker", statefile.OperationCompleted)
+		l.comes("worker", clusterstate.OperationCompleted)
 
 		l.push("all", override, fmt.Sprintf("  kind: shutdown\n  shutdown: {confirm: prod, machines: {cp-1: %s, w-1: %s}}\n",
 			l.uuid("cp-1"), l.uuid("w-1")))
-		require.Contains(t, l.behindProxy("all", statefile.OperationPaused).Message, "cannot confirm that cp-1 is off: nothing responds through the node proxy")
+		require.Contains(t, l.behindProxy("all", clusterstate.OperationPaused).Message, "cannot confirm that cp-1 is off: nothing responds through the node proxy")
 	})
 	onModel(t, 1, 1, func(t *testing.T, l *lab) {
 		l.run(l.config("bring-up"), allReady)
 		require.NoError(t, l.farm.Node("w-1").PowerOff())
 		require.NoError(t, l.farm.Node("cp-1").PowerOff())
 		l.push("gone", override, fleettest.NodeAction("w-1", l.uuid("w-1"), "remove")+"    confirm: w-1\n    gone: true\n")
-		require.Contains(t, l.behindProxy("gone", statefile.OperationPending).Message, "its silence proves nothing")
+		require.Contains(t, l.behindProxy("gone", clusterstate.OperationPending).Message, "its silence proves nothing")
 	})
 }
 
@@ -332,7 +333,7 @@ func TestNoSecretIsWrittenAnywhere(t *testing.T) {
 
 		l.source.fail(errors.New("https://x:" + tokenCanary + "@git.example.com answered 403"))
 		l.await(func() bool { return agent.Report().Git != "" })
-		broken.fail(fmt.Errorf("signing with %s: %w", keyCanary, statefile.ErrUnavailable))
+		broken.fail(fmt.Errorf("signing with %s: %w", keyCanary, objectstore.ErrUnavailable))
 		l.await(func() bool { return agent.Report().Clusters[0].Ready.Reason == "StateUnavailable" })
 		report := agent.Report()
 		broken.fail(nil)

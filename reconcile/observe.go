@@ -15,7 +15,7 @@ import (
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/reconcile/revisions"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // withCommits returns a source that also finds the commits that at returns, such as those that an
@@ -48,7 +48,7 @@ type Checkout interface {
 // ObserveState returns a stored state with what the machines show now, compared with its applied commit.
 // The work in the state stays as it is. It stores nothing and makes no call that changes a machine.
 // config needs no Source, Paths, Validator, Leases or Backups.
-func ObserveState(ctx context.Context, config Config, checkout Checkout, stored *statefile.State) (*statefile.State, *statefile.Details, error) {
+func ObserveState(ctx context.Context, config Config, checkout Checkout, stored *clusterstate.State) (*clusterstate.State, *clusterstate.Details, error) {
 	if stored.Revision.Applied == "" {
 		return nil, nil, errors.New("no commit has been applied yet")
 	}
@@ -106,8 +106,8 @@ var ErrIncompleteFleet = errors.New("it has too much YAML, or a directory that c
 	"'ichor validate' has the details, and 'ichor config set path DIR' limits the search to the fleet's directory")
 
 // mayFinishChange reports whether a machine's health could complete its change. A rollback has ended that change.
-func mayFinishChange(s *statefile.State) bool {
-	open := core.FindRollout(s, func(r *statefile.RolloutState) bool {
+func mayFinishChange(s *clusterstate.State) bool {
+	open := core.FindRollout(s, func(r *clusterstate.RolloutState) bool {
 		rolledBack := r.Stopped != "" && r.Phase == core.PhaseAgain
 		return !rolledBack
 	})

@@ -8,7 +8,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/reconcile/report/status"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/secretbundle"
 )
 
@@ -23,7 +23,7 @@ func ObserveWithoutState(ctx context.Context, config Config, checkout Checkout, 
 	}
 	w := newWorker(agent, cluster)
 	defer w.close()
-	empty := &statefile.State{Machines: map[string]*statefile.MachineState{}}
+	empty := &clusterstate.State{Machines: map[string]*clusterstate.MachineState{}}
 	desired, err := w.readOnly(revision, empty)
 	if err != nil {
 		return status.ClusterStatus{}, err

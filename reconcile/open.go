@@ -13,6 +13,7 @@ import (
 	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/reconcile/setup"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/validate"
@@ -98,7 +99,7 @@ func (c *Config) useState(resources *setup.Resources, settings setup.Settings) {
 		c.Skew = measured.Skew
 	}
 	c.StateEndpoint = setup.StoreHost(store)
-	c.Mark = statefile.LocationHash(store)
+	c.Mark = objectstore.LocationHash(store)
 	c.SingleAgent = settings.SingleAgent
 	c.Clocks = statefile.SystemClocks()
 }

@@ -16,7 +16,7 @@ import (
 	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/reconcile/revisions"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/support/fleettest"
 )
@@ -57,7 +57,7 @@ func TestOpen_HidesTheKeysAndHoldsTheStateUntilClose(t *testing.T) {
 	require.NotContains(t, logged.String(), secret)
 
 	_, err = Open(t.Context(), options)
-	require.ErrorIs(t, err, statefile.ErrFolderInUse)
+	require.ErrorIs(t, err, objectstore.ErrFolderInUse)
 	require.NoError(t, agent.Close())
 	next, err := Open(t.Context(), options)
 	require.NoError(t, err)

@@ -17,6 +17,8 @@ import (
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/reconcile/revisions"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 // inboxFull: what isn't read can't be told from what is gone.
@@ -88,8 +90,8 @@ type inboxFiles struct {
 }
 
 // gather gathers what this pass knows of operations.
-func (src *operationSource) gather(ctx context.Context, desired core.Cluster, state *statefile.State, head *gitsource.Revision, gitProblem string) *core.Operations {
-	known := &core.Operations{Commit: head.Commit, Stale: gitProblem, Nonce: statefile.NewNonce(), Gone: map[string]bool{}, RunExisting: map[string]bool{},
+func (src *operationSource) gather(ctx context.Context, desired core.Cluster, state *clusterstate.State, head *gitsource.Revision, gitProblem string) *core.Operations {
+	known := &core.Operations{Commit: head.Commit, Stale: gitProblem, Nonce: objectstore.NewNonce(), Gone: map[string]bool{}, RunExisting: map[string]bool{},
 		Begun: src.begun, Taken: src.taken, Judged: src.judged, Unbegun: src.unbegun, WithoutAgent: src.mode.runner == statefile.RunnerApply}
 	for _, name := range src.runExisting {
 		known.RunExisting[name] = true
@@ -112,7 +114,7 @@ func (src *operationSource) gather(ctx context.Context, desired core.Cluster, st
 		known.Stale = cmp.Or(known.Stale, inboxFull)
 	}
 	for _, op := range state.Operations {
-		if op.Phase != statefile.OperationPending {
+		if op.Phase != clusterstate.OperationPending {
 			continue
 		}
 		// Nobody has withdrawn a forgotten operation whose file is no longer read. It ends as expired.
@@ -130,7 +132,7 @@ func (src *operationSource) gather(ctx context.Context, desired core.Cluster, st
 }
 
 // queued returns the signed files that were read last and that the state lacks, as during a clock skew.
-func (src *operationSource) queued(state *statefile.State) (queued []status.QueuedOperation) {
+func (src *operationSource) queued(state *clusterstate.State) (queued []status.QueuedOperation) {
 	// A foreground run reports only the operations of its plan. Unlisted refusals would look as if they waited.
 	if state == nil || src.mode.runner == statefile.RunnerApply || state.RefusedMore > 0 {
 		return nil
@@ -163,7 +165,7 @@ func (src *operationSource) signers(ops *core.Operations) {
 
 // inboxDue says whether the inbox is to be listed in this pass: when somebody rang, in each pass while one of its operations waits for its
 // start, often while Git can't be read, since that is what the inbox is for, and else now and then: files may be put there by hand.
-func (src *operationSource) inboxDue(ctx context.Context, state *statefile.State, gitProblem string) bool {
+func (src *operationSource) inboxDue(ctx context.Context, state *clusterstate.State, gitProblem string) bool {
 	rang, interval := false, src.timing.Inbox
 	if src.bell != nil {
 		rings, err := src.bell.rings(ctx)
@@ -173,8 +175,8 @@ func (src *operationSource) inboxDue(ctx context.Context, state *statefile.State
 			interval = src.timing.InboxList
 		}
 	}
-	waiting := slices.ContainsFunc(state.Operations, func(op *statefile.OperationState) bool {
-		return op.Phase == statefile.OperationPending && op.Source == core.SourceInbox
+	waiting := slices.ContainsFunc(state.Operations, func(op *clusterstate.OperationState) bool {
+		return op.Phase == clusterstate.OperationPending && op.Source == core.SourceInbox
 	})
 	age := src.clock.Since(src.inbox.at)
 	return rang || waiting || src.inbox.at.IsZero() || age < 0 || age >= interval
@@ -182,7 +184,7 @@ func (src *operationSource) inboxDue(ctx context.Context, state *statefile.State
 
 // readInbox reads the inbox when it is due. A store that went away since this pass read the state is not said twice: the next pass says it
 // of the state, or reads the inbox again.
-func (src *operationSource) readInbox(ctx context.Context, state *statefile.State, gitProblem string) {
+func (src *operationSource) readInbox(ctx context.Context, state *clusterstate.State, gitProblem string) {
 	read := src.listInbox
 	if read == nil {
 		return
@@ -196,7 +198,7 @@ func (src *operationSource) readInbox(ctx context.Context, state *statefile.Stat
 		src.inbox.problem = src.scrubber.Text(err.Error())
 	}
 	before := src.inbox.away
-	if src.inbox.away = errors.Is(err, statefile.ErrUnavailable); src.inbox.away && !before {
+	if src.inbox.away = errors.Is(err, objectstore.ErrUnavailable); src.inbox.away && !before {
 		src.inbox.at = time.Time{}
 		return
 	}
@@ -236,7 +238,7 @@ func (src *operationSource) begin(ctx context.Context, plan core.Plan) (settled 
 			src.taken[b.Digest] = before.Error()
 		case errors.Is(err, statefile.ErrOtherWriter), errors.Is(err, statefile.ErrNotWriter):
 			return false, src.writer.fenced(err)
-		case errors.Is(err, statefile.ErrPermission), errors.Is(err, statefile.ErrNewerSchema):
+		case errors.Is(err, objectstore.ErrPermission), errors.Is(err, statefile.ErrNewerSchema):
 			src.unbegun[core.StartKey(b.Digest, b.Pause)] = src.scrubber.Text(fmt.Sprintf("cannot start operation %s: %v", b.Name, err))
 		default:
 			return false, trouble("StateUnavailable", "cannot start operation %s: %w", b.Name, err)

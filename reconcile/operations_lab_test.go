@@ -17,7 +17,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/test/support/decidetest"
 	"ichor.maesh.dev/test/support/fleettest"
@@ -45,7 +45,7 @@ func (l *lab) pushCreated(created time.Time, name, namespace, body string) {
 func (l *lab) uuid(name string) string { return l.farm.Node(name).UUID() }
 
 // phase waits until an operation is in a phase.
-func inPhase(name string, phase statefile.OperationPhase) func(Report) bool {
+func inPhase(name string, phase clusterstate.OperationPhase) func(Report) bool {
 	return func(r Report) bool {
 		for _, c := range r.Clusters {
 			if op := decidetest.OperationNamed(c.State, name); op != nil && op.Phase == phase {
@@ -62,10 +62,10 @@ func TestASignedFileInGitRebootsAMachineOnce(t *testing.T) {
 		t.Cleanup(l.promisesKept)
 		l.run(l.config("agent-1"), allReady)
 		l.push("reboot-w1", "ichor-operation@prod", fleettest.NodeAction("w-1", l.uuid("w-1"), "reboot"))
-		report := l.run(l.config("agent-2"), inPhase("reboot-w1", statefile.OperationCompleted))
+		report := l.run(l.config("agent-2"), inPhase("reboot-w1", clusterstate.OperationCompleted))
 		op := decidetest.OperationNamed(report.Clusters[0].State, "reboot-w1")
 		require.NotNil(t, op)
-		require.Equal(t, statefile.OperationCompleted, op.Phase, op.Message)
+		require.Equal(t, clusterstate.OperationCompleted, op.Phase, op.Message)
 		require.Equal(t, map[string]int{"w-1": 1}, l.accepted("Reboot"))
 		require.Nil(t, report.Clusters[0].State.Lock)
 		require.Contains(t, op.Signer, "alice")
@@ -73,17 +73,17 @@ func TestASignedFileInGitRebootsAMachineOnce(t *testing.T) {
 }
 
 // does pushes a signed operation and runs an agent until it is in a phase.
-func (l *lab) does(name, body string, phase statefile.OperationPhase) *statefile.OperationState {
+func (l *lab) does(name, body string, phase clusterstate.OperationPhase) *clusterstate.OperationState {
 	l.t.Helper()
 	l.push(name, "ichor-override@prod", body)
 	return l.comes(name, phase)
 }
 
 // comes runs an agent until an operation is in a phase, and the cluster lock is given back.
-func (l *lab) comes(name string, phase statefile.OperationPhase) *statefile.OperationState {
+func (l *lab) comes(name string, phase clusterstate.OperationPhase) *clusterstate.OperationState {
 	l.t.Helper()
 	config := l.config("agent-" + name + "-" + string(phase))
-	if phase != statefile.OperationPaused { // what is waited for comes, however busy the host
+	if phase != clusterstate.OperationPaused { // what is waited for comes, however busy the host
 		config.Timing.Patience, config.Timing.Return = 4*ample, 4*ample
 	}
 	report := l.run(config, inPhase(name, phase))
@@ -119,37 +119,37 @@ func TestEveryNodeAction(t *testing.T) {
 			return fleettest.NodeAction(machine, l.uuid(machine), action) + more
 		}
 
-		l.does("kubelet", node("w-1", "restart-service", "    service: kubelet\n"), statefile.OperationCompleted)
+		l.does("kubelet", node("w-1", "restart-service", "    service: kubelet\n"), clusterstate.OperationCompleted)
 		require.Equal(t, 1, l.accepted("ServiceRestart")["w-1"])
 
-		op := l.does("cri", node("w-1", "restart-service", "    service: cri\n"), statefile.OperationPaused)
+		op := l.does("cri", node("w-1", "restart-service", "    service: cri\n"), clusterstate.OperationPaused)
 		require.Contains(t, op.FailureReason, `service "cri" doesn't support restart operation via API`)
 		l.push("cancel-cri", "ichor-override@prod", fmt.Sprintf("  kind: cancel\n  cancel:\n    operation: cri\n    digest: %s\n", op.Digest))
-		l.comes("cri", statefile.OperationCancelled)
+		l.comes("cri", clusterstate.OperationCancelled)
 
 		leads := l.leader()
-		l.does("forfeit", node(leads, "etcd-forfeit-leadership", ""), statefile.OperationCompleted)
+		l.does("forfeit", node(leads, "etcd-forfeit-leadership", ""), clusterstate.OperationCompleted)
 		require.Equal(t, 1, l.accepted("EtcdForfeitLeadership")[leads])
 		require.NotEqual(t, leads, l.leader())
-		l.does("defrag", node(leads, "etcd-defrag", ""), statefile.OperationCompleted)
+		l.does("defrag", node(leads, "etcd-defrag", ""), clusterstate.OperationCompleted)
 		require.Equal(t, 1, l.accepted("EtcdDefragment")[leads])
 
-		l.does("reboot", node("cp-2", "reboot", ""), statefile.OperationCompleted)
+		l.does("reboot", node("cp-2", "reboot", ""), clusterstate.OperationCompleted)
 		require.Equal(t, 1, l.accepted("Reboot")["cp-2"])
 
-		l.does("stop", node("w-1", "shutdown", ""), statefile.OperationShutDown)
+		l.does("stop", node("w-1", "shutdown", ""), clusterstate.OperationShutDown)
 		l.await(func() bool { return !l.farm.Node("w-1").Powered() })
 		l.farm.Node("w-1").PowerOn()
-		op = l.comes("stop", statefile.OperationCompleted)
+		op = l.comes("stop", clusterstate.OperationCompleted)
 		require.Contains(t, op.Message, "is running again")
 		require.Equal(t, 1, l.accepted("Shutdown")["w-1"])
 
-		l.does("remove-w-2", node("w-2", "remove", "    confirm: w-2\n    then: reboot\n"), statefile.OperationCompleted)
+		l.does("remove-w-2", node("w-2", "remove", "    confirm: w-2\n    then: reboot\n"), clusterstate.OperationCompleted)
 		require.Equal(t, 1, l.accepted("Reset")["w-2"])
 
 		// One of three is off for good: its member and its Node go.
 		require.NoError(t, l.farm.Node("cp-3").PowerOff())
-		op = l.does("gone-cp-3", node("cp-3", "remove", "    confirm: cp-3\n    gone: true\n"), statefile.OperationCompleted)
+		op = l.does("gone-cp-3", node("cp-3", "remove", "    confirm: cp-3\n    gone: true\n"), clusterstate.OperationCompleted)
 		require.Zero(t, l.accepted("Reset")["cp-3"])
 		removed := 0
 		for _, n := range l.accepted("EtcdRemoveMemberByID") {
@@ -206,7 +206,7 @@ func replaceOnce(t testing.TB, text, old, other string) string {
 }
 
 // stateOf is the state of the one cluster; nil as long as none was read.
-func stateOf(r Report) *statefile.State {
+func stateOf(r Report) *clusterstate.State {
 	if len(r.Clusters) == 0 {
 		return nil
 	}
@@ -214,7 +214,7 @@ func stateOf(r Report) *statefile.State {
 }
 
 // resume signs a resume of a paused operation, for the pause that it is at.
-func (l *lab) resume(op *statefile.OperationState) {
+func (l *lab) resume(op *clusterstate.OperationState) {
 	l.push(fmt.Sprintf("resume-%s-%d", op.Name, op.Pause), "ichor-override@prod",
 		fmt.Sprintf("  kind: resume\n  resume:\n    operation: %s\n    digest: %s\n    pause: %d\n", op.Name, op.Digest, op.Pause))
 }
@@ -243,17 +243,17 @@ func TestAStuckDrainPausesAndAResumeGoesOn(t *testing.T) {
 					l.turn(limit)
 				}
 			}
-			return inPhase("reboot", statefile.OperationPaused)(r)
+			return inPhase("reboot", clusterstate.OperationPaused)(r)
 		})
 		op := decidetest.OperationNamed(report.Clusters[0].State, "reboot")
-		require.Equal(t, statefile.OperationPaused, op.Phase, op.Message)
+		require.Equal(t, clusterstate.OperationPaused, op.Phase, op.Message)
 		require.Contains(t, op.FailureReason, "shop/web-0 is held by the budget shop/web")
 		require.Empty(t, l.cordonedNodes())
 		require.Empty(t, l.accepted("Reboot"))
 
 		w1.locked(func() { w1.m.Node.Held = "" })
 		l.resume(op)
-		l.comes("reboot", statefile.OperationCompleted)
+		l.comes("reboot", clusterstate.OperationCompleted)
 		require.Empty(t, l.cordonedNodes())
 		require.Equal(t, map[string]int{"w-1": 1}, l.accepted("Reboot"))
 	})
@@ -269,20 +269,20 @@ func TestARequestThatTalosDropsPausesAndIsNotMadeTwice(t *testing.T) {
 		l.push("reboot", "ichor-operation@prod", fleettest.NodeAction("w-1", l.uuid("w-1"), "reboot"))
 		config, turned := l.config("agent-1"), false
 		report := l.run(config, func(r Report) bool {
-			if state := stateOf(r); state != nil && state.Intent != nil && state.Intent.Outcome == statefile.OutcomeOK && !turned {
+			if state := stateOf(r); state != nil && state.Intent != nil && state.Intent.Outcome == clusterstate.OutcomeOK && !turned {
 				turned = true
 				l.turn(config.Timing.Return)
 			}
-			return inPhase("reboot", statefile.OperationPaused)(r)
+			return inPhase("reboot", clusterstate.OperationPaused)(r)
 		})
 		op := decidetest.OperationNamed(report.Clusters[0].State, "reboot")
-		require.Equal(t, statefile.OperationPaused, op.Phase, op.Message)
+		require.Equal(t, clusterstate.OperationPaused, op.Phase, op.Message)
 		require.Contains(t, op.FailureReason, "w-1 did not reboot within "+config.Timing.Return.String())
 		require.Empty(t, l.cordonedNodes())
 
 		// Somebody cycles its power, which completes the operation without a resume or another call.
 		require.NoError(t, l.farm.Node("w-1").PowerCycle())
-		l.comes("reboot", statefile.OperationCompleted)
+		l.comes("reboot", clusterstate.OperationCompleted)
 		require.LessOrEqual(t, l.accepted("Reboot")["w-1"], 1)
 		require.Empty(t, l.cordonedNodes())
 	})
@@ -298,7 +298,7 @@ func TestLong_ClusterShutdown(t *testing.T) {
 		for _, node := range l.farm {
 			body += fmt.Sprintf("      %s: %s\n", node.Name(), node.UUID())
 		}
-		l.does("power-cut", body, statefile.OperationShutDown)
+		l.does("power-cut", body, clusterstate.OperationShutDown)
 		for _, node := range l.farm {
 			l.await(func() bool { return !node.Powered() })
 			require.Equal(t, 1, l.accepted("Shutdown")[node.Name()])
@@ -308,11 +308,11 @@ func TestLong_ClusterShutdown(t *testing.T) {
 		l.farm.Node("w-1").PowerOn()
 		l.farm.Node("cp-3").PowerOn()
 		l.run(l.config("waiting"), func(r Report) bool {
-			return len(r.Clusters) > 0 && r.Clusters[0].State != nil && r.Clusters[0].State.ShutdownStage() == statefile.ShutdownReturning
+			return len(r.Clusters) > 0 && r.Clusters[0].State != nil && r.Clusters[0].State.ShutdownStage() == clusterstate.ShutdownReturning
 		})
 		l.farm.Node("cp-1").PowerOn()
 		l.farm.Node("cp-2").PowerOn()
-		require.Contains(t, l.comes("power-cut", statefile.OperationCompleted).Message, "4 machines restarted and Ready, and 3 of 3 etcd members are healthy")
+		require.Contains(t, l.comes("power-cut", clusterstate.OperationCompleted).Message, "4 machines restarted and Ready, and 3 of 3 etcd members are healthy")
 		l.await(func() bool { return core.SameMembers(members, l.observe("cp-2").Etcd.Members) }, "the same members as before")
 		require.Empty(t, l.accepted("Reset"))
 		l.acceptedOnceEach()
@@ -330,7 +330,7 @@ func TestLong_HungKubelet_OnRealConnections(t *testing.T) {
 
 	// lab.does would lengthen the time for which the machine must have failed.
 	l.push("reboot", "ichor-override@prod", fleettest.NodeAction("w-1", l.uuid("w-1"), "reboot"))
-	l.run(l.config("agent"), inPhase("reboot", statefile.OperationCompleted))
+	l.run(l.config("agent"), inPhase("reboot", clusterstate.OperationCompleted))
 	require.Equal(t, map[string]int{"w-1": 1}, l.accepted("ServiceRestart"))
 	require.Equal(t, map[string]int{"w-1": 1}, l.accepted("Reboot"))
 	l.promisesKept()
@@ -359,7 +359,7 @@ func TestLong_EtcdRepairs_OnRealEtcd(t *testing.T) {
 		return s.RemoveMember(ctx, removed)
 	})
 	reports("removed", "one more failure loses quorum; to wipe")
-	l.does("rejoin", node("cp-3", "etcd-rejoin")+"    confirm: cp-3\n", statefile.OperationCompleted)
+	l.does("rejoin", node("cp-3", "etcd-rejoin")+"    confirm: cp-3\n", clusterstate.OperationCompleted)
 	l.oneEtcdOf("cp-1", "cp-2", "cp-3")
 	require.Equal(t, map[string]int{"cp-3": 1}, nonZero(l.accepted("Reset")))
 
@@ -383,10 +383,10 @@ func TestLong_EtcdRepairs_OnRealEtcd(t *testing.T) {
 		return err == nil || strings.Contains(err.Error(), "has been compacted")
 	}, "the compaction")
 	for n, name := range l.controlPlanes() {
-		l.does(fmt.Sprint("defrag-", n), node(name, "etcd-defrag"), statefile.OperationCompleted)
+		l.does(fmt.Sprint("defrag-", n), node(name, "etcd-defrag"), clusterstate.OperationCompleted)
 	}
 	reports("defragmented", "run 'ichor etcd disarm ")
-	l.does("disarm", node("cp-2", "etcd-disarm"), statefile.OperationCompleted)
+	l.does("disarm", node("cp-2", "etcd-disarm"), clusterstate.OperationCompleted)
 	require.Equal(t, map[string]int{"cp-2": 1}, nonZero(l.accepted("EtcdAlarmDisarm")))
 	l.await(func() bool { _, err := client.Put(t.Context(), "/filler", "x"); return err == nil }, "a write")
 }

@@ -17,7 +17,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/ops"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/decidetest"
 	"ichor.maesh.dev/test/support/fleettest"
@@ -32,9 +32,9 @@ func (w *world) planOf() ops.OperationPlan {
 }
 
 // reach runs an agent until an operation is in a phase.
-func (w *world) reach(name string, phase statefile.OperationPhase) *statefile.OperationState {
+func (w *world) reach(name string, phase clusterstate.OperationPhase) *clusterstate.OperationState {
 	w.t.Helper()
-	w.live(nil, func(s *statefile.State) bool {
+	w.live(nil, func(s *clusterstate.State) bool {
 		op := decidetest.OperationNamed(s, name)
 		return op != nil && op.Phase == phase
 	})
@@ -48,9 +48,9 @@ func TestRemove_WaitsUntilReplacementVotes(t *testing.T) {
 	steps := strings.Join(w.planOf().Steps, "\n")
 
 	passes := 0
-	w.live(nil, func(*statefile.State) bool { passes++; return passes == 20 })
+	w.live(nil, func(*clusterstate.State) bool { passes++; return passes == 20 })
 	op := decidetest.OperationNamed(w.state(), "remove")
-	require.Equal(t, statefile.OperationPending, op.Phase, op.Message)
+	require.Equal(t, clusterstate.OperationPending, op.Phase, op.Message)
 	require.Contains(t, op.Message, "cp-4")
 	require.Contains(t, op.Message, "ichor operation cancel remove")
 	require.Empty(t, w.model.Accepted)
@@ -59,7 +59,7 @@ func TestRemove_WaitsUntilReplacementVotes(t *testing.T) {
 	require.Contains(t, steps, "afterwards etcd has 3 members")
 
 	w.story.Do("machine cp-4 config=config-1 power=on")
-	w.live(nil, func(s *statefile.State) bool {
+	w.live(nil, func(s *clusterstate.State) bool {
 		voters := 0
 		for _, member := range w.model.Etcds[0].Members {
 			if !member.Learner {
@@ -67,7 +67,7 @@ func TestRemove_WaitsUntilReplacementVotes(t *testing.T) {
 			}
 		}
 		require.GreaterOrEqual(t, voters, 3)
-		return decidetest.OperationNamed(s, "remove").Phase == statefile.OperationCompleted
+		return decidetest.OperationNamed(s, "remove").Phase == clusterstate.OperationCompleted
 	})
 }
 
@@ -86,7 +86,7 @@ func TestPlan_NamesClusterEndpoint(t *testing.T) {
 func TestShutdown_DrainsFirst(t *testing.T) {
 	w := newMortals(t).newWorld(t, threeMachines+"machine w-1 held=is_held_by_a_budget")
 	w.sign("blocked", aboutNode("w-1", "shutdown")(w))
-	op := w.reach("blocked", statefile.OperationPaused)
+	op := w.reach("blocked", clusterstate.OperationPaused)
 	require.Contains(t, op.Message, "is held by a budget")
 	require.Contains(t, op.Message, "ichor node shutdown w-1 --skip-drain")
 	require.True(t, w.model.Nodes["w-1"].Powered)
@@ -94,11 +94,11 @@ func TestShutdown_DrainsFirst(t *testing.T) {
 
 	w.story.Do("machine w-1 held=no")
 	w.sign("stop", aboutNode("w-1", "shutdown")(w))
-	w.reach("stop", statefile.OperationShutDown)
+	w.reach("stop", clusterstate.OperationShutDown)
 	require.Zero(t, w.model.Nodes["w-1"].Node.Pods)
 	require.Equal(t, []string{"w-1"}, w.cordoned())
 	w.story.Do("machine w-1 power=cycle")
-	w.reach("stop", statefile.OperationCompleted)
+	w.reach("stop", clusterstate.OperationCompleted)
 	require.Empty(t, w.cordoned())
 }
 
@@ -123,7 +123,7 @@ func TestReboot_DrainsOnlyIfPodsCanMove(t *testing.T) {
 				w.model.Nodes[machine].Node.Taints = []string{"gpu=true:NoSchedule"}
 			}
 			w.sign("reboot", aboutNode("cp-1", "reboot")(w))
-			op := w.reach("reboot", statefile.OperationCompleted)
+			op := w.reach("reboot", clusterstate.OperationCompleted)
 			require.Equal(t, test.drains, w.model.Nodes["cp-1"].Node.Pods == 0)
 			require.Equal(t, !test.drains, strings.Contains(op.Message, "not drained"), op.Message)
 		})
@@ -143,19 +143,19 @@ func TestPause_BlocksNothingIfNothingChanged(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			w := m.newWorld(t, threeMachines+"git backup hourly\nmachine w-1 power=off")
 			w.sign("failed", body(w))
-			w.reach("failed", statefile.OperationPaused)
+			w.reach("failed", clusterstate.OperationPaused)
 			w.sign("next", aboutNode("w-1", "remove", "confirm: w-1", "gone: true")(w))
 			require.Empty(t, w.planOf().Blockers)
-			w.reach("next", statefile.OperationCompleted)
+			w.reach("next", clusterstate.OperationCompleted)
 		})
 	}
 	t.Run("a reboot that was sent still blocks", func(t *testing.T) {
 		w := m.newWorld(t, threeMachines+"machine w-1 drops=yes")
 		w.sign("reboot-w-1", aboutNode("w-1", "reboot")(w))
-		w.reach("reboot-w-1", statefile.OperationPaused)
+		w.reach("reboot-w-1", clusterstate.OperationPaused)
 		w.sign("next", aboutNode("cp-1", "reboot")(w))
 		require.NotEmpty(t, w.planOf().Blockers)
-		require.Contains(t, w.reach("next", statefile.OperationPending).Message, "which is paused")
+		require.Contains(t, w.reach("next", clusterstate.OperationPending).Message, "which is paused")
 	})
 }
 
@@ -295,7 +295,7 @@ func forgetOperations(w *world) {
 	state := w.handle("nobody")
 	_, err := state.TakeOver(w.t.Context())
 	require.NoError(w.t, err)
-	require.NoError(w.t, state.Swap(w.t.Context(), func(s *statefile.State) error { s.Operations = nil; return nil }))
+	require.NoError(w.t, state.Swap(w.t.Context(), func(s *clusterstate.State) error { s.Operations = nil; return nil }))
 }
 
 func reclaims(machine string, paths ...string) func(*world) string {
@@ -306,8 +306,8 @@ func reclaims(machine string, paths ...string) func(*world) string {
 func TestReclaim_GateResolvesDisksAgain(t *testing.T) {
 	t.Parallel()
 	m := newMortals(t)
-	for change, want := range map[string]statefile.OperationPhase{
-		"add=other": statefile.OperationCompleted, "user=volume_u-data": statefile.OperationPaused, "format=bluestore": statefile.OperationPaused,
+	for change, want := range map[string]clusterstate.OperationPhase{
+		"add=other": clusterstate.OperationCompleted, "user=volume_u-data": clusterstate.OperationPaused, "format=bluestore": clusterstate.OperationPaused,
 	} {
 		t.Run(change, func(t *testing.T) {
 			w := m.newWorld(t, threeMachines+"disks w-1 add=data")
@@ -324,7 +324,7 @@ func TestReclaim_GateResolvesDisksAgain(t *testing.T) {
 			require.Equal(t, want, decidetest.OperationNamed(w.state(), "asked").Phase)
 			disks := w.model.Nodes["w-1"].DataDisks
 			require.NotEmpty(t, disks[0].Partitions, "/dev/sdb is no longer what was signed")
-			if calls := w.model.Accepted[string(core.ActWipeDisks)+" w-1"]; want == statefile.OperationCompleted {
+			if calls := w.model.Accepted[string(core.ActWipeDisks)+" w-1"]; want == clusterstate.OperationCompleted {
 				require.Equal(t, 1, calls)
 				require.Equal(t, model.DataDisk{Serial: "data"}, disks[1])
 			} else {

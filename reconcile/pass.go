@@ -9,7 +9,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/report/redact"
 	"ichor.maesh.dev/reconcile/report/status"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // problem is why a pass cannot reconcile a cluster. It appears in the log and the status, and in
@@ -75,7 +75,7 @@ func (w *worker) passWith(ctx context.Context, cached bool) (time.Duration, erro
 }
 
 // plan validates the commits against the evidence in latest, observes the cluster, and decides.
-func (w *worker) plan(ctx context.Context, from passStart, latest *statefile.State) (core.Plan, core.Input, error) {
+func (w *worker) plan(ctx context.Context, from passStart, latest *clusterstate.State) (core.Plan, core.Input, error) {
 	desired, next, err := w.validate(ctx, from, latest)
 	if err != nil {
 		return core.Plan{}, core.Input{}, err
@@ -90,7 +90,7 @@ func (w *worker) plan(ctx context.Context, from passStart, latest *statefile.Sta
 }
 
 // complete adds to the decided state what no decision knows, and prepares it for storing.
-func (w *worker) complete(state *statefile.State, plan core.Plan, in core.Input) {
+func (w *worker) complete(state *clusterstate.State, plan core.Plan, in core.Input) {
 	w.revision.reportForcePush(state, plan.Next)
 	w.markStalls(state, plan, in)
 	redact.Messages(plan.Next, w.scrubber) // The stored messages, with which these are compared, are redacted.
@@ -98,13 +98,13 @@ func (w *worker) complete(state *statefile.State, plan core.Plan, in core.Input)
 }
 
 // markStalls records in the plan's next state which waits have outlasted their limit.
-func (w *worker) markStalls(state *statefile.State, plan core.Plan, in core.Input) {
+func (w *worker) markStalls(state *clusterstate.State, plan core.Plan, in core.Input) {
 	plan.Waits.Preparing = plan.Waits.Preparing || w.calls.awaitsJobs()
 	w.stalls.Mark(state, plan, status.LimitsOf(w.timing, plan.Waits), in.Now)
 }
 
 // store writes the decided state, and tells the parts that it stands.
-func (w *worker) store(ctx context.Context, state *statefile.State, plan core.Plan, in *core.Input, idle bool) error {
+func (w *worker) store(ctx context.Context, state *clusterstate.State, plan core.Plan, in *core.Input, idle bool) error {
 	if err := w.writer.store(ctx, state, plan); err != nil {
 		return err
 	}

@@ -7,10 +7,11 @@ import (
 	"ichor.maesh.dev/reconcile/decide"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // observe gathers the facts that every decision needs.
-func (w *worker) observe(ctx context.Context, desired core.Cluster, state, next *statefile.State, operations *core.Operations) (core.Input, error) {
+func (w *worker) observe(ctx context.Context, desired core.Cluster, state, next *clusterstate.State, operations *core.Operations) (core.Input, error) {
 	identities, err := w.agent.keys.identities()
 	if err != nil {
 		return core.Input{}, trouble("IdentityUnusable", "cannot use the age identity: %w", err)
@@ -39,7 +40,7 @@ func (w *worker) observe(ctx context.Context, desired core.Cluster, state, next 
 }
 
 // decide makes a decision. One that depends on the storage systems is repeated if those have changed.
-func (w *worker) decide(ctx context.Context, state *statefile.State, in *core.Input) (core.Plan, error) {
+func (w *worker) decide(ctx context.Context, state *clusterstate.State, in *core.Input) (core.Plan, error) {
 	plan, err := w.decideWithFacts(ctx, state, in)
 	if err != nil || !plan.NeedStorage || !w.probes.renewStorage(ctx, in) {
 		return plan, err
@@ -49,7 +50,7 @@ func (w *worker) decide(ctx context.Context, state *statefile.State, in *core.In
 }
 
 // decideWithFacts makes a decision. If that asks for more facts, it adds them to the input and decides again.
-func (w *worker) decideWithFacts(ctx context.Context, state *statefile.State, in *core.Input) (core.Plan, error) {
+func (w *worker) decideWithFacts(ctx context.Context, state *clusterstate.State, in *core.Input) (core.Plan, error) {
 	desired := in.Cluster
 	plan := decide.Decide(*in)
 	if plan.NeedKubernetes && in.Kubernetes == nil {

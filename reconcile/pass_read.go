@@ -8,6 +8,7 @@ import (
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // passStart is what a pass starts from.
@@ -15,7 +16,7 @@ type passStart struct {
 	// head is the newest revision that the cluster may move to, and gitProblem why it may be outdated.
 	head       *gitsource.Revision
 	gitProblem string
-	state      *statefile.State
+	state      *clusterstate.State
 }
 
 // read opens the cluster's secrets, and reads its state as the writer.
@@ -32,7 +33,7 @@ func (w *worker) read(ctx context.Context, cached bool) (passStart, error) {
 }
 
 // readState returns the stored or the cached state, and selects the CAs that it names.
-func (w *worker) readState(ctx context.Context, cached bool) (*statefile.State, error) {
+func (w *worker) readState(ctx context.Context, cached bool) (*clusterstate.State, error) {
 	if err := w.becomeWriter(ctx); err != nil {
 		return nil, err
 	}
@@ -76,7 +77,7 @@ func (w *worker) becomeWriter(ctx context.Context) error {
 }
 
 // readOnly prepares a worker that only observes, at a revision and with the CAs that a state names.
-func (w *worker) readOnly(revision *gitsource.Revision, state *statefile.State) (core.Cluster, error) {
+func (w *worker) readOnly(revision *gitsource.Revision, state *clusterstate.State) (core.Cluster, error) {
 	contents := w.agent.history.Load(revision)
 	w.revision.assume(contents)
 	if err := w.secrets.open(contents); err != nil {
@@ -87,7 +88,7 @@ func (w *worker) readOnly(revision *gitsource.Revision, state *statefile.State) 
 }
 
 // validate selects the newest valid commit. It returns the cluster there, and the next state with that revision.
-func (w *worker) validate(ctx context.Context, from passStart, latest *statefile.State) (core.Cluster, *statefile.State, error) {
+func (w *worker) validate(ctx context.Context, from passStart, latest *clusterstate.State) (core.Cluster, *clusterstate.State, error) {
 	if err := w.revision.choose(ctx, from.state, latest, from.head, from.gitProblem); err != nil {
 		return core.Cluster{}, nil, err
 	}

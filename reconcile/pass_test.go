@@ -15,6 +15,8 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/test/support/decidetest"
 	"ichor.maesh.dev/test/support/fleettest"
@@ -34,7 +36,7 @@ type restingFleet struct {
 func newRestingFleet(t *testing.T) *restingFleet {
 	t.Helper()
 	f := &restingFleet{store: &countingStore{Store: storetest.NewMemory()}, clock: clocktesting.NewFakeClock(time.Date(2026, 11, 30, 12, 0, 0, 0, time.UTC))}
-	f.world = newSettledWorld(t, 1, 4, statefile.LocationHash(f.store))
+	f.world = newSettledWorld(t, 1, 4, objectstore.LocationHash(f.store))
 	f.settledAgent = f.world.newAgent(t, f.store, Config{Leases: []ShardLease{&heldLease{token: 1}}, Clock: f.clock, Clocks: statefile.SystemClocks(),
 		Bell: statefile.NewBell(f.store).Rings,
 		Inbox: func(ctx context.Context, cluster string) ([]statefile.InboxFile, bool, error) {
@@ -77,8 +79,8 @@ func TestWhatIsToBeDoneRestsOnTheStateInTheStoreAndNotOnMemory(t *testing.T) {
 	require.NoError(t, err)
 	_, err = other.TakeOver(ctx)
 	require.NoError(t, err)
-	require.NoError(t, other.Swap(ctx, func(s *statefile.State) error {
-		s.Lock = &statefile.Lock{Holder: "somebody else", Reason: "a test"}
+	require.NoError(t, other.Swap(ctx, func(s *clusterstate.State) error {
+		s.Lock = &clusterstate.Lock{Holder: "somebody else", Reason: "a test"}
 		return nil
 	}))
 	writes := f.store.writes.Load()
@@ -110,7 +112,7 @@ func TestAnInboxIsListedWhenSomebodyRang(t *testing.T) {
 	require.Equal(t, listed+1, f.listed)
 	require.Len(t, f.worker().operations.inbox.files, 1)
 
-	_, err := f.store.Put(ctx, statefile.InboxKey("c-0", "by-hand"), []byte("no operation"), statefile.IfAbsent())
+	_, err := f.store.Put(ctx, statefile.InboxKey("c-0", "by-hand"), []byte("no operation"), objectstore.IfAbsent())
 	require.NoError(t, err)
 	f.clock.Step(time.Hour)
 	f.passes(ctx)
@@ -124,9 +126,9 @@ func TestAFileOfAFullInboxThatWasNotReadIsNotTakenForOneThatIsGone(t *testing.T)
 	full := true
 	w.operations.listInbox = func(context.Context, string) ([]statefile.InboxFile, bool, error) { return nil, full, nil }
 	head, _ := w.agent.branch.head()
-	op := &statefile.OperationState{Name: "reboot", Phase: statefile.OperationPending, Source: core.SourceInbox, File: statefile.InboxKey("c-0", "reboot")}
+	op := &clusterstate.OperationState{Name: "reboot", Phase: clusterstate.OperationPending, Source: core.SourceInbox, File: statefile.InboxKey("c-0", "reboot")}
 	op.ExpiresAt = f.clock.Now().Add(time.Hour)
-	state := &statefile.State{Operations: []*statefile.OperationState{op}}
+	state := &clusterstate.State{Operations: []*clusterstate.OperationState{op}}
 	known := w.operations.gather(t.Context(), w.revision.good.Cluster("c-0"), state, head, "")
 	require.False(t, known.Gone[core.FileLocation(op.Source, op.File)])
 	require.Contains(t, known.Stale, "the inbox has too many files", "what a lost state is to skip is not known either")
@@ -155,11 +157,11 @@ func TestAnInboxIsListedOftenWhileGitCannotBeRead(t *testing.T) {
 
 // withoutOnce is a store in which no operation can begin, for a reason.
 type withoutOnce struct {
-	statefile.Store
+	objectstore.Store
 	why error
 }
 
-func (s withoutOnce) Put(ctx context.Context, key string, data []byte, cond statefile.If) (string, error) {
+func (s withoutOnce) Put(ctx context.Context, key string, data []byte, cond objectstore.If) (string, error) {
 	if strings.Contains(key, "/audit/once/") {
 		return "", fmt.Errorf("put %s: %w", key, s.why)
 	}
@@ -171,9 +173,9 @@ func barred(t *testing.T, why error) *worker {
 	t.Helper()
 	ctx, alice := t.Context(), decidetest.NewSigner(t)
 	signers := decidetest.SignersOf(t, alice.Line("alice", `namespaces="ichor-operation@c-0"`))
-	var store statefile.Store = withoutOnce{storetest.NewMemory(), why}
+	var store objectstore.Store = withoutOnce{storetest.NewMemory(), why}
 	now := clocktesting.NewFakeClock(time.Date(2026, 11, 30, 12, 0, 0, 0, time.UTC))
-	world := newSettledWorld(t, 1, 4, statefile.LocationHash(store))
+	world := newSettledWorld(t, 1, 4, objectstore.LocationHash(store))
 	f := world.newAgent(t, store, Config{Leases: []ShardLease{&heldLease{token: 1}}, Clock: now, Clocks: statefile.SystemClocks(),
 		Signers: func() (*operation.AllowedSigners, error) { return signers, nil },
 		Inbox: func(ctx context.Context, cluster string) ([]statefile.InboxFile, bool, error) {
@@ -190,7 +192,7 @@ func barred(t *testing.T, why error) *worker {
 }
 
 func TestWhatCanNotBeginIsTriedAgainAfterAPause(t *testing.T) {
-	ctx, w := t.Context(), barred(t, statefile.ErrUnavailable)
+	ctx, w := t.Context(), barred(t, objectstore.ErrUnavailable)
 	for range 5 {
 		wait, err := w.pass(ctx)
 		if err != nil {
@@ -204,16 +206,16 @@ func TestWhatCanNotBeginIsTriedAgainAfterAPause(t *testing.T) {
 }
 
 func TestWhatMayNotBeginIsPausedAndKeepsNothingElseWaiting(t *testing.T) {
-	ctx, w := t.Context(), barred(t, statefile.ErrPermission)
+	ctx, w := t.Context(), barred(t, objectstore.ErrPermission)
 	for range 10 {
 		_, err := w.pass(ctx)
 		require.NoError(t, err)
 	}
 	state, _ := w.secrets.writableState().Known()
 	op := decidetest.OperationNamed(state, "reboot-w-3")
-	require.Equal(t, statefile.OperationPaused, op.Phase, op.Message)
+	require.Equal(t, clusterstate.OperationPaused, op.Phase, op.Message)
 	require.Contains(t, op.FailureReason, "nothing was done")
-	require.Contains(t, op.FailureReason, statefile.ErrPermission.Error())
+	require.Contains(t, op.FailureReason, objectstore.ErrPermission.Error())
 	require.Nil(t, state.Lock)
 }
 

@@ -14,6 +14,8 @@ import (
 	"ichor.maesh.dev/reconcile/revisions"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/talos/bundles"
 )
 
@@ -72,7 +74,7 @@ func (pw *promotionWatch) observe(ctx context.Context, in *core.Input, identitie
 			pw.upstream.Succeeded = state.Succeeded
 			pw.upstream.Standstill = status.Standstill(state)
 			pw.upstream.Halt = status.HaltOf(state)
-		} else if pw.state = nil; !errors.Is(err, statefile.ErrNotFound) {
+		} else if pw.state = nil; !errors.Is(err, objectstore.ErrNotFound) {
 			pw.upstream.Problem = "cannot read its state: " + decide.Stable(err.Error())
 		}
 	}
@@ -95,14 +97,14 @@ func (pw *promotionWatch) ownFiles() map[string]string {
 
 // sharedChanges returns the last commit for which the cluster did not wait, and the shared files that have changed since.
 // A new cluster's first commit is no change. Nor is an applied commit for which no wait is stored.
-func (pw *promotionWatch) sharedChanges(state *statefile.State) (base string, changes map[string]string) {
+func (pw *promotionWatch) sharedChanges(state *clusterstate.State) (base string, changes map[string]string) {
 	contents := pw.revision.contents()
 	base = state.Revision.Applied
 	var waiting []string
 	if wait := state.SharedWait; wait != nil {
 		base, waiting = wait.Base, wait.Files
 	}
-	if base == contents.Revision.Commit || base == "" && state.Origin == statefile.OriginNew {
+	if base == contents.Revision.Commit || base == "" && state.Origin == clusterstate.OriginNew {
 		return base, nil
 	}
 	if base == "" {
@@ -139,12 +141,12 @@ func (pw *promotionWatch) possibleChanges(fleet *schema.Fleet, waiting []string)
 }
 
 // awaitsOneOf reports whether a decided state, which may be nil, waits for the shared files of one of the clusters.
-func (pw *promotionWatch) awaitsOneOf(clusters []string, state *statefile.State) bool {
+func (pw *promotionWatch) awaitsOneOf(clusters []string, state *clusterstate.State) bool {
 	return state != nil && state.SharedWait != nil && slices.Contains(clusters, pw.of)
 }
 
 // readUpstream authenticates the other cluster's state with that cluster's secrets bundle.
-func (pw *promotionWatch) readUpstream(ctx context.Context, identities *sealed.Identities) (*statefile.State, error) {
+func (pw *promotionWatch) readUpstream(ctx context.Context, identities *sealed.Identities) (*clusterstate.State, error) {
 	if pw.state == nil {
 		cluster := pw.revision.contents().Cluster(pw.of).Object
 		if cluster == nil {
@@ -166,5 +168,5 @@ func (pw *promotionWatch) noteStored() { pw.observed = pw.began }
 
 // stateReader reads the state of another cluster.
 type stateReader interface {
-	Load(ctx context.Context) (*statefile.State, error)
+	Load(ctx context.Context) (*clusterstate.State, error)
 }

@@ -16,6 +16,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 	"ichor.maesh.dev/talos/render"
 	"ichor.maesh.dev/test/model"
@@ -97,14 +98,14 @@ func (l *promotionLab) startStaging(p *tap) {
 }
 
 // state reads a cluster's state. It is empty until the agent has created it.
-func (l *promotionLab) state(cluster string) *statefile.State {
+func (l *promotionLab) state(cluster string) *clusterstate.State {
 	time.Sleep(10 * time.Second) // Polling less often saves CPU.
 	handle, err := statefile.OpenCluster(l.store, statefile.Options{Name: cluster})
 	require.NoError(l.t, err)
 	if state, err := handle.Load(context.Background()); err == nil {
 		return state
 	}
-	return &statefile.State{}
+	return &clusterstate.State{}
 }
 
 // declare commits versions for the clusters in the files.
@@ -125,7 +126,7 @@ func (l *promotionLab) waits(pattern string) string {
 		sync = status.StatusOf(l.state("prod"), nil).Sync
 		return sync.WaitingFor == core.ConditionUpgradePending && regexp.MustCompile(pattern).MatchString(sync.Message)
 	}, pattern)
-	require.Equal(l.t, statefile.ResultPending, sync.Result)
+	require.Equal(l.t, clusterstate.ResultPending, sync.Result)
 	return sync.Message
 }
 
@@ -133,7 +134,7 @@ func (l *promotionLab) waits(pattern string) string {
 func (l *promotionLab) synced(cluster string) {
 	l.t.Helper()
 	l.turn(2 * time.Minute)
-	l.await(func() bool { return status.StatusOf(l.state(cluster), nil).Sync.Result == statefile.ResultSuccess }, "%s is in sync", cluster)
+	l.await(func() bool { return status.StatusOf(l.state(cluster), nil).Sync.Result == clusterstate.ResultSuccess }, "%s is in sync", cluster)
 }
 
 func (l *promotionLab) soaked(version string) time.Duration {
@@ -141,7 +142,7 @@ func (l *promotionLab) soaked(version string) time.Duration {
 }
 
 // upgrade signs an upgrade of one of prod's machines, and waits for the phase.
-func (l *promotionLab) upgrade(name, machine, version, options string, phase statefile.OperationPhase) string {
+func (l *promotionLab) upgrade(name, machine, version, options string, phase clusterstate.OperationPhase) string {
 	l.t.Helper()
 	l.push(name, "ichor-override@prod", fleettest.NodeAction(machine, l.uuid(machine), "upgrade")+"    image: ghcr.io/siderolabs/installer:"+version+"\n"+options)
 	l.await(func() bool { return inPhase(name, phase)(l.prod.Report()) }, name)
@@ -303,19 +304,19 @@ func TestPromotion_SignedOverride(t *testing.T) {
 	onTwoShards(t, 1, 2, func(t *testing.T, l *promotionLab) {
 		l.declare("v1.13.7", "v1.36.3", labCluster)
 		l.waits("Talos v1.13.7 waits .* 'ichor node upgrade cp-1 --skip-gates --cluster prod'")
-		require.Contains(t, l.upgrade("plain", "w-1", "v1.13.7", "", statefile.OperationPaused), "--skip-gates")
+		require.Contains(t, l.upgrade("plain", "w-1", "v1.13.7", "", clusterstate.OperationPaused), "--skip-gates")
 		require.Empty(t, l.accepted("Install"))
-		l.upgrade("talos", "w-1", "v1.13.7", "    skipGates: true\n", statefile.OperationCompleted)
+		l.upgrade("talos", "w-1", "v1.13.7", "    skipGates: true\n", clusterstate.OperationCompleted)
 		paused := decidetest.OperationNamed(l.state("prod"), "plain")
 		l.push("cancel", "ichor-override@prod", fmt.Sprintf("  kind: cancel\n  cancel:\n    operation: plain\n    digest: %s\n", paused.Digest))
 		l.waits("Kubernetes v1.36.3 waits .* 'ichor node upgrade cp-1 --skip-gates --cluster prod'")
 		l.await(func() bool { return l.state("prod").Upgrade.Stage == "Kubernetes" })
 		l.requireVersions("v1.13.7", "v1.36.2")
 
-		require.Contains(t, l.upgrade("kubernetes", "cp-1", "v1.13.7", "    skipGates: true\n", statefile.OperationCompleted), "nothing was installed")
+		require.Contains(t, l.upgrade("kubernetes", "cp-1", "v1.13.7", "    skipGates: true\n", clusterstate.OperationCompleted), "nothing was installed")
 		l.synced("prod")
 		l.requireVersions("v1.13.7", "v1.36.3")
-		require.Contains(t, l.upgrade("late", "w-2", "v1.13.7", "    skipGates: true\n", statefile.OperationCompleted), "nothing was installed")
+		require.Contains(t, l.upgrade("late", "w-2", "v1.13.7", "    skipGates: true\n", clusterstate.OperationCompleted), "nothing was installed")
 		require.Equal(t, map[string]int{"cp-1": 1, "w-1": 1, "w-2": 1}, l.accepted("Install"))
 
 		l.declare("v1.13.8", "v1.36.3", labCluster)
@@ -330,7 +331,7 @@ func TestPromotion_KubernetesFirst(t *testing.T) {
   spec: {clusterRef: {name: prod}, destination: {directory: prod}, suspend: true}}`)
 		l.declare("v1.14.1", "v1.32.3", labCluster)
 		l.waits("Kubernetes v1.32.3 waits .* 'ichor node upgrade cp-1 --skip-gates --cluster prod'")
-		require.Contains(t, l.upgrade("kubernetes", "cp-1", "v1.14.1", "    skipGates: true\n", statefile.OperationCompleted), "nothing was installed")
+		require.Contains(t, l.upgrade("kubernetes", "cp-1", "v1.14.1", "    skipGates: true\n", clusterstate.OperationCompleted), "nothing was installed")
 		l.waits("Talos v1.14.1 waits")
 		l.requireVersions("v1.13.6", "v1.32.3")
 	})
@@ -403,11 +404,11 @@ func TestPromotion_ApplyEndsPending(t *testing.T) {
 		l.stopStaging()
 		l.declare("v1.13.7", "v1.36.2", labCluster, stagingFile)
 		sync := l.apply(l.shardConfig(l.lab, "prod", newTap(nil)))
-		require.Equal(t, statefile.ResultPending, sync.Result)
+		require.Equal(t, clusterstate.ResultPending, sync.Result)
 		require.Contains(t, sync.Message, "waits until staging")
 
 		l.wants("one", "") // This change is staged only after the upgrade.
-		require.Equal(t, statefile.ResultPending, l.apply(l.shardConfig(l.lab, "prod", newTap(nil))).Result)
+		require.Equal(t, clusterstate.ResultPending, l.apply(l.shardConfig(l.lab, "prod", newTap(nil))).Result)
 
 		const key = "staging/state.json"
 		l.put(key, regexp.MustCompile(`"version":"v1.13.6"`).ReplaceAll(l.object(key), []byte(`"version":"v1.13.7"`)))
@@ -470,7 +471,7 @@ func TestPromotion_SharedPatchWaitsForAnUnreadableState(t *testing.T) {
 			l.replace(file, "  install:", "  patches: {all: [{file: ../../shared.yaml}]}\n  install:")
 		}
 		waitOfApply := func() string {
-			require.Equal(t, statefile.ResultPending, l.apply(l.shardConfig(l.lab, "prod", newTap(nil))).Result)
+			require.Equal(t, clusterstate.ResultPending, l.apply(l.shardConfig(l.lab, "prod", newTap(nil))).Result)
 			return l.state("prod").Machines["cp-1"].Ready.Message
 		}
 		require.Contains(t, waitOfApply(), "run 'ichor apply staging'")

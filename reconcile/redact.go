@@ -8,6 +8,7 @@ import (
 	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/reconcile/report/redact"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // redactingStore removes secrets from the messages of every state and audit event that the agent
@@ -18,12 +19,12 @@ type redactingStore struct {
 }
 
 // Swap implements StateStore.
-func (r redactingStore) Swap(ctx context.Context, change func(*statefile.State) error, events ...statefile.Event) error {
+func (r redactingStore) Swap(ctx context.Context, change func(*clusterstate.State) error, events ...statefile.Event) error {
 	events = slices.Clone(events)
 	for n := range events {
 		events[n].Message = r.scrubber.String(events[n].Message)
 	}
-	return r.StateStore.Swap(ctx, func(s *statefile.State) error {
+	return r.StateStore.Swap(ctx, func(s *clusterstate.State) error {
 		if err := change(s); err != nil {
 			return err
 		}

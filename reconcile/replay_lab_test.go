@@ -14,6 +14,8 @@ import (
 
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/test/support/decidetest"
 	"ichor.maesh.dev/test/support/fleettest"
 )
@@ -28,7 +30,7 @@ func (l *lab) object(key string) []byte {
 
 func (l *lab) put(key string, data []byte) {
 	l.t.Helper()
-	_, err := l.store.Put(context.Background(), key, data, statefile.If{})
+	_, err := l.store.Put(context.Background(), key, data, objectstore.If{})
 	require.NoError(l.t, err)
 }
 
@@ -55,7 +57,7 @@ func TestNoStateOfThePastBringsAnOperationBack(t *testing.T) {
 		config := l.config("agent-2")
 		l.runUntilKilled(config, func(Report) bool { return false }, func(point string) bool { return point == "after Reboot w-1" })
 		midway := l.object("prod/state.json")
-		require.Equal(t, statefile.OperationCompleted, l.phaseOf(l.run(l.config("agent-3"), inPhase("today", statefile.OperationCompleted)), "today"))
+		require.Equal(t, clusterstate.OperationCompleted, l.phaseOf(l.run(l.config("agent-3"), inPhase("today", clusterstate.OperationCompleted)), "today"))
 		reboots++
 		require.Equal(t, reboots, l.accepted("Reboot")["w-1"])
 
@@ -65,7 +67,7 @@ func TestNoStateOfThePastBringsAnOperationBack(t *testing.T) {
 			require.True(t, reasonIs("StateRolledBack")(report), "%v", report.Problems())
 			_, err := l.handle("person").Accept(context.Background(), "alice", "a test")
 			require.NoError(t, err)
-			report = l.run(l.config("agent-5"), inPhase("today", statefile.OperationRefused))
+			report = l.run(l.config("agent-5"), inPhase("today", clusterstate.OperationRefused))
 			op := decidetest.OperationNamed(report.Clusters[0].State, "today")
 			require.Equal(t, "AlreadyRan", op.Refusal, "%s: %s", op.Phase, op.Message)
 			require.Equal(t, reboots, l.accepted("Reboot")["w-1"])
@@ -74,25 +76,25 @@ func TestNoStateOfThePastBringsAnOperationBack(t *testing.T) {
 			l.put("prod/state.json", midway)
 			_, err := l.handle("person").Accept(context.Background(), "alice", "a test")
 			require.NoError(t, err)
-			report := l.run(l.config("agent-6"), inPhase("today", statefile.OperationPaused))
+			report := l.run(l.config("agent-6"), inPhase("today", clusterstate.OperationPaused))
 			op := decidetest.OperationNamed(report.Clusters[0].State, "today")
-			require.Equal(t, statefile.OperationPaused, op.Phase)
+			require.Equal(t, clusterstate.OperationPaused, op.Phase)
 			require.Contains(t, op.FailureReason, "the state was rolled back")
 			require.Nil(t, report.Clusters[0].State.Lock)
 			require.Equal(t, reboots, l.accepted("Reboot")["w-1"])
 		})
 		step(t, "a lost state skips what is there", func(t *testing.T) {
 			require.NoError(t, l.store.Delete(context.Background(), "prod/state.json"))
-			report := l.run(l.config("agent-7"), inPhase("today", statefile.OperationSkipped))
-			require.Equal(t, statefile.OperationSkipped, l.phaseOf(report, "today"))
-			require.Equal(t, statefile.OriginLost, report.Clusters[0].State.Origin)
+			report := l.run(l.config("agent-7"), inPhase("today", clusterstate.OperationSkipped))
+			require.Equal(t, clusterstate.OperationSkipped, l.phaseOf(report, "today"))
+			require.Equal(t, clusterstate.OriginLost, report.Clusters[0].State.Origin)
 			require.Equal(t, reboots, l.accepted("Reboot")["w-1"])
 		})
 		step(t, "and run by name all the same it is refused, since it ran", func(t *testing.T) {
 			require.NoError(t, l.store.Delete(context.Background(), "prod/state.json"))
 			config := l.config("agent-8")
 			config.RunExisting = []string{"today"}
-			report := l.run(config, inPhase("today", statefile.OperationRefused))
+			report := l.run(config, inPhase("today", clusterstate.OperationRefused))
 			require.Equal(t, "AlreadyRan", decidetest.OperationNamed(report.Clusters[0].State, "today").Refusal)
 			require.Equal(t, reboots, l.accepted("Reboot")["w-1"])
 		})
@@ -106,9 +108,9 @@ func TestNoStateOfThePastBringsAnOperationBack(t *testing.T) {
 				return statefile.ReadInbox(ctx, l.store, cluster, time.Time{})
 			}
 			report := l.run(config, func(r Report) bool {
-				return inPhase("by-inbox", statefile.OperationCompleted)(r) && inPhase("forged", statefile.OperationRefused)(r)
+				return inPhase("by-inbox", clusterstate.OperationCompleted)(r) && inPhase("forged", clusterstate.OperationRefused)(r)
 			})
-			require.Equal(t, statefile.OperationCompleted, l.phaseOf(report, "by-inbox"))
+			require.Equal(t, clusterstate.OperationCompleted, l.phaseOf(report, "by-inbox"))
 			require.Equal(t, "SignatureWrong", decidetest.OperationNamed(report.Clusters[0].State, "forged").Refusal)
 			reboots++
 			require.Equal(t, reboots, l.accepted("Reboot")["w-1"])
@@ -124,8 +126,8 @@ func TestNoStateOfThePastBringsAnOperationBack(t *testing.T) {
 				})
 			}
 			group.Wait()
-			report := l.run(l.config("agent-12"), inPhase("both", statefile.OperationCompleted))
-			require.Equal(t, statefile.OperationCompleted, l.phaseOf(report, "both"), "%v", report.Problems())
+			report := l.run(l.config("agent-12"), inPhase("both", clusterstate.OperationCompleted))
+			require.Equal(t, clusterstate.OperationCompleted, l.phaseOf(report, "both"), "%v", report.Problems())
 			reboots++
 			require.Equal(t, reboots, l.accepted("Reboot")["w-1"])
 		})
@@ -134,19 +136,19 @@ func TestNoStateOfThePastBringsAnOperationBack(t *testing.T) {
 			l.push("waits", "ichor-operation@prod", fleettest.NodeAction("w-1", l.uuid("w-1"), "reboot"))
 			config := l.config("agent-13")
 			config.Signers = func() (*operation.AllowedSigners, error) { return nil, errors.New("allowed_signers:3: nonsense") }
-			report := l.run(config, inPhase("waits", statefile.OperationRefused))
+			report := l.run(config, inPhase("waits", clusterstate.OperationRefused))
 			op := decidetest.OperationNamed(report.Clusters[0].State, "waits")
 			require.Equal(t, "SignersUnreadable", op.Refusal)
 			require.Contains(t, op.Message, "allowed_signers:3: nonsense")
 			l.push("second-try", "ichor-operation@prod", fleettest.NodeAction("w-1", l.uuid("w-1"), "reboot"))
-			report = l.run(l.config("agent-14"), inPhase("second-try", statefile.OperationCompleted))
-			require.Equal(t, statefile.OperationRefused, l.phaseOf(report, "waits"))
+			report = l.run(l.config("agent-14"), inPhase("second-try", clusterstate.OperationCompleted))
+			require.Equal(t, clusterstate.OperationRefused, l.phaseOf(report, "waits"))
 			require.Equal(t, reboots+1, l.accepted("Reboot")["w-1"])
 		})
 	})
 }
 
-func (l *lab) phaseOf(r Report, name string) statefile.OperationPhase {
+func (l *lab) phaseOf(r Report, name string) clusterstate.OperationPhase {
 	l.t.Helper()
 	for _, c := range r.Clusters {
 		if op := decidetest.OperationNamed(c.State, name); op != nil {

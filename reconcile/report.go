@@ -6,6 +6,7 @@ import (
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // Report is the status of each cluster, as this process last observed it.
@@ -25,12 +26,12 @@ type Report struct {
 type ClusterReport struct {
 	Name string
 	// Ready is the state's Ready condition, or the reason why the cluster cannot be reconciled.
-	Ready statefile.Condition
+	Ready clusterstate.Condition
 	// Blocked is set if the pass ended before a decision. Ready has the reason.
 	Blocked bool
 	// State is the state last read or written, or nil. Its revision is the current one, even if that
 	// is not stored yet. It is shared and must not be modified.
-	State *statefile.State
+	State *clusterstate.State
 	// Lease is the lease of the cluster's shard.
 	Lease statefile.LeaseStatus
 	// Heartbeat is this agent's own; nil if its lease does not keep one.
@@ -42,7 +43,7 @@ type ClusterReport struct {
 	Compared map[string]time.Time
 	// History and Reverts are nil unless this process manages the cluster. They are shared and must
 	// not be modified.
-	History, Reverts []statefile.HistoryEntry
+	History, Reverts []clusterstate.HistoryEntry
 	// Logs are those that this process has read. They are not stored, and must not be modified.
 	Logs []ComponentLog
 	// GivesUpAt is when a foreground run stops waiting unless there is progress, or zero.

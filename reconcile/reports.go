@@ -13,7 +13,9 @@ import (
 	"ichor.maesh.dev/reconcile/report/events"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/contract"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 // reportBoard has what other goroutines read about a cluster: its report and its progress.
@@ -33,18 +35,18 @@ type reportBoard struct {
 	sizes   status.Sizes
 	reasons status.Reasons
 	// logged is the state that the log last described.
-	logged *statefile.State
+	logged *clusterstate.State
 
 	mu   sync.Mutex
 	last ClusterReport
 	// details are published with the progress.
-	details     *statefile.Details
-	lastSuccess *statefile.Commit
+	details     *clusterstate.Details
+	lastSuccess *clusterstate.Commit
 	suspects    *statefile.Suspects
 	heldChanges *statefile.HeldChanges
 	pulls       *[]string
 	changed     *statefile.ChangedSettings
-	starts      *statefile.Starts
+	starts      *clusterstate.Starts
 	stop        *contract.Stop
 	// historyErr is why the journal could not be read or written after the last pass.
 	historyErr error
@@ -75,7 +77,7 @@ func (rb *reportBoard) countPass(started time.Time, err error) {
 }
 
 // noteObserved records that the stored state reflects the observations in the input, and publishes their details.
-func (rb *reportBoard) noteObserved(in *core.Input, details *statefile.Details) {
+func (rb *reportBoard) noteObserved(in *core.Input, details *clusterstate.Details) {
 	rb.sizes.Smooth(details.Etcd, in.Now)
 	details.Reasons = rb.reasons.Update(in, rb.scrubber.Text)
 	rb.mu.Lock()
@@ -87,7 +89,7 @@ func (rb *reportBoard) noteObserved(in *core.Input, details *statefile.Details) 
 	rb.details = details
 }
 
-func (rb *reportBoard) lastDetails() *statefile.Details {
+func (rb *reportBoard) lastDetails() *clusterstate.Details {
 	rb.mu.Lock()
 	defer rb.mu.Unlock()
 	return rb.details
@@ -102,11 +104,11 @@ func (rb *reportBoard) notePass(report ClusterReport, err error) {
 		return
 	case errors.As(err, &why):
 		report.Blocked = true
-		report.Ready = statefile.Condition{Reason: why.Reason}
+		report.Ready = clusterstate.Condition{Reason: why.Reason}
 		report.Ready.SetMessage(diag.Of(why).Redact(rb.scrubber.Text))
 	case err != nil:
 		report.Blocked = true
-		report.Ready = statefile.Condition{Reason: "Failed", Message: rb.scrubber.Text(err.Error())}
+		report.Ready = clusterstate.Condition{Reason: "Failed", Message: rb.scrubber.Text(err.Error())}
 	case report.State != nil:
 		report.Ready = report.State.Ready
 	}
@@ -124,15 +126,15 @@ func (rb *reportBoard) notePass(report ClusterReport, err error) {
 }
 
 // logKey identifies a failure so that it is logged once. All requests to an unreachable store share a key.
-func logKey(c statefile.Condition, err error) string {
-	if c.Reason == "StateUnavailable" && errors.Is(err, statefile.ErrUnavailable) {
+func logKey(c clusterstate.Condition, err error) string {
+	if c.Reason == "StateUnavailable" && errors.Is(err, objectstore.ErrUnavailable) {
 		return c.Reason
 	}
 	return c.Reason + ": " + c.Message
 }
 
 // noteFailure records why a pass ended before it stored an observation. The caller holds rb.mu.
-func (rb *reportBoard) noteFailure(why statefile.Condition) {
+func (rb *reportBoard) noteFailure(why clusterstate.Condition) {
 	if rb.observed || why.Reason == "Standby" {
 		return
 	}
@@ -142,7 +144,7 @@ func (rb *reportBoard) noteFailure(why statefile.Condition) {
 }
 
 // noteHistory publishes the journal, and what the status derives from it.
-func (rb *reportBoard) noteHistory(c *status.ClusterStatus, journal statefile.Journal, lastSuccess *statefile.Commit, changed *statefile.ChangedSettings, now time.Time) {
+func (rb *reportBoard) noteHistory(c *status.ClusterStatus, journal clusterstate.Journal, lastSuccess *clusterstate.Commit, changed *statefile.ChangedSettings, now time.Time) {
 	rb.mu.Lock()
 	defer rb.mu.Unlock()
 	rb.last.History = journal.Entries
@@ -193,7 +195,7 @@ func (rb *reportBoard) publishRefusals(commit string) {
 // logChanges logs how the stored decision differs from the last logged one. It does not compare
 // with the state that was read, which would miss the gate's writes and the status at startup.
 func (rb *reportBoard) logChanges(plan core.Plan) {
-	events.Log(rb.log, rb.name, events.Between(cmp.Or(rb.logged, &statefile.State{}), plan.Next, append(plan.ResolvedInWave, plan.Resolved)...))
+	events.Log(rb.log, rb.name, events.Between(cmp.Or(rb.logged, &clusterstate.State{}), plan.Next, append(plan.ResolvedInWave, plan.Resolved)...))
 	rb.logged = plan.Next
 }
 

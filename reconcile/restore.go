@@ -24,6 +24,8 @@ import (
 	"ichor.maesh.dev/recovery/restorecheck"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/bundles"
 )
@@ -52,7 +54,7 @@ type restoration struct {
 	run   *recovery.Run
 	view  *core.RestoreView
 	// state is that of the current pass.
-	state *statefile.State
+	state *clusterstate.State
 	// watched is when the marker of a paused restore was last read.
 	watched *statefile.Instant
 }
@@ -415,7 +417,7 @@ func (rd *restoreDriver) start(ctx context.Context, desired core.Cluster, r *res
 	if err := rd.fence(r).reserve(ctx, m.Snapshot.Highest()); err != nil {
 		return err
 	}
-	if err := rd.drive(ctx, desired, r, file, m); errors.Is(err, statefile.ErrUnacknowledged) {
+	if err := rd.drive(ctx, desired, r, file, m); errors.Is(err, objectstore.ErrUnacknowledged) {
 		return &awayError{err} // it may stand there: it is read again
 	} else if err != nil {
 		return err
@@ -442,7 +444,7 @@ func (rd *restoreDriver) readyFor(ctx context.Context, place *keeper.Place, name
 func (rd *restoreDriver) drive(ctx context.Context, desired core.Cluster, r *restoration, file *backup.Marker, m *recovery.Marker) error {
 	drain := desired.Object.Spec.Rollout.Drain
 	state := rd.secrets.knownState()
-	nodes := talos.WithFallbacks(rd.secrets.nodes().Recovery(), core.Targets(desired, cmp.Or(state, &statefile.State{})))
+	nodes := talos.WithFallbacks(rd.secrets.nodes().Recovery(), core.Targets(desired, cmp.Or(state, &clusterstate.State{})))
 	run := &recovery.Run{DrainLimit: drain.Limit(), DrainForce: drain.Force, Cancel: r.order.Cancel, Nodes: nodes, Marker: file, Fence: rd.fence(r), Prepared: r.ready,
 		Excluded: r.excluded(), StopIfUnhealthy: true, Kubernetes: rd.kubernetes(ctx, desired), Count: recovery.CountIn(rd.places.Spool),
 		Say:   func(line string) { rd.log.Info("restore", "says", rd.scrubber.Text(line)) },

@@ -10,6 +10,7 @@ import (
 	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/contract"
 )
 
@@ -30,7 +31,7 @@ func (f restoreFence) Hold(ctx context.Context) error { return f.reserve(ctx, 0)
 
 // reserve is Hold that also records the revision that the restore raises etcd to.
 func (f restoreFence) reserve(ctx context.Context, raised int64) error {
-	return f.write(ctx, func(s *statefile.State, _ *statefile.OperationState) error {
+	return f.write(ctx, func(s *clusterstate.State, _ *clusterstate.OperationState) error {
 		s.RaisedRevision = max(s.RaisedRevision, raised)
 		return nil
 	}, statefile.Event{Action: "RestoreStep", Operation: f.digest, Message: "the restore is starting its next step; see its marker"})
@@ -39,7 +40,7 @@ func (f restoreFence) reserve(ctx context.Context, raised int64) error {
 // Begin writes an intent into the state's audit, before the marker has it. With the first reset it ends the time in which a cancel is
 // accepted: a cancel that was accepted before is what this very write finds.
 func (f restoreFence) Begin(ctx context.Context, i recovery.Intent) error {
-	return f.write(ctx, func(_ *statefile.State, op *statefile.OperationState) error {
+	return f.write(ctx, func(_ *clusterstate.State, op *clusterstate.OperationState) error {
 		if i.Action != recovery.ActReset || op.Undo == string(recovery.UndoEnd) {
 			return nil
 		}
@@ -53,14 +54,14 @@ func (f restoreFence) Begin(ctx context.Context, i recovery.Intent) error {
 			"boot": i.BootID, "attempt": strconv.Itoa(i.Attempt), "lock": core.OperationLock(f.digest)}})
 }
 
-func (f restoreFence) write(ctx context.Context, change func(*statefile.State, *statefile.OperationState) error, event statefile.Event) error {
+func (f restoreFence) write(ctx context.Context, change func(*clusterstate.State, *clusterstate.OperationState) error, event statefile.Event) error {
 	if err := f.lease(); err != nil {
 		return err
 	}
-	err := f.writer.storeRestoreStep(ctx, func(s *statefile.State) error {
+	err := f.writer.storeRestoreStep(ctx, func(s *clusterstate.State) error {
 		op := core.AcceptedOperation(s, f.digest)
 		switch {
-		case op == nil || op.Phase != statefile.OperationRunning || op.JudgedEpoch != s.Writer.Epoch:
+		case op == nil || op.Phase != clusterstate.OperationRunning || op.JudgedEpoch != s.Writer.Epoch:
 			return &recovery.FenceError{Why: "the restore operation is no longer running, or was not verified by this agent"}
 		case s.Lock == nil || s.Lock.Holder != core.OperationLock(f.digest):
 			return &recovery.FenceError{Why: "this restore no longer holds the cluster lock"}

@@ -20,7 +20,7 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/recovery"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/support/decidetest"
 	"ichor.maesh.dev/test/talossim"
 )
@@ -170,7 +170,7 @@ func (l *restoreLab) snapshot() backup.Snapshot {
 	name := fmt.Sprintf("snapshot-%d", l.generations)
 	l.push(name, "ichor-operation@prod", "  kind: etcd-backup\n  etcdBackup:\n    backupRef:\n      name: hourly\n")
 	report := l.agent(stands(name))
-	require.True(l.t, inPhase(name, statefile.OperationCompleted)(report), "%v", report.Problems())
+	require.True(l.t, inPhase(name, clusterstate.OperationCompleted)(report), "%v", report.Problems())
 	return l.contents().Snapshots[0]
 }
 
@@ -184,14 +184,14 @@ func (l *restoreLab) contents() backup.Contents {
 // stands waits until an operation is complete, or waits for a person.
 func stands(name string) func(Report) bool {
 	return func(r Report) bool {
-		return inPhase(name, statefile.OperationCompleted)(r) || inPhase(name, statefile.OperationPaused)(r)
+		return inPhase(name, clusterstate.OperationCompleted)(r) || inPhase(name, clusterstate.OperationPaused)(r)
 	}
 }
 
 // whole waits until an operation is complete and the cluster Ready, or until it waits for a person.
 func whole(name string) func(Report) bool {
 	return func(r Report) bool {
-		return inPhase(name, statefile.OperationCompleted)(r) && allReady(r) || inPhase(name, statefile.OperationPaused)(r)
+		return inPhase(name, clusterstate.OperationCompleted)(r) && allReady(r) || inPhase(name, clusterstate.OperationPaused)(r)
 	}
 }
 
@@ -219,7 +219,7 @@ func (l *restoreLab) restores(name string, m kept, more string, without ...strin
 }
 
 // operation is one as a report shows it.
-func (l *restoreLab) operation(report Report, name string) *statefile.OperationState {
+func (l *restoreLab) operation(report Report, name string) *clusterstate.OperationState {
 	l.t.Helper()
 	require.NotEmpty(l.t, report.Clusters)
 	op := decidetest.OperationNamed(report.Clusters[0].State, name)
@@ -228,26 +228,26 @@ func (l *restoreLab) operation(report Report, name string) *statefile.OperationS
 }
 
 // paused runs an agent until an operation is paused, and gives it.
-func (l *restoreLab) paused(name string) *statefile.OperationState {
+func (l *restoreLab) paused(name string) *clusterstate.OperationState {
 	l.t.Helper()
 	op := l.operation(l.agent(stands(name)), name)
-	require.Equal(l.t, statefile.OperationPaused, op.Phase, "%s: %s", op.Step, op.Message)
+	require.Equal(l.t, clusterstate.OperationPaused, op.Phase, "%s: %s", op.Step, op.Message)
 	return op
 }
 
 // cancel ends a paused operation.
-func (l *restoreLab) cancelled(op *statefile.OperationState) {
+func (l *restoreLab) cancelled(op *clusterstate.OperationState) {
 	l.t.Helper()
 	l.push("cancel-"+op.Name, "ichor-override@prod", fmt.Sprintf("  kind: cancel\n  cancel:\n    operation: %s\n    digest: %s\n", op.Name, op.Digest))
 	report := l.agent(func(r Report) bool { return over(r, op.Name) })
-	require.Equal(l.t, statefile.OperationCancelled, l.operation(report, op.Name).Phase)
+	require.Equal(l.t, clusterstate.OperationCancelled, l.operation(report, op.Name).Phase)
 }
 
 // cameBack wants a restore to be complete, and in one etcd of these control planes what was there at the moment, key by key.
 func (l *restoreLab) cameBack(report Report, name string, m kept, members ...string) {
 	l.t.Helper()
 	op := l.operation(report, name)
-	require.Equal(l.t, statefile.OperationCompleted, op.Phase, "%s %s %s", op.Step, op.Message, op.FailureReason)
+	require.Equal(l.t, clusterstate.OperationCompleted, op.Phase, "%s %s %s", op.Step, op.Message, op.FailureReason)
 	require.Nil(l.t, report.Clusters[0].State.Lock)
 	if len(members) == 0 {
 		members = l.controlPlanes()
@@ -437,14 +437,14 @@ func (l *restoreLab) turning(name, says string, by time.Duration, stop func(Repo
 }
 
 // resumed is whole for a restore that was paused: that pause is not one to stop at.
-func resumed(before *statefile.OperationState) func(Report) bool {
+func resumed(before *clusterstate.OperationState) func(Report) bool {
 	return func(r Report) bool {
 		for _, c := range r.Clusters {
-			if op := decidetest.OperationNamed(c.State, before.Name); op != nil && op.Phase == statefile.OperationPaused {
+			if op := decidetest.OperationNamed(c.State, before.Name); op != nil && op.Phase == clusterstate.OperationPaused {
 				return op.Pause > before.Pause
 			}
 		}
-		return inPhase(before.Name, statefile.OperationCompleted)(r) && allReady(r)
+		return inPhase(before.Name, clusterstate.OperationCompleted)(r) && allReady(r)
 	}
 }
 

@@ -21,7 +21,8 @@ import (
 	"ichor.maesh.dev/reconcile/forecast"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/test/support/decidetest"
 	"ichor.maesh.dev/test/support/fleettest"
@@ -99,7 +100,7 @@ func TestLong_RestoresOnSimulator(t *testing.T) {
 func gentleWithTwoAgents(l *restoreLab) {
 	m := l.moment()
 	since := l.tally("Reset", "EtcdLeaveCluster", "Bootstrap", "Reboot", "EtcdRecover", "ServiceRestart")
-	asPlanned := l.requirePlanned(l.editState(func(s *statefile.State) { s.LastRestore = &statefile.RestoreRecord{Target: "cp-1"} }))
+	asPlanned := l.requirePlanned(l.editState(func(s *clusterstate.State) { s.LastRestore = &clusterstate.RestoreRecord{Target: "cp-1"} }))
 	l.restores("gentle", m, accepting)
 	l.agent(func(Report) bool { return since()["EtcdLeaveCluster"]["cp-1"] > 0 })
 	report := l.agent(whole("gentle"))
@@ -130,7 +131,7 @@ func singleIsWiped(l *restoreLab) {
 	require.Contains(l.t, op.FailureReason, "nothing was changed: the control planes of prod are schedulable")
 	require.Empty(l.t, l.accepted("Reset"))
 	l.cancelled(op)
-	l.editState(func(s *statefile.State) { s.RaisedRevision = 5_000_000_000 }) // by a restore from elsewhere
+	l.editState(func(s *clusterstate.State) { s.RaisedRevision = 5_000_000_000 }) // by a restore from elsewhere
 	l.restores("single", m, accepting)
 	l.killed("after state BackupStored")  // the pre-restore snapshot
 	l.killed("before state BackupStored") // the snapshot after the restore
@@ -212,18 +213,18 @@ func refusedForOneThatAnswers(l *restoreLab) {
 func (l *restoreLab) target() string { return l.marker().Target }
 
 // editState changes the state while no agent runs, and returns it.
-func (l *restoreLab) editState(change func(*statefile.State)) *statefile.State {
-	handle := l.handle(statefile.NewNonce())
+func (l *restoreLab) editState(change func(*clusterstate.State)) *clusterstate.State {
+	handle := l.handle(objectstore.NewNonce())
 	_, err := handle.TakeOver(l.t.Context())
 	require.NoError(l.t, err)
-	require.NoError(l.t, handle.Swap(l.t.Context(), func(s *statefile.State) error { change(s); return nil }))
+	require.NoError(l.t, handle.Swap(l.t.Context(), func(s *clusterstate.State) error { change(s); return nil }))
 	state, _ := handle.Known()
 	return state
 }
 
 // requirePlanned observes a healthy cluster before a restore. The function that it returns compares the
 // plan for that observation with the calls that the machines have accepted since.
-func (l *restoreLab) requirePlanned(state *statefile.State) func() {
+func (l *restoreLab) requirePlanned(state *clusterstate.State) func() {
 	fleet, _ := schema.Load(l.fleet.files, []string{"."})
 	cluster := forecast.ClusterOf(fleet, "prod", "")
 	spec := &schema.RestoreOperation{BackupRef: schema.NameRef{Name: "hourly"}, ControlPlanes: map[string]string{}}
@@ -244,7 +245,7 @@ func (l *restoreLab) requirePlanned(state *statefile.State) func() {
 			observed[name] = o
 		}
 		plan := ops.DescribeRestore(cluster, state, &schema.TalosOperation{Spec: schema.OperationSpec{EtcdRestore: spec}},
-			ops.RestoreKnown{Seen: ops.SeenForRestore(observed), Mark: statefile.LocationHash(l.store)})
+			ops.RestoreKnown{Seen: ops.SeenForRestore(observed), Mark: objectstore.LocationHash(l.store)})
 		steps := strings.Join(plan.Steps, "\n")
 		for method, phrase := range map[string]string{"EtcdLeaveCluster": " leave etcd", "Reset": " is reset", "Bootstrap": " recovers etcd from the snapshot", "Reboot": " is rebooted"} {
 			machines := slices.Sorted(maps.Keys(since()[method]))
@@ -257,16 +258,16 @@ func (l *restoreLab) requirePlanned(state *statefile.State) func() {
 // finishedByHand leaves a restore paused and its marker done, as 'restore --recover-cluster' does.
 func finishedByHand(l *restoreLab) {
 	since := l.tally(mutations()...)
-	for _, want := range []statefile.OperationPhase{statefile.OperationCompleted, statefile.OperationCancelled} {
+	for _, want := range []clusterstate.OperationPhase{clusterstate.OperationCompleted, clusterstate.OperationCancelled} {
 		name := "by-hand-" + strings.ToLower(string(want))
 		l.restores(name, kept{snapshot: l.contents().Snapshots[0]}, "")
 		op := l.paused(name)
-		l.editState(func(s *statefile.State) {
-			decidetest.OperationNamed(s, name).Marked, s.Lock = true, &statefile.Lock{Holder: core.OperationLock(op.Digest)}
+		l.editState(func(s *clusterstate.State) {
+			decidetest.OperationNamed(s, name).Marked, s.Lock = true, &clusterstate.Lock{Holder: core.OperationLock(op.Digest)}
 		})
 		marker, file := l.marker(), l.bucket.Marker()
 		marker.Operation, marker.Began = op.Digest, op.StartedAt.Add(time.Second)
-		if want == statefile.OperationCancelled {
+		if want == clusterstate.OperationCancelled {
 			marker.Operation = "" // --start-over
 		}
 		content, err := json.Marshal(marker)
@@ -308,7 +309,7 @@ func queuedAfterRecovery(l *restoreLab) {
 type unconditionalObjects struct{ fleettest.Bucket }
 
 func (unconditionalObjects) ProbeConditions(context.Context, string) error {
-	return statefile.ErrNoConditions
+	return objectstore.ErrNoConditions
 }
 
 func TestLiveRestore_BucketWithoutConditions(t *testing.T) {

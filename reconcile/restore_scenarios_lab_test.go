@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/recovery"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/test/support/decidetest"
 	"ichor.maesh.dev/test/talossim"
@@ -203,7 +203,7 @@ func away(l *restoreLab) {
 			return false
 		}
 		op := decidetest.OperationNamed(r.Clusters[0].State, "away")
-		if op == nil || op.Phase == statefile.OperationPaused {
+		if op == nil || op.Phase == clusterstate.OperationPaused {
 			return op != nil
 		}
 		// A minute for each pass that found the bucket away.
@@ -274,15 +274,17 @@ func twoAsked(l *restoreLab) {
 	report := l.agent(func(r Report) bool {
 		if len(r.Clusters) > 0 && r.Clusters[0].State != nil {
 			one, two := decidetest.OperationNamed(r.Clusters[0].State, "first-of-two"), decidetest.OperationNamed(r.Clusters[0].State, "second-of-two")
-			require.False(l.t, one != nil && two != nil && one.Phase == statefile.OperationRunning && two.Phase == statefile.OperationRunning)
+			require.False(l.t, one != nil && two != nil && one.Phase == clusterstate.OperationRunning && two.Phase == clusterstate.OperationRunning)
 		}
 		return whole("second-of-two")(r)
 	})
-	require.Equal(l.t, statefile.OperationCompleted, l.operation(report, "first-of-two").Phase)
+	require.Equal(l.t, clusterstate.OperationCompleted, l.operation(report, "first-of-two").Phase)
 	second := l.operation(report, "second-of-two")
 	require.Contains(l.t, second.FailureReason, "after this restore was signed")
 	l.resume(second)
-	report = l.agent(func(r Report) bool { return inPhase("second-of-two", statefile.OperationCompleted)(r) && allReady(r) })
+	report = l.agent(func(r Report) bool {
+		return inPhase("second-of-two", clusterstate.OperationCompleted)(r) && allReady(r)
+	})
 	l.cameBack(report, "second-of-two", m)
 }
 
@@ -320,7 +322,7 @@ func neverBack(l *restoreLab) {
 	holder := l.marker().Holder
 	require.NoError(l.t, l.farm.Node(holder).PowerOff())
 	op := l.operation(l.agent(l.turning("gone", holder+" is unreachable", recovery.DefaultTiming().Recover+time.Minute, stands("gone"))), "gone")
-	require.Equal(l.t, statefile.OperationPaused, op.Phase, op.Message)
+	require.Equal(l.t, clusterstate.OperationPaused, op.Phase, op.Message)
 	require.Contains(l.t, op.FailureReason, holder+" is unreachable")
 	require.Contains(l.t, op.FailureReason, "ichor restore --recover-cluster --cluster prod")
 	l.farm.Node(holder).PowerOn()

@@ -8,7 +8,7 @@ import (
 
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/recovery"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // markerTimeout bounds the attempt to end one marker.
@@ -16,7 +16,7 @@ const markerTimeout = 30 * time.Second
 
 // endSuperseded ends the unfinished restores that another state began before a signed
 // bootstrap. Their markers would suspend the new cluster's backups, and could be resumed over its data.
-func (rd *restoreDriver) endSuperseded(ctx context.Context, desired core.Cluster, state *statefile.State) {
+func (rd *restoreDriver) endSuperseded(ctx context.Context, desired core.Cluster, state *clusterstate.State) {
 	if state.RebuiltAt().IsZero() || core.Restoring(state) != nil {
 		return
 	}

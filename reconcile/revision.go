@@ -15,7 +15,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/reconcile/revisions"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // selectedRevision is the commit that a cluster is on.
@@ -68,13 +68,13 @@ func (sr *selectedRevision) assume(contents *revisions.Contents) { sr.good = con
 func (sr *selectedRevision) whyProvisional() string { return sr.earlier }
 
 // outdatedBy reports whether a commit was validated against stored versions, and the nodes now report others.
-func (sr *selectedRevision) outdatedBy(state, next *statefile.State) bool {
+func (sr *selectedRevision) outdatedBy(state, next *clusterstate.State) bool {
 	return sr.selection.OutdatedBy(state, next)
 }
 
 // choose validates the commits up to head and selects the newest valid one. Latest is
 // the state with the newest evidence.
-func (sr *selectedRevision) choose(ctx context.Context, state, latest *statefile.State, head *gitsource.Revision, gitProblem string) error {
+func (sr *selectedRevision) choose(ctx context.Context, state, latest *clusterstate.State, head *gitsource.Revision, gitProblem string) error {
 	current := sr.unstored.apply(state.Revision)
 	if sr.good != nil && sr.good.Revision.Commit != current.Applied {
 		sr.good = nil
@@ -130,9 +130,9 @@ func (sr *selectedRevision) earlierCommits(ctx context.Context) (commits []strin
 const ForcePushed = "the branch was force-pushed"
 
 // refuse records in the state that the cluster has no usable revision, and returns why.
-func (sr *selectedRevision) refuse(ctx context.Context, state *statefile.State, head *gitsource.Revision, findings []string, why *problem) error {
+func (sr *selectedRevision) refuse(ctx context.Context, state *clusterstate.State, head *gitsource.Revision, findings []string, why *problem) error {
 	next := core.CloneState(sr.unstored.applyToState(state))
-	next.Revision.Observed, next.Revision.Refused = head.Commit, &statefile.RefusedRevision{Commit: head.Commit, Findings: findings, Diagnosis: sr.selection.Diagnosis}
+	next.Revision.Observed, next.Revision.Refused = head.Commit, &clusterstate.RefusedRevision{Commit: head.Commit, Findings: findings, Diagnosis: sr.selection.Diagnosis}
 	if !core.WasSplit(next) { // which suspends backups
 		next.Ready = sr.notReady(state, why.Reason, why.Error())
 	}
@@ -144,12 +144,12 @@ func (sr *selectedRevision) refuse(ctx context.Context, state *statefile.State, 
 
 // reportForcePush marks a cluster whose branch was rewritten. The agent keeps managing it at the
 // last revision that it saw, but it no longer follows Git.
-func (sr *selectedRevision) reportForcePush(state, next *statefile.State) {
+func (sr *selectedRevision) reportForcePush(state, next *clusterstate.State) {
 	rewound := sr.branch.forcePush()
 	if rewound == nil {
 		return
 	}
-	next.Revision.Refused = &statefile.RefusedRevision{Commit: rewound.Tip, Findings: []string{ForcePushed}}
+	next.Revision.Refused = &clusterstate.RefusedRevision{Commit: rewound.Tip, Findings: []string{ForcePushed}}
 	if core.WasSplit(next) {
 		return // more urgent, and it suspends backups
 	}
@@ -157,17 +157,17 @@ func (sr *selectedRevision) reportForcePush(state, next *statefile.State) {
 }
 
 // notReady returns a Ready condition that is false, and keeps its time while the reason stays.
-func (sr *selectedRevision) notReady(state *statefile.State, reason, message string) statefile.Condition {
+func (sr *selectedRevision) notReady(state *clusterstate.State, reason, message string) clusterstate.Condition {
 	since := state.Ready.Since
 	if state.Ready.Reason != reason {
 		since = core.Stamp(sr.clock.Now())
 	}
-	return statefile.Condition{Type: "Ready", Reason: reason, Message: message, Since: since}
+	return clusterstate.Condition{Type: "Ready", Reason: reason, Message: message, Since: since}
 }
 
 // desired returns the cluster at the selected revision, and the next state with its revision and
 // approval times.
-func (sr *selectedRevision) desired(ctx context.Context, state *statefile.State, head *gitsource.Revision, gitProblem string) (core.Cluster, *statefile.State, error) {
+func (sr *selectedRevision) desired(ctx context.Context, state *clusterstate.State, head *gitsource.Revision, gitProblem string) (core.Cluster, *clusterstate.State, error) {
 	result := sr.selection
 	desired := sr.good.Cluster(sr.name)
 	if desired.Object == nil {
@@ -181,7 +181,7 @@ func (sr *selectedRevision) desired(ctx context.Context, state *statefile.State,
 		next.Revision.Refused = sr.refusal(head)
 	}
 	next.SingleAgent, next.Authorities = sr.singleAgent, maps.Clone(sr.secrets.describeCAs())
-	next.Cluster = statefile.ClusterIdentity{Name: sr.name, ID: schema.ClusterID(sr.secrets.bundle().ClusterID()),
+	next.Cluster = clusterstate.ClusterIdentity{Name: sr.name, ID: schema.ClusterID(sr.secrets.bundle().ClusterID()),
 		BundleFingerprint: sr.secrets.bundle().Fingerprint(), CAs: sr.secrets.bundle().CAs()}
 	if !sr.takesBackups {
 		// An agent without backups ignores their documents. A suspended one asks for nothing, and permits upgrades without a snapshot.
@@ -194,25 +194,25 @@ func (sr *selectedRevision) desired(ctx context.Context, state *statefile.State,
 }
 
 // refusal returns why the selection has left out the head.
-func (sr *selectedRevision) refusal(head *gitsource.Revision) *statefile.RefusedRevision {
+func (sr *selectedRevision) refusal(head *gitsource.Revision) *clusterstate.RefusedRevision {
 	s := sr.selection
-	return &statefile.RefusedRevision{Commit: head.Commit, Findings: s.Refused, Origins: s.Origins(), Diagnosis: s.Diagnosis}
+	return &clusterstate.RefusedRevision{Commit: head.Commit, Findings: s.Refused, Origins: s.Origins(), Diagnosis: s.Diagnosis}
 }
 
 // gone records that a cluster was removed from Git, and returns that as a problem.
-func (sr *selectedRevision) gone(ctx context.Context, state *statefile.State, head *gitsource.Revision) error {
+func (sr *selectedRevision) gone(ctx context.Context, state *clusterstate.State, head *gitsource.Revision) error {
 	commit := sr.good.Revision.Commit
 	why := trouble("NoCluster", "TalosCluster %s is no longer in Git (commit %.12s); its machines keep running unmanaged",
 		sr.name, commit)
 	next := core.CloneState(state)
-	next.Revision = statefile.RevisionState{Observed: commit, Applied: commit, Verified: sr.selection.Verified}
+	next.Revision = clusterstate.RevisionState{Observed: commit, Applied: commit, Verified: sr.selection.Verified}
 	// The refused commit may be the one that declares the cluster again, or that moves it into the path.
 	if len(sr.selection.Refused) > 0 {
 		next.Revision.Observed = head.Commit
 		next.Revision.Refused = sr.refusal(head)
 	}
 	if next.Ready.Reason != "NoCluster" {
-		next.Ready = statefile.Condition{Type: "Ready", Reason: "NoCluster", Message: why.Error(), Since: core.Stamp(sr.clock.Now())}
+		next.Ready = clusterstate.Condition{Type: "Ready", Reason: "NoCluster", Message: why.Error(), Since: core.Stamp(sr.clock.Now())}
 	}
 	if err := sr.writer.store(ctx, state, core.Plan{Next: next}); err != nil {
 		return err
@@ -221,7 +221,7 @@ func (sr *selectedRevision) gone(ctx context.Context, state *statefile.State, he
 }
 
 // approvals takes the approval time of machines that declare none from the commit that approved them.
-func (sr *selectedRevision) approvals(ctx context.Context, desired core.Cluster, next *statefile.State) error {
+func (sr *selectedRevision) approvals(ctx context.Context, desired core.Cluster, next *clusterstate.State) error {
 	for _, m := range desired.Machines {
 		name := m.Metadata.Name
 		if !m.Spec.Approved || m.Spec.ApprovalDecision != nil && !m.Spec.ApprovalDecision.At.IsZero() {
@@ -244,7 +244,7 @@ func (sr *selectedRevision) approvals(ctx context.Context, desired core.Cluster,
 			return err
 		}
 		if memory == nil {
-			memory = &statefile.MachineState{}
+			memory = &clusterstate.MachineState{}
 			next.Machines[name] = memory
 		}
 		memory.FirstApproved = core.Stamp(found.Committed)

@@ -5,7 +5,7 @@ import (
 
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/reconcile/revisions"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // pin keeps a cluster on its applied commit while it runs the operations of another.
@@ -51,7 +51,7 @@ func (sr *selectedRevision) head() (*gitsource.Revision, string) {
 }
 
 // selectPinned selects the applied commit. It fails if another process has moved the cluster since the run's plan.
-func (sr *selectedRevision) selectPinned(current statefile.RevisionState) error {
+func (sr *selectedRevision) selectPinned(current clusterstate.RevisionState) error {
 	if current.Applied != sr.pin.applied.Commit && !sr.movePin(current.Applied) {
 		sr.pin.outdated = true
 		return trouble("NotDone", "the run was planned for commit %.12s, and the cluster is now on %.12s", sr.pin.applied.Commit, current.Applied)

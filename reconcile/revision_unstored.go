@@ -6,7 +6,7 @@ import (
 
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/revisions"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 const (
@@ -21,13 +21,13 @@ const (
 // cluster's files are the same in both, so the commit alone is not worth a write. If the agent
 // dies, the next one validates the commits in between again.
 type unstoredCommit struct {
-	statefile.RevisionDetails
+	clusterstate.RevisionDetails
 	// since is when the state first fell behind.
 	since time.Time
 }
 
 // apply returns the cluster's revision, given the stored one. The receiver may be nil.
-func (u *unstoredCommit) apply(stored statefile.RevisionState) statefile.RevisionState {
+func (u *unstoredCommit) apply(stored clusterstate.RevisionState) clusterstate.RevisionState {
 	if u == nil || stored.Applied != u.Stored {
 		return stored
 	}
@@ -39,7 +39,7 @@ func (u *unstoredCommit) apply(stored statefile.RevisionState) statefile.Revisio
 }
 
 // applyToState returns a state, which may be nil, with the cluster's revision.
-func (u *unstoredCommit) applyToState(stored *statefile.State) *statefile.State {
+func (u *unstoredCommit) applyToState(stored *clusterstate.State) *clusterstate.State {
 	if u == nil || stored == nil {
 		return stored
 	}
@@ -49,7 +49,7 @@ func (u *unstoredCommit) applyToState(stored *statefile.State) *statefile.State 
 }
 
 // details returns what status readers need to show the commit, or nil.
-func (u *unstoredCommit) details() *statefile.RevisionDetails {
+func (u *unstoredCommit) details() *clusterstate.RevisionDetails {
 	if u == nil {
 		return nil
 	}
@@ -58,12 +58,12 @@ func (u *unstoredCommit) details() *statefile.RevisionDetails {
 
 // skipWrite takes the new commit out of a plan that changes nothing else, and remembers it.
 // A verified commit is always stored: after a crash, its key may have expired or been removed.
-func (sr *selectedRevision) skipWrite(state *statefile.State, plan core.Plan) {
+func (sr *selectedRevision) skipWrite(state *clusterstate.State, plan core.Plan) {
 	stored, next, now := state.Revision, plan.Next.Revision, sr.clock.Now()
 	if sr.mode.single || sr.verifiesCommits || next.Applied == stored.Applied || next.Refused != nil || !sr.filesUnchanged(state) {
 		return
 	}
-	unstored := unstoredCommit{statefile.RevisionDetails{Stored: stored.Applied, Applied: next.Applied}, now}
+	unstored := unstoredCommit{clusterstate.RevisionDetails{Stored: stored.Applied, Applied: next.Applied}, now}
 	if u := sr.unstored; u != nil && u.Stored == stored.Applied {
 		if now.Sub(u.since).Abs() >= maxUnstored {
 			return
@@ -81,7 +81,7 @@ func (sr *selectedRevision) skipWrite(state *statefile.State, plan core.Plan) {
 
 // filesUnchanged reports whether the cluster's files are the same in the selected revision and in
 // the one that the state names.
-func (sr *selectedRevision) filesUnchanged(state *statefile.State) bool {
+func (sr *selectedRevision) filesUnchanged(state *clusterstate.State) bool {
 	commit := state.Revision.Applied
 	if commit == sr.good.Revision.Commit {
 		return true
@@ -118,17 +118,17 @@ func (sr *selectedRevision) storeUnstored() {
 }
 
 // noteStored forgets the unstored commit once the state has moved on.
-func (sr *selectedRevision) noteStored(state *statefile.State) {
+func (sr *selectedRevision) noteStored(state *clusterstate.State) {
 	if sr.unstored != nil && sr.unstored.Stored != state.Revision.Applied {
 		sr.unstored = nil
 	}
 }
 
 // withCommit returns a stored state, which may be nil, with the commit that the cluster is on.
-func (sr *selectedRevision) withCommit(stored *statefile.State) *statefile.State {
+func (sr *selectedRevision) withCommit(stored *clusterstate.State) *clusterstate.State {
 	return sr.unstored.applyToState(stored)
 }
 
-func (sr *selectedRevision) unstoredDetails() *statefile.RevisionDetails {
+func (sr *selectedRevision) unstoredDetails() *clusterstate.RevisionDetails {
 	return sr.unstored.details()
 }

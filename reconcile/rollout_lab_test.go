@@ -20,7 +20,7 @@ import (
 
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile/gate"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/health"
 	"ichor.maesh.dev/talos/secretbundle"
@@ -228,7 +228,7 @@ func TestRebootsForAChangeWaitForAWindowOrForSomebodyWhoSigns(t *testing.T) {
 		require.True(t, says(waits)(report), "%+v", report.Problems())
 		require.Empty(t, l.accepted("Reboot"))
 
-		l.does("reboot-w-1", fleettest.NodeAction("w-1", l.uuid("w-1"), "reboot"), statefile.OperationCompleted)
+		l.does("reboot-w-1", fleettest.NodeAction("w-1", l.uuid("w-1"), "reboot"), clusterstate.OperationCompleted)
 		report = l.run(l.config("agent-3"), says(map[string]string{"cp-1": "RebootRequired", "w-1": "Ready", "w-2": "RebootRequired"}))
 		require.True(t, saysOf(report, "w-1").Status, "%+v", saysOf(report, "w-1"))
 		require.Equal(t, map[string]int{"w-1": 1}, l.accepted("Reboot"))
@@ -380,7 +380,7 @@ func TestLong_Rollout_RejectsFlagThatTalosReserves(t *testing.T) {
 }
 
 // pushAndRun commits a new cluster.yaml, and runs an agent until the state of that commit is done.
-func pushAndRun(l *lab, config Config, edit func(string) string, done func(*statefile.State) bool) *statefile.State {
+func pushAndRun(l *lab, config Config, edit func(string) string, done func(*clusterstate.State) bool) *clusterstate.State {
 	const file = "clusters/prod/cluster.yaml"
 	l.fleet.write(file, edit(string(l.fleet.files[file].Data)))
 	commit := l.source.Push(l.fleet.files)
@@ -393,9 +393,9 @@ func withPatches(list string) func(string) string {
 	return func(cluster string) string { return cluster + "  patches: {all: [" + list + "]}\n" }
 }
 
-func rolloutStopped(s *statefile.State) bool { return s.Rollout != nil && s.Rollout.Stopped != "" }
+func rolloutStopped(s *clusterstate.State) bool { return s.Rollout != nil && s.Rollout.Stopped != "" }
 
-func requireNotStored(t *testing.T, s *statefile.State, text string) {
+func requireNotStored(t *testing.T, s *clusterstate.State, text string) {
 	stored, err := json.Marshal(s)
 	require.NoError(t, err)
 	require.NotContains(t, string(stored), text)
@@ -473,7 +473,7 @@ func TestRollout_RollsBackWithoutLog(t *testing.T) {
 func TestRollout_LogsNoFailureWhenHealthy(t *testing.T) {
 	onModel(t, 3, 0, func(t *testing.T, l *lab) {
 		config := configWithLog(t, l, "unknown flag: --old")
-		pushAndRun(l, config, withPatches("{inline: {cluster: {apiServer: {extraArgs: {event-ttl: 2h}}}}}"), func(s *statefile.State) bool { return s.Ready.Status })
+		pushAndRun(l, config, withPatches("{inline: {cluster: {apiServer: {extraArgs: {event-ttl: 2h}}}}}"), func(s *clusterstate.State) bool { return s.Ready.Status })
 		require.NotContains(t, l.log.String(), componentFailed)
 	})
 }
@@ -486,7 +486,7 @@ func TestUpgrade_ReportsWhyComponentExited(t *testing.T) {
 		l.model.Images = map[string]model.ImageFault{"kube-apiserver:v1.36.3": model.ImageNeverReady}
 		l.model.Unlock()
 		state := pushAndRun(l, config, func(cluster string) string { return strings.Replace(cluster, "v1.36.2", "v1.36.3", 1) },
-			func(s *statefile.State) bool { return s.Ready.Reason == "UpgradeStopped" })
+			func(s *clusterstate.State) bool { return s.Ready.Reason == "UpgradeStopped" })
 		require.Regexp(t, "kube-apiserver [^;]*: unknown feature gate Removed", state.Ready.Message)
 	})
 }

@@ -10,7 +10,7 @@ import (
 	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/reconcile/revisions"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/bundles"
 	"ichor.maesh.dev/talos/secretbundle"
 )
@@ -36,14 +36,14 @@ type secretsBundle struct {
 	nextErr  error
 	// inUse is the form of declared that the machines use, and authorities describes its CAs.
 	inUse       *secretbundle.Bundle
-	authorities statefile.Authorities
+	authorities clusterstate.Authorities
 	store       gate.StateStore
 	client      gate.TalosNodes
 }
 
-func (sb *secretsBundle) declaredBundle() *secretbundle.Bundle { return sb.declared }
-func (sb *secretsBundle) bundle() *secretbundle.Bundle         { return sb.inUse }
-func (sb *secretsBundle) describeCAs() statefile.Authorities   { return sb.authorities }
+func (sb *secretsBundle) declaredBundle() *secretbundle.Bundle  { return sb.declared }
+func (sb *secretsBundle) bundle() *secretbundle.Bundle          { return sb.inUse }
+func (sb *secretsBundle) describeCAs() clusterstate.Authorities { return sb.authorities }
 
 // nodes is nil until a bundle is in use.
 func (sb *secretsBundle) nodes() gate.TalosNodes { return sb.client }
@@ -52,7 +52,7 @@ func (sb *secretsBundle) nodes() gate.TalosNodes { return sb.client }
 func (sb *secretsBundle) writableState() gate.StateStore { return sb.store }
 
 // knownState returns a copy of the state that was last read or written, or nil.
-func (sb *secretsBundle) knownState() *statefile.State {
+func (sb *secretsBundle) knownState() *clusterstate.State {
 	if sb.store == nil {
 		return nil
 	}
@@ -164,7 +164,7 @@ func unreadableBundle(err error) bool {
 }
 
 // use selects the CAs that the machines use according to the state, and reports whether they have changed.
-func (sb *secretsBundle) use(state *statefile.State) (changed bool, err error) {
+func (sb *secretsBundle) use(state *clusterstate.State) (changed bool, err error) {
 	bundle, err := bundles.Select(sb.declared, state)
 	if err != nil && state.Revision.Applied != "" {
 		// After a restart the bundles come from the newest commit, which may be refused for them.
@@ -201,7 +201,7 @@ func (sb *secretsBundle) closeNodes() {
 }
 
 // checkOwnerOf refuses a state that was made with another bundle.
-func (sb *secretsBundle) checkOwnerOf(state *statefile.State) error {
+func (sb *secretsBundle) checkOwnerOf(state *clusterstate.State) error {
 	if state.Cluster.BundleFingerprint != "" && state.Cluster.BundleFingerprint != sb.declared.Fingerprint() {
 		return trouble("WrongBundle", "the state of %s belongs to a different secrets bundle, and using this one would orphan every backup; "+
 			"restore the previous bundle", sb.name)

@@ -6,7 +6,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/revisions"
 	"ichor.maesh.dev/schema/plainvalues"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // publishFiles tells the scrubber the cluster's public values in a revision. A value that has left
@@ -22,7 +22,7 @@ func (sb *secretsBundle) publishFiles(f *revisions.Contents) {
 
 // publishMachines makes the recorded names and endpoints public. They came from plain files, and
 // remedies still need them after a machine has left Git.
-func (sb *secretsBundle) publishMachines(state *statefile.State) {
+func (sb *secretsBundle) publishMachines(state *clusterstate.State) {
 	var values []string
 	for name, machine := range state.Machines {
 		values = append(values, name, machine.Address, core.Host(machine.Address))

@@ -16,7 +16,7 @@ import (
 	"ichor.maesh.dev/reconcile/report/redact"
 	"ichor.maesh.dev/reconcile/revisions"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/support/fleettest"
 )
@@ -40,7 +40,7 @@ func TestWorker_HidesByOrigin(t *testing.T) {
 	token := bundle.SealingMaterial().ClusterSecret
 	stored := func(host string) string {
 		message := diag.New("kube-system/coredns cannot reach vpn.example or private.example").With(remedy.Run("talosctl -n %s rollback", host))
-		state := &statefile.State{}
+		state := &clusterstate.State{}
 		state.Ready.SetMessage(message)
 		redact.Messages(state, scrubber)
 		return state.Ready.Message
@@ -54,6 +54,6 @@ func TestWorker_HidesByOrigin(t *testing.T) {
 	require.Contains(t, stored("192.0.2.1"), "cannot reach (hidden) or (hidden)", "only an encrypted patch has it now")
 
 	require.NotContains(t, stored("192.0.2.2"), "192.0.2.2")
-	w.secrets.publishMachines(&statefile.State{Machines: map[string]*statefile.MachineState{"cp-2": {Address: "192.0.2.2:50000"}}})
+	w.secrets.publishMachines(&clusterstate.State{Machines: map[string]*clusterstate.MachineState{"cp-2": {Address: "192.0.2.2:50000"}}})
 	require.Contains(t, stored("192.0.2.2"), "talosctl -n 192.0.2.2 rollback", "the machine has left Git")
 }

@@ -16,6 +16,7 @@ import (
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/report/redact"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // unredacted lists, by type, the state's strings that redact.Messages must leave alone: names, IDs,
@@ -102,7 +103,7 @@ const fieldSecret = "a-secret-in-every-string"
 
 // filledState returns a state in which every pointer is set, every slice and map has one element,
 // and every string is the secret.
-func filledState(t *testing.T) *statefile.State {
+func filledState(t *testing.T) *clusterstate.State {
 	var fill func(reflect.Value)
 	fill = func(v reflect.Value) {
 		switch v.Kind() {
@@ -133,7 +134,7 @@ func filledState(t *testing.T) *statefile.State {
 			t.Fatalf("extend filledState and walkFields to %s", v.Type())
 		}
 	}
-	s := &statefile.State{}
+	s := &clusterstate.State{}
 	fill(reflect.ValueOf(s).Elem())
 	return s
 }
@@ -156,7 +157,7 @@ func walkFields(v reflect.Value, field string, visit func(field string, v reflec
 }
 
 // fieldsWithSecret returns the fields that contain the secret anywhere in the state.
-func fieldsWithSecret(s *statefile.State) []string {
+func fieldsWithSecret(s *clusterstate.State) []string {
 	fields := map[string]bool{}
 	walkFields(reflect.ValueOf(s), "", func(field string, v reflect.Value) {
 		if v.Kind() == reflect.String && strings.Contains(v.String(), fieldSecret) {
@@ -203,8 +204,8 @@ func TestAgent_RedactsStoredMessages(t *testing.T) {
 
 	// The gate, restores and backups write through the same handle.
 	handle := b.agent.current()[0].secrets.writableState()
-	require.NoError(t, handle.Swap(t.Context(), func(s *statefile.State) error {
-		s.Lock = &statefile.Lock{Holder: "test", Reason: secret}
+	require.NoError(t, handle.Swap(t.Context(), func(s *clusterstate.State) error {
+		s.Lock = &clusterstate.Lock{Holder: "test", Reason: secret}
 		return nil
 	}, statefile.Event{Action: "Test", Message: secret}))
 	state, _ = handle.Known()

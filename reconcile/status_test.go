@@ -15,6 +15,7 @@ import (
 	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/support/storetest"
@@ -30,11 +31,11 @@ type agingBench struct {
 }
 
 type agingStore struct {
-	statefile.Store
+	objectstore.Store
 	writes *atomic.Int64
 }
 
-func (s agingStore) Put(ctx context.Context, key string, data []byte, cond statefile.If) (string, error) {
+func (s agingStore) Put(ctx context.Context, key string, data []byte, cond objectstore.If) (string, error) {
 	if key != "leases/0.json" {
 		s.writes.Add(1)
 	}
@@ -56,7 +57,7 @@ func (b *agingBench) Now() statefile.Instant {
 
 func (b *agingBench) newAgent() Config {
 	config := b.config()
-	lease, err := statefile.NewLease(b.store, statefile.LeaseOptions{Holder: statefile.NewNonce(), Clocks: b})
+	lease, err := statefile.NewLease(b.store, statefile.LeaseOptions{Holder: objectstore.NewNonce(), Clocks: b})
 	require.NoError(b.t, err)
 	config.Leases, config.Clocks, config.Timing, config.PollInterval = []ShardLease{lease}, b, core.DefaultTiming(), time.Minute
 	return config
@@ -85,7 +86,7 @@ func TestStatus_ExpiresAfterLastHeartbeat(t *testing.T) {
 		require.LessOrEqual(t, idle.Freshness.AgeSeconds, int64(5))
 		require.Equal(t, writes, b.writes.Load(), "an idle agent writes only its lease")
 
-		b.store.fail(statefile.ErrUnavailable) // to a reader, the same as a killed agent
+		b.store.fail(objectstore.ErrUnavailable) // to a reader, the same as a killed agent
 		require.False(t, b.statusAfter(50*time.Second, 0).Freshness.Stale)
 		require.True(t, b.statusAfter(0, 30*time.Second).Freshness.Stale)
 		dead := b.statusAfter(10*time.Second, 0)

@@ -10,18 +10,19 @@ import (
 
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 func TestStatus_ObservesOnlyWhileTheAgentIsDown(t *testing.T) {
 	withAgingBench(t, func(t *testing.T, b *agingBench) {
 		var failure error
 		reader := status.StatusReader{Store: b.memory, Sealer: func(string) (*statefile.Sealer, error) { return nil, nil }}
-		reader.Observe = func(_ context.Context, s *statefile.State) (*statefile.State, *statefile.Details, error) {
-			s.Backups = map[string]*statefile.BackupState{}
+		reader.Observe = func(_ context.Context, s *clusterstate.State) (*clusterstate.State, *clusterstate.Details, error) {
+			s.Backups = map[string]*clusterstate.BackupState{}
 			for _, name := range []string{"daily", "hourly", "suspended"} {
-				s.Backups[name] = &statefile.BackupState{Ready: statefile.Condition{Status: true, Reason: "Succeeded"}, LastSuccess: b.began}
+				s.Backups[name] = &clusterstate.BackupState{Ready: clusterstate.Condition{Status: true, Reason: "Succeeded"}, LastSuccess: b.began}
 			}
-			return s, &statefile.Details{Backups: map[string]statefile.BackupSettings{
+			return s, &clusterstate.Details{Backups: map[string]clusterstate.BackupSettings{
 				"daily": {Schedule: "0 0 * * *"}, "hourly": {Schedule: "0 * * * *"}, "suspended": {Schedule: "0 * * * *", Suspended: true},
 			}}, failure
 		}

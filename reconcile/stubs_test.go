@@ -26,6 +26,7 @@ import (
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/model"
@@ -154,13 +155,13 @@ type bench struct {
 
 // countedStore counts writes, and fails while told to.
 type countedStore struct {
-	statefile.Store
+	objectstore.Store
 	mu     sync.Mutex
 	puts   int
 	broken error
 }
 
-func (s *countedStore) Put(ctx context.Context, key string, data []byte, cond statefile.If) (string, error) {
+func (s *countedStore) Put(ctx context.Context, key string, data []byte, cond objectstore.If) (string, error) {
 	s.mu.Lock()
 	s.puts++
 	broken := s.broken
@@ -171,7 +172,7 @@ func (s *countedStore) Put(ctx context.Context, key string, data []byte, cond st
 	return s.Store.Put(ctx, key, data, cond)
 }
 
-func (s *countedStore) Get(ctx context.Context, key, known string) (*statefile.Object, error) {
+func (s *countedStore) Get(ctx context.Context, key, known string) (*objectstore.Object, error) {
 	s.mu.Lock()
 	broken := s.broken
 	s.mu.Unlock()

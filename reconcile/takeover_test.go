@@ -9,6 +9,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // TestAnAgentThatWasOustedByOneWithoutALeaseComesBack lets an agent that was frozen in the middle of its take-over go on with it after another
@@ -31,14 +32,14 @@ func TestAnAgentThatWasOustedByOneWithoutALeaseComesBack(t *testing.T) {
 	require.Equal(t, "OtherWriter", reason())
 	for range 3 { // the other one is not idle
 		w.model.Advance(10 * time.Second)
-		require.NoError(t, frozen.secrets.writableState().Swap(t.Context(), func(s *statefile.State) error { s.RefusedMore++; return nil }))
+		require.NoError(t, frozen.secrets.writableState().Swap(t.Context(), func(s *clusterstate.State) error { s.RefusedMore++; return nil }))
 		require.Equal(t, "OtherWriter", reason())
 	}
 	w.model.Advance(statefile.LeaseTTL - time.Second)
 	require.Equal(t, "OtherWriter", reason())
 	w.model.Advance(time.Second)
 	require.Empty(t, reason())
-	require.ErrorIs(t, frozen.secrets.writableState().Swap(t.Context(), func(s *statefile.State) error { s.RefusedMore++; return nil }), statefile.ErrOtherWriter)
+	require.ErrorIs(t, frozen.secrets.writableState().Swap(t.Context(), func(s *clusterstate.State) error { s.RefusedMore++; return nil }), statefile.ErrOtherWriter)
 }
 
 // TestAnAgentThatARecoveryOustedWaitsForTheLock keeps it out for as long as the recovery holds the cluster lock, however little that writes.
@@ -50,10 +51,10 @@ func TestAnAgentThatARecoveryOustedWaitsForTheLock(t *testing.T) {
 	recovery := w.handle("recovery")
 	_, err = recovery.TakeOver(t.Context())
 	require.NoError(t, err)
-	lock := func(l *statefile.Lock) {
-		require.NoError(t, recovery.Swap(t.Context(), func(s *statefile.State) error { s.Lock = l; return nil }))
+	lock := func(l *clusterstate.Lock) {
+		require.NoError(t, recovery.Swap(t.Context(), func(s *clusterstate.State) error { s.Lock = l; return nil }))
 	}
-	lock(&statefile.Lock{Holder: "recover:1", Reason: "the cluster is recovered from a snapshot"})
+	lock(&clusterstate.Lock{Holder: "recover:1", Reason: "the cluster is recovered from a snapshot"})
 	_, err = holder.readState(t.Context(), false)
 	require.ErrorIs(t, err, statefile.ErrOtherWriter)
 	for range 5 {

@@ -15,6 +15,8 @@ import (
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/talos"
 )
 
@@ -148,7 +150,7 @@ func (b *tappedBucket) decoded(data []byte) *recovery.Marker {
 	return marker
 }
 
-func (b *tappedBucket) Get(ctx context.Context, key, known string) (*statefile.Object, error) {
+func (b *tappedBucket) Get(ctx context.Context, key, known string) (*objectstore.Object, error) {
 	if err := b.tap.Err(); err != nil {
 		return nil, err
 	}
@@ -159,7 +161,7 @@ func (b *tappedBucket) Get(ctx context.Context, key, known string) (*statefile.O
 	return object, err
 }
 
-func (b *tappedBucket) Put(ctx context.Context, key string, data []byte, condition statefile.If) (etag string, err error) {
+func (b *tappedBucket) Put(ctx context.Context, key string, data []byte, condition objectstore.If) (etag string, err error) {
 	put := func() error { etag, err = b.Objects.Put(ctx, key, data, condition); return err }
 	if key != backup.MarkerKey {
 		if err := b.tap.Err(); err != nil {
@@ -177,7 +179,7 @@ func (b *tappedBucket) Put(ctx context.Context, key string, data []byte, conditi
 	return etag, err
 }
 
-func (b *tappedBucket) Upload(ctx context.Context, key string, content *io.SectionReader, metadata map[string]string) (stat statefile.Stat, err error) {
+func (b *tappedBucket) Upload(ctx context.Context, key string, content *io.SectionReader, metadata map[string]string) (stat objectstore.Stat, err error) {
 	upload := func() error { stat, err = b.Objects.Upload(ctx, key, content, metadata); return err }
 	if _, snapshot := backup.ParseName(key); snapshot {
 		if err := b.tap.Err(); err != nil {
@@ -232,7 +234,7 @@ func changed(before, after *recovery.Marker) string {
 
 func TestAWriteOfTheMarkerIsNamedByWhatIsNewInIt(t *testing.T) {
 	at := func(change func(*recovery.Marker)) *recovery.Marker {
-		m := &recovery.Marker{ID: "recover:1", Phase: recovery.PhaseLeaving, Driver: statefile.Writer{ID: "a", Epoch: 1},
+		m := &recovery.Marker{ID: "recover:1", Phase: recovery.PhaseLeaving, Driver: clusterstate.Writer{ID: "a", Epoch: 1},
 			Intents: []recovery.Intent{{Nonce: "n1", Action: recovery.ActLeave, Machine: "cp-1"}}}
 		if change != nil {
 			change(m)
@@ -247,7 +249,7 @@ func TestAWriteOfTheMarkerIsNamedByWhatIsNewInIt(t *testing.T) {
 		"intent reboot cp-2": {at(nil), at(func(m *recovery.Marker) {
 			m.Intents = append(m.Intents, recovery.Intent{Nonce: "n2", Action: recovery.ActReboot, Machine: "cp-2"})
 		})},
-		"outcome leave cp-1": {at(nil), at(func(m *recovery.Marker) { m.Intents[0].Outcome = statefile.OutcomeOK })},
+		"outcome leave cp-1": {at(nil), at(func(m *recovery.Marker) { m.Intents[0].Outcome = clusterstate.OutcomeOK })},
 		"noted in leaving":   {at(nil), at(func(m *recovery.Marker) { m.Problem = "something"; m.Began = time.Now() })},
 	} {
 		require.Equal(t, name, changed(test.before, test.after))

@@ -15,6 +15,8 @@ import (
 	"ichor.maesh.dev/reconcile/healthgate"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/support/crashmatrix"
@@ -36,7 +38,7 @@ type tappedState struct {
 	inner gate.StateStore
 }
 
-func (s tappedState) Load(ctx context.Context) (*statefile.State, error) {
+func (s tappedState) Load(ctx context.Context) (*clusterstate.State, error) {
 	if err := s.tap.Err(); err != nil {
 		return nil, err
 	}
@@ -50,18 +52,18 @@ func (s tappedState) Load(ctx context.Context) (*statefile.State, error) {
 	return s.inner.Load(ctx)
 }
 
-func (s tappedState) Known() (*statefile.State, uint64) { return s.inner.Known() }
+func (s tappedState) Known() (*clusterstate.State, uint64) { return s.inner.Known() }
 
-func (s tappedState) Create(ctx context.Context, state *statefile.State, events ...statefile.Event) error {
+func (s tappedState) Create(ctx context.Context, state *clusterstate.State, events ...statefile.Event) error {
 	return s.tap.Around("state created", func() error { return s.inner.Create(ctx, state, events...) })
 }
 
-func (s tappedState) TakeOver(ctx context.Context) (state *statefile.State, err error) {
+func (s tappedState) TakeOver(ctx context.Context) (state *clusterstate.State, err error) {
 	err = s.tap.Around("writer taken over", func() error { state, err = s.inner.TakeOver(ctx); return err })
 	return state, err
 }
 
-func (s tappedState) Swap(ctx context.Context, change func(*statefile.State) error, events ...statefile.Event) error {
+func (s tappedState) Swap(ctx context.Context, change func(*clusterstate.State) error, events ...statefile.Event) error {
 	name := "state"
 	for _, e := range events {
 		call := e.Details["call"]
@@ -73,7 +75,7 @@ func (s tappedState) Swap(ctx context.Context, change func(*statefile.State) err
 	err := s.tap.Around(name, func() error { return s.inner.Swap(ctx, change, events...) })
 	if err == nil && s.tap.unheard != nil && s.tap.unheard(name) {
 		s.tap.deaf = true
-		return fmt.Errorf("writing the state: %w", statefile.ErrUnacknowledged)
+		return fmt.Errorf("writing the state: %w", objectstore.ErrUnacknowledged)
 	}
 	return err
 }

@@ -21,7 +21,7 @@ import (
 	"go.uber.org/zap"
 	"golang.org/x/mod/semver"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 	"ichor.maesh.dev/test/support/fleettest"
 	"ichor.maesh.dev/test/talossim"
@@ -204,7 +204,7 @@ func testContract114(t *testing.T) {
 	l.restores("restore", m, "") // No local data is lost, so none must be accepted.
 	l.cameBack(l.agent(whole("restore")), "restore", m)
 	l.push("remove", "ichor-override@prod", fleettest.NodeAction("w-1", l.uuid("w-1"), "remove")+"    confirm: w-1\n    then: reboot\n")
-	require.Equal(t, statefile.OperationCompleted, l.operation(l.agent(stands("remove")), "remove").Phase)
+	require.Equal(t, clusterstate.OperationCompleted, l.operation(l.agent(stands("remove")), "remove").Phase)
 	require.Len(t, l.accepted("Reset"), 2, "the last member of the old etcd, and the worker")
 	for name := range l.accepted("Reset") {
 		for _, volume := range dedicated {

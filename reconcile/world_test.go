@@ -19,6 +19,8 @@ import (
 	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/talos/render"
 	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/model"
@@ -83,7 +85,7 @@ func (w *world) handle(writer string) *statefile.Cluster {
 	return cluster
 }
 
-func (w *world) state() *statefile.State {
+func (w *world) state() *clusterstate.State {
 	w.t.Helper()
 	state, err := w.handle("reader").Load(w.t.Context())
 	require.NoError(w.t, err)
@@ -143,7 +145,7 @@ func (m *mortal) once(ctx context.Context) error {
 	in := m.world.story.Drive.Input()
 	in.State, in.WriterAge = core.CloneState(state), &age
 	m.calls.settleUnsent(in.State)
-	in.Operations = &core.Operations{Commit: "c1", Nonce: statefile.NewNonce(), Gone: map[string]bool{}, RunExisting: map[string]bool{}, Signers: m.world.signers,
+	in.Operations = &core.Operations{Commit: "c1", Nonce: objectstore.NewNonce(), Gone: map[string]bool{}, RunExisting: map[string]bool{}, Signers: m.world.signers,
 		Refused: map[string]*operation.Refusal{}, Files: m.world.files, Begun: m.operations.begun, Taken: m.operations.taken, Judged: m.operations.judged}
 	plan := decide.Decide(in)
 	if plan.NeedKubernetes {
@@ -192,21 +194,21 @@ func (m *mortal) keep(ctx context.Context) error {
 		if r == nil || !r.Done.IsZero() {
 			continue
 		}
-		change := func(what string, f func(*statefile.BackupRequest)) error {
-			return m.secrets.store.Swap(ctx, func(s *statefile.State) error { f(s.Backups[name].Request); return nil }, statefile.Event{Action: what})
+		change := func(what string, f func(*clusterstate.BackupRequest)) error {
+			return m.secrets.store.Swap(ctx, func(s *clusterstate.State) error { f(s.Backups[name].Request); return nil }, statefile.Event{Action: what})
 		}
 		at := core.Stamp(m.world.model.Now)
 		switch {
 		case r.Started.IsZero():
 			m.snapshot = true
-			return change("SnapshotBegun", func(r *statefile.BackupRequest) { r.Started = at })
+			return change("SnapshotBegun", func(r *clusterstate.BackupRequest) { r.Started = at })
 		case !m.snapshot: // another process began it, and died
-			return change("SnapshotLost", func(r *statefile.BackupRequest) { r.Done, r.Outcome = at, "failed: the agent that took it is gone" })
+			return change("SnapshotLost", func(r *clusterstate.BackupRequest) { r.Done, r.Outcome = at, "failed: the agent that took it is gone" })
 		}
 		if err := m.tap.Around("snapshot", func() error { m.world.snapshots++; return nil }); err != nil {
 			return err
 		}
-		return change("SnapshotStored", func(r *statefile.BackupRequest) { r.Done, r.Outcome = at, "stored etcd.snapshot.age" })
+		return change("SnapshotStored", func(r *clusterstate.BackupRequest) { r.Done, r.Outcome = at, "stored etcd.snapshot.age" })
 	}
 	return nil
 }
@@ -215,7 +217,7 @@ func (m *mortal) keep(ctx context.Context) error {
 const aTurn = 5 * time.Second
 
 // live lets an agent work until done says so, or it dies; true where it died.
-func (w *world) live(dies func(string) bool, done func(*statefile.State) bool) (killed bool, at string) {
+func (w *world) live(dies func(string) bool, done func(*clusterstate.State) bool) (killed bool, at string) {
 	w.t.Helper()
 	points := 0
 	m := w.mortal(func(point string) bool { points++; return dies != nil && dies(point) })
@@ -244,7 +246,7 @@ func (w *world) live(dies func(string) bool, done func(*statefile.State) bool) (
 }
 
 // quiet says whether nothing is under way or left behind.
-func (w *world) quiet(s *statefile.State) bool {
+func (w *world) quiet(s *clusterstate.State) bool {
 	return s.Intent == nil && s.Lock == nil && len(w.cordoned()) == 0
 }
 

@@ -10,6 +10,8 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 // stateWriter is this process's claim to write a cluster's state. No other part writes it.
@@ -92,7 +94,7 @@ func (sw *stateWriter) acquire(ctx context.Context, token uint64, provisional st
 }
 
 // readOwn reads the state, and checks that this process is still its writer.
-func (sw *stateWriter) readOwn(ctx context.Context, cached bool) (*statefile.State, error) {
+func (sw *stateWriter) readOwn(ctx context.Context, cached bool) (*clusterstate.State, error) {
 	state, err := sw.read(ctx, cached)
 	if err != nil {
 		return nil, err
@@ -105,7 +107,7 @@ func (sw *stateWriter) readOwn(ctx context.Context, cached bool) (*statefile.Sta
 }
 
 // read gives the state, as it is in the store or as it is remembered.
-func (sw *stateWriter) read(ctx context.Context, remembered bool) (*statefile.State, error) {
+func (sw *stateWriter) read(ctx context.Context, remembered bool) (*clusterstate.State, error) {
 	if remembered {
 		if state, _ := sw.secrets.writableState().Known(); state != nil {
 			return state, nil
@@ -113,7 +115,7 @@ func (sw *stateWriter) read(ctx context.Context, remembered bool) (*statefile.St
 	}
 	sw.readAt = sw.clock.Now()
 	state, err := sw.secrets.writableState().Load(ctx)
-	if errors.Is(err, statefile.ErrNotFound) {
+	if errors.Is(err, objectstore.ErrNotFound) {
 		// The next pass makes it anew, as one that was lost.
 		sw.owned = false
 		return nil, trouble("StateUnavailable", "the state of %s disappeared from the state backend; recreating it and adopting the machines as they are",
@@ -158,7 +160,7 @@ func (sw *stateWriter) age() time.Duration {
 // claim swaps this process in as the writer, and makes the state where there is none.
 func (sw *stateWriter) claim(ctx context.Context, provisional string) error {
 	_, err := sw.secrets.writableState().TakeOver(ctx)
-	if !errors.Is(err, statefile.ErrNotFound) {
+	if !errors.Is(err, objectstore.ErrNotFound) {
 		return err
 	}
 	if provisional != "" {
@@ -168,9 +170,9 @@ func (sw *stateWriter) claim(ctx context.Context, provisional string) error {
 	if err != nil {
 		return err
 	}
-	state := &statefile.State{
-		SchemaVersion: statefile.SchemaVersion,
-		Cluster: statefile.ClusterIdentity{Name: sw.name, ID: schema.ClusterID(sw.secrets.declaredBundle().ClusterID()),
+	state := &clusterstate.State{
+		SchemaVersion: clusterstate.SchemaVersion,
+		Cluster: clusterstate.ClusterIdentity{Name: sw.name, ID: schema.ClusterID(sw.secrets.declaredBundle().ClusterID()),
 			BundleFingerprint: sw.secrets.declaredBundle().Fingerprint(), CAs: sw.secrets.declaredBundle().CAs()},
 	}
 	message := "the state backend had no data for this cluster"
@@ -179,7 +181,7 @@ func (sw *stateWriter) claim(ctx context.Context, provisional string) error {
 	}
 	if len(traces) > 0 {
 		// Something of a past is there without its state: what it knew is lost.
-		state.Origin = statefile.OriginLost
+		state.Origin = clusterstate.OriginLost
 		message = "the state was lost; traces of an earlier state: " + strings.Join(traces, ", ")
 		sw.log.Warn("the cluster's state was lost", "traces", strings.Join(traces, ", "))
 	}

@@ -9,17 +9,18 @@ import (
 	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/reconcile/report/events"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // store writes the decided state if it differs from the one that was read. Its audit events are
 // part of the same write, so a crash keeps both or neither.
-func (sw *stateWriter) store(ctx context.Context, state *statefile.State, plan core.Plan) error {
+func (sw *stateWriter) store(ctx context.Context, state *clusterstate.State, plan core.Plan) error {
 	if core.SameState(state, plan.Next) {
 		return nil
 	}
 	next := core.CloneState(plan.Next)
 	stampReconciled(state, next, core.Stamp(sw.clock.Now()))
-	err := sw.secrets.writableState().Swap(ctx, func(s *statefile.State) error {
+	err := sw.secrets.writableState().Swap(ctx, func(s *clusterstate.State) error {
 		if !core.SameState(s, state) {
 			return core.ErrStale
 		}
@@ -42,7 +43,7 @@ func (sw *stateWriter) store(ctx context.Context, state *statefile.State, plan c
 
 // stampReconciled sets LastReconciled of Ready machines whose entry changes anyway, so that the
 // timestamp causes no write of its own.
-func stampReconciled(before, next *statefile.State, now time.Time) {
+func stampReconciled(before, next *clusterstate.State, now time.Time) {
 	for name, m := range next.Machines {
 		if m.Ready.Status && (before.Machines[name] == nil || !reflect.DeepEqual(before.Machines[name], m)) {
 			m.LastReconciled = now
@@ -51,8 +52,8 @@ func stampReconciled(before, next *statefile.State, now time.Time) {
 }
 
 // resolveFirstConfig ends the intent of a first config that the machine has accepted.
-func (sw *stateWriter) resolveFirstConfig(ctx context.Context, intent statefile.Intent) error {
-	err := sw.secrets.writableState().Swap(ctx, func(s *statefile.State) error {
+func (sw *stateWriter) resolveFirstConfig(ctx context.Context, intent clusterstate.Intent) error {
+	err := sw.secrets.writableState().Swap(ctx, func(s *clusterstate.State) error {
 		if s.Intent == nil || s.Intent.Nonce != intent.Nonce {
 			return core.ErrStale
 		}
@@ -67,15 +68,15 @@ func (sw *stateWriter) resolveFirstConfig(ctx context.Context, intent statefile.
 }
 
 // storeRevision changes only the state's revision.
-func (sw *stateWriter) storeRevision(ctx context.Context, change func(statefile.RevisionState) statefile.RevisionState) error {
-	return sw.secrets.writableState().Swap(ctx, func(s *statefile.State) error {
+func (sw *stateWriter) storeRevision(ctx context.Context, change func(clusterstate.RevisionState) clusterstate.RevisionState) error {
+	return sw.secrets.writableState().Swap(ctx, func(s *clusterstate.State) error {
 		s.Revision = change(s.Revision)
 		return nil
 	})
 }
 
 // storeRestoreStep makes the write of a restore's fence. The fence reports a failure, and the next pass finds another writer.
-func (sw *stateWriter) storeRestoreStep(ctx context.Context, change func(*statefile.State) error, event statefile.Event) error {
+func (sw *stateWriter) storeRestoreStep(ctx context.Context, change func(*clusterstate.State) error, event statefile.Event) error {
 	return sw.secrets.writableState().Swap(ctx, change, event)
 }
 

@@ -13,7 +13,8 @@ import (
 
 	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/kube"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/connection"
 	"ichor.maesh.dev/talos/intent"
@@ -123,7 +124,7 @@ func (r *Run) do(ctx context.Context, a *action) error {
 	if err != nil {
 		return err
 	}
-	record := Intent{Nonce: statefile.NewNonce(), Action: a.Kind, Machine: a.Machine, UUID: a.UUID, BootID: a.Boot, Facts: facts, Attempt: a.Attempt}
+	record := Intent{Nonce: objectstore.NewNonce(), Action: a.Kind, Machine: a.Machine, UUID: a.UUID, BootID: a.Boot, Facts: facts, Attempt: a.Attempt}
 	err = intent.Call{
 		Name:  fmt.Sprintf("%s on %s", a.Kind, a.Machine),
 		Write: func() error { return r.writeIntent(looking, a, record) },
@@ -135,7 +136,7 @@ func (r *Run) do(ctx context.Context, a *action) error {
 			r.calls[record.Nonce] = callTimes{begun: begun, ended: r.passed()}
 			return err
 		},
-		Record: func(ctx context.Context, outcome statefile.Outcome, message string) error {
+		Record: func(ctx context.Context, outcome clusterstate.Outcome, message string) error {
 			return r.writeOutcome(ctx, record.Nonce, outcome, message)
 		},
 		Unsent: func() {
@@ -267,7 +268,7 @@ func (r *Run) send(ctx context.Context, s Session, a *action) error {
 func (r *Run) settleUnsent() {
 	for n := range r.marker.Intents {
 		if i := &r.marker.Intents[n]; i.Outcome == "" && slices.Contains(r.unsent, i.Nonce) {
-			i.Outcome, i.Message, i.OutcomeAt = statefile.OutcomeRefused, statefile.WithdrawnMessage("the store did not acknowledge its intent"), r.now()
+			i.Outcome, i.Message, i.OutcomeAt = clusterstate.OutcomeRefused, clusterstate.WithdrawnMessage("the store did not acknowledge its intent"), r.now()
 		}
 	}
 }
@@ -292,7 +293,7 @@ func (r *Run) writeIntent(ctx context.Context, a *action, record Intent) error {
 	})
 }
 
-func (r *Run) writeOutcome(ctx context.Context, nonce string, outcome statefile.Outcome, message string) error {
+func (r *Run) writeOutcome(ctx context.Context, nonce string, outcome clusterstate.Outcome, message string) error {
 	return r.write(ctx, func(m *Marker) error {
 		i := m.find(nonce)
 		if i == nil {

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/support/storetest"
 )
 
@@ -31,7 +32,7 @@ func adopt(t *testing.T, own string, phase Phase, steps int) {
 	s.own = own
 	withKubernetes(s)
 	states := storetest.NewMemory()
-	oldState := agent(t, states, &statefile.Lock{Holder: "operation:0123"})
+	oldState := agent(t, states, &clusterstate.Lock{Holder: "operation:0123"})
 
 	sleeper, _, asleep := s.process(0)
 	m := s.marker()
@@ -60,7 +61,7 @@ func adopt(t *testing.T, own string, phase Phase, steps int) {
 	require.NoError(t, err)
 	fence := &StateFence{State: handle(t, states), ID: found.ID}
 	require.NoError(t, fence.Take(t.Context(), identity, s.clock.Now()))
-	require.ErrorIs(t, oldState.Swap(t.Context(), func(s *statefile.State) error { s.RefusedMore++; return nil }), statefile.ErrOtherWriter)
+	require.ErrorIs(t, oldState.Swap(t.Context(), func(s *clusterstate.State) error { s.RefusedMore++; return nil }), statefile.ErrOtherWriter)
 	command.Fence = fence
 	found.Resume(s.clock.Now(), found.Pause)
 	require.NoError(t, command.Begin(ctx, found))

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/support/crashmatrix"
 )
 
@@ -127,7 +127,7 @@ func (c scenario) require(t *testing.T, s *stage, m *Marker) {
 	}
 	begun := map[string]int{}
 	for _, i := range m.Intents {
-		if i.Action == ActReset && i.Outcome != statefile.OutcomeRefused {
+		if i.Action == ActReset && i.Outcome != clusterstate.OutcomeRefused {
 			begun[i.Machine]++
 		}
 	}

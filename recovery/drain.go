@@ -9,7 +9,7 @@ import (
 
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/kube/drain"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // defaultDrain is how long pods may take to be moved away where nothing else is set.
@@ -105,8 +105,8 @@ func (d *decision) onNode(kind ActionKind, name string, node kube.Node, why stri
 }
 
 // LeftCordons returns the cordons that the restore has not removed, by machine.
-func (m *Marker) LeftCordons() map[string]statefile.Evacuation {
-	left := map[string]statefile.Evacuation{}
+func (m *Marker) LeftCordons() map[string]clusterstate.Evacuation {
+	left := map[string]clusterstate.Evacuation{}
 	for name, e := range m.Drains {
 		if drain.CordonPending(e) {
 			left[name] = *e
@@ -116,12 +116,12 @@ func (m *Marker) LeftCordons() map[string]statefile.Evacuation {
 }
 
 // drainOf gives what is kept of a machine's drain, made where there is nothing yet.
-func (m *Marker) drainOf(name string, now time.Time) *statefile.Evacuation {
+func (m *Marker) drainOf(name string, now time.Time) *clusterstate.Evacuation {
 	if m.Drains[name] == nil {
 		if m.Drains == nil {
-			m.Drains = map[string]*statefile.Evacuation{}
+			m.Drains = map[string]*clusterstate.Evacuation{}
 		}
-		m.Drains[name] = &statefile.Evacuation{Owner: m.ID, Since: now}
+		m.Drains[name] = &clusterstate.Evacuation{Owner: m.ID, Since: now}
 	}
 	return m.Drains[name]
 }
@@ -134,7 +134,7 @@ func (r *Run) onKubernetes(ctx context.Context, a *action) error {
 	if err := r.Fence.Check(ctx); err != nil {
 		return err
 	}
-	note := func(change func(*statefile.Evacuation)) error {
+	note := func(change func(*clusterstate.Evacuation)) error {
 		return r.write(ctx, func(m *Marker) error {
 			e := m.drainOf(a.Machine, r.now())
 			e.Node, e.NodeUID = a.Node.Name, a.Node.UID
@@ -146,7 +146,7 @@ func (r *Run) onKubernetes(ctx context.Context, a *action) error {
 		r.drainStarts[a.Machine] = r.passed()
 	}
 	// noteFirst is for a write that a call follows: the lease may expire during it.
-	noteFirst := func(change func(*statefile.Evacuation)) error {
+	noteFirst := func(change func(*clusterstate.Evacuation)) error {
 		if err := note(change); err != nil {
 			return err
 		}
@@ -155,7 +155,7 @@ func (r *Run) onKubernetes(ctx context.Context, a *action) error {
 	r.progress(a.Why)
 	switch a.Kind {
 	case ActCordon:
-		if err := noteFirst(func(e *statefile.Evacuation) { e.Cordoned, e.Lifted = true, false }); err != nil {
+		if err := noteFirst(func(e *clusterstate.Evacuation) { e.Cordoned, e.Lifted = true, false }); err != nil {
 			return err
 		}
 		return r.Kubernetes.Cordon(ctx, a.Node, r.marker.ID)
@@ -166,10 +166,10 @@ func (r *Run) onKubernetes(ctx context.Context, a *action) error {
 		if _, err := r.Kubernetes.Uncordon(ctx, a.Node, r.marker.ID); err != nil {
 			return err
 		}
-		return note(func(e *statefile.Evacuation) { e.Lifted = true })
+		return note(func(e *clusterstate.Evacuation) { e.Lifted = true })
 	}
 	if r.marker.Drains[a.Machine] == nil {
-		if err := noteFirst(func(*statefile.Evacuation) {}); err != nil {
+		if err := noteFirst(func(*clusterstate.Evacuation) {}); err != nil {
 			return err
 		}
 	}
@@ -183,7 +183,7 @@ func (r *Run) onKubernetes(ctx context.Context, a *action) error {
 	}
 	r.drains[a.Machine] = left
 	if left.Done() {
-		return note(func(e *statefile.Evacuation) { e.Drained = true })
+		return note(func(e *clusterstate.Evacuation) { e.Drained = true })
 	}
 	return nil
 }

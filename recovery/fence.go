@@ -9,13 +9,15 @@ import (
 	"time"
 
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 // lockPrefix begins the name of a recovery, in its marker and in the cluster lock.
 const lockPrefix = "recover:"
 
 // NewID returns a random recovery ID.
-func NewID() string { return lockPrefix + statefile.NewNonce()[:16] }
+func NewID() string { return lockPrefix + objectstore.NewNonce()[:16] }
 
 // FenceError reports that the recovery cannot take, or no longer holds, the cluster lock.
 type FenceError struct{ Why string }
@@ -37,9 +39,9 @@ type StateFence struct {
 // Standing returns the ID of the recovery that holds the cluster lock and the agent's unresolved
 // intent, if any. It returns the errors of [statefile.Cluster.Load], except that a missing state is
 // not an error.
-func Standing(ctx context.Context, cluster *statefile.Cluster) (id string, intent *statefile.Intent, err error) {
+func Standing(ctx context.Context, cluster *statefile.Cluster) (id string, intent *clusterstate.Intent, err error) {
 	state, err := cluster.Load(ctx)
-	if errors.Is(err, statefile.ErrNotFound) {
+	if errors.Is(err, objectstore.ErrNotFound) {
 		return "", nil, nil
 	}
 	if err != nil {
@@ -56,11 +58,11 @@ func Standing(ctx context.Context, cluster *statefile.Cluster) (id string, inten
 
 // Take makes this process the state's writer and acquires the cluster lock. If there is no state,
 // it creates one from identity so that an agent that starts later finds the lock.
-func (f *StateFence) Take(ctx context.Context, identity statefile.ClusterIdentity, now time.Time) error {
-	lock := &statefile.Lock{Holder: f.ID, Reason: "recovering the cluster from a snapshot", Since: now}
+func (f *StateFence) Take(ctx context.Context, identity clusterstate.ClusterIdentity, now time.Time) error {
+	lock := &clusterstate.Lock{Holder: f.ID, Reason: "recovering the cluster from a snapshot", Since: now}
 	state, err := f.State.TakeOver(ctx)
-	if errors.Is(err, statefile.ErrNotFound) {
-		return f.State.Create(ctx, &statefile.State{SchemaVersion: statefile.SchemaVersion, Cluster: identity, Origin: statefile.OriginLost, Lock: lock,
+	if errors.Is(err, objectstore.ErrNotFound) {
+		return f.State.Create(ctx, &clusterstate.State{SchemaVersion: clusterstate.SchemaVersion, Cluster: identity, Origin: clusterstate.OriginLost, Lock: lock,
 			RaisedRevision: f.Revision},
 			statefile.Event{Action: "StateCreated", Message: "created for a recovery, because no state existed"})
 	}
@@ -71,7 +73,7 @@ func (f *StateFence) Take(ctx context.Context, identity statefile.ClusterIdentit
 		return &FenceError{fmt.Sprintf("the state of %s belongs to a different secrets bundle, as do its machines "+
 			"and snapshots; use the cluster's original bundle", identity.Name)}
 	}
-	return f.State.Swap(ctx, func(s *statefile.State) error {
+	return f.State.Swap(ctx, func(s *clusterstate.State) error {
 		if s.Lock != nil && strings.HasPrefix(s.Lock.Holder, lockPrefix) && s.Lock.Holder != f.ID && s.Lock.Holder != f.Replaces {
 			return &FenceError{fmt.Sprintf("the cluster lock is held by another recovery (%s, since %s)", s.Lock.Holder, s.Lock.Since.Format(time.RFC3339))}
 		}
@@ -114,21 +116,21 @@ func (f *StateFence) Check(ctx context.Context) error { return f.Hold(ctx) }
 
 // Release releases the lock and clears the intent, rollout and joins from before the recovery,
 // which are obsolete. It records restored, which is nil if no restore finished.
-func (f *StateFence) Release(ctx context.Context, what string, restored *statefile.RestoreRecord) error {
+func (f *StateFence) Release(ctx context.Context, what string, restored *clusterstate.RestoreRecord) error {
 	if err := f.Hold(ctx); err != nil {
 		if _, ok := errors.AsType[*FenceError](err); ok {
 			return nil // it is given back already
 		}
 		return err
 	}
-	return f.State.Swap(ctx, func(s *statefile.State) error {
+	return f.State.Swap(ctx, func(s *clusterstate.State) error {
 		s.Lock, s.Intent, s.Rollout, s.Joins = nil, nil, nil, nil
-		s.Flights = slices.DeleteFunc(s.Flights, func(f statefile.Flight) bool { return f.Node == nil && f.Component == nil })
+		s.Flights = slices.DeleteFunc(s.Flights, func(f clusterstate.Flight) bool { return f.Node == nil && f.Component == nil })
 		for n := range s.Flights {
 			s.Flights[n].Intent, s.Flights[n].Rollout = nil, nil
 		}
 		if restored != nil {
-			s.LastRestore, s.Manifests = restored, &statefile.ManifestSync{Requested: restored.At}
+			s.LastRestore, s.Manifests = restored, &clusterstate.ManifestSync{Requested: restored.At}
 		}
 		return nil
 	}, statefile.Event{Action: "RecoveryEnded", Message: f.ID + ": " + what})

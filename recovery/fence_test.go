@@ -7,35 +7,37 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/test/support/storetest"
 )
 
-var identity = statefile.ClusterIdentity{Name: "prod", ID: "1f3a9c0d2b4e6f78", BundleFingerprint: "print"}
+var identity = clusterstate.ClusterIdentity{Name: "prod", ID: "1f3a9c0d2b4e6f78", BundleFingerprint: "print"}
 
-func handle(t *testing.T, store statefile.Store) *statefile.Cluster {
+func handle(t *testing.T, store objectstore.Store) *statefile.Cluster {
 	t.Helper()
 	sealer, err := statefile.NewSealer("cluster", "secret", "")
 	require.NoError(t, err)
-	cluster, err := statefile.OpenCluster(store, statefile.Options{Name: "prod", Sealer: sealer, WriterID: statefile.NewNonce()})
+	cluster, err := statefile.OpenCluster(store, statefile.Options{Name: "prod", Sealer: sealer, WriterID: objectstore.NewNonce()})
 	require.NoError(t, err)
 	return cluster
 }
 
 // agent is an agent's handle on a state that it made.
-func agent(t *testing.T, store statefile.Store, lock *statefile.Lock) *statefile.Cluster {
+func agent(t *testing.T, store objectstore.Store, lock *clusterstate.Lock) *statefile.Cluster {
 	t.Helper()
 	cluster := handle(t, store)
-	require.NoError(t, cluster.Create(t.Context(), &statefile.State{Cluster: identity, Lock: lock}))
+	require.NoError(t, cluster.Create(t.Context(), &clusterstate.State{Cluster: identity, Lock: lock}))
 	return cluster
 }
 
 func TestALockMakesAgentsLookOnlyAndOustsTheWriter(t *testing.T) {
 	store := storetest.NewMemory()
-	before := agent(t, store, &statefile.Lock{Holder: "rollout"})
+	before := agent(t, store, &clusterstate.Lock{Holder: "rollout"})
 	fence := &StateFence{State: handle(t, store), ID: NewID()}
 	require.NoError(t, fence.Take(t.Context(), identity, time.Now()))
 	require.NoError(t, fence.Hold(t.Context()))
-	require.ErrorIs(t, before.Swap(t.Context(), func(s *statefile.State) error { s.Lock = nil; return nil }), statefile.ErrOtherWriter)
+	require.ErrorIs(t, before.Swap(t.Context(), func(s *clusterstate.State) error { s.Lock = nil; return nil }), statefile.ErrOtherWriter)
 	state, err := before.Load(t.Context())
 	require.NoError(t, err)
 	require.Equal(t, fence.ID, state.Lock.Holder)
@@ -45,7 +47,7 @@ func TestALockMakesAgentsLookOnlyAndOustsTheWriter(t *testing.T) {
 	_, err = later.TakeOver(t.Context())
 	require.NoError(t, err)
 	require.NoError(t, fence.Hold(t.Context()))
-	require.ErrorIs(t, later.Swap(t.Context(), func(s *statefile.State) error { s.Lock = nil; return nil }), statefile.ErrOtherWriter)
+	require.ErrorIs(t, later.Swap(t.Context(), func(s *clusterstate.State) error { s.Lock = nil; return nil }), statefile.ErrOtherWriter)
 
 	require.NoError(t, fence.Release(t.Context(), "it ended", nil))
 	state, err = later.Load(t.Context())
@@ -65,7 +67,7 @@ func TestAStateThatIsNotThereIsMadeWithTheLock(t *testing.T) {
 	state, err := handle(t, store).Load(t.Context())
 	require.NoError(t, err)
 	require.Equal(t, fence.ID, state.Lock.Holder)
-	require.Equal(t, statefile.OriginLost, state.Origin)
+	require.Equal(t, clusterstate.OriginLost, state.Origin)
 	require.Equal(t, identity, state.Cluster)
 
 	// The next process goes on with the same lock.
@@ -77,7 +79,7 @@ func TestAStateThatIsNotThereIsMadeWithTheLock(t *testing.T) {
 
 func TestAnotherRecoverysLockAndAnotherBundlesStateStop(t *testing.T) {
 	store := storetest.NewMemory()
-	agent(t, store, &statefile.Lock{Holder: "recover:0000000000000000"})
+	agent(t, store, &clusterstate.Lock{Holder: "recover:0000000000000000"})
 	var fenced *FenceError
 	require.ErrorAs(t, (&StateFence{State: handle(t, store), ID: NewID()}).Take(t.Context(), identity, time.Now()), &fenced)
 	require.ErrorContains(t, fenced, "recover:0000000000000000")
@@ -99,7 +101,7 @@ func TestARecoveryWhoseLockIsGoneSendsNothing(t *testing.T) {
 	thief := handle(t, store)
 	_, err := thief.TakeOver(ctx)
 	require.NoError(t, err)
-	require.NoError(t, thief.Swap(ctx, func(s *statefile.State) error { s.Lock = nil; return nil }))
+	require.NoError(t, thief.Swap(ctx, func(s *clusterstate.State) error { s.Lock = nil; return nil }))
 	_, err = r.Go(ctx)
 	var fenced *FenceError
 	require.ErrorAs(t, err, &fenced)

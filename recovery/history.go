@@ -7,13 +7,13 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/backup/revision"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // LastTarget returns the machine that the previous restore recovered on, or "". The marker knows
 // only of restores from its destination and the record only of those that reached the state, so the
 // newer one counts. Either may be nil.
-func LastTarget(marker *Marker, record *statefile.RestoreRecord) string {
+func LastTarget(marker *Marker, record *clusterstate.RestoreRecord) string {
 	switch {
 	case record != nil && (marker == nil || record.At.After(marker.Began)):
 		return record.Target
@@ -28,7 +28,7 @@ func LastTarget(marker *Marker, record *statefile.RestoreRecord) string {
 type Revisions struct{ revision.Known }
 
 // AddState adds the restores and snapshots recorded in s, which may be nil.
-func (r *Revisions) AddState(s *statefile.State) {
+func (r *Revisions) AddState(s *clusterstate.State) {
 	if s == nil {
 		return
 	}
@@ -73,7 +73,7 @@ func (r *Revisions) AddDestination(ctx context.Context, d *backup.Destination) e
 // RaiseAbove moves a resumed restore above a revision that another restore has used in the
 // meantime. Once the target was told to recover, the revision can no longer change.
 func (m *Marker) RaiseAbove(used int64) error {
-	recovering := slices.ContainsFunc(m.Intents, func(i Intent) bool { return i.Action == ActRecover && i.Outcome != statefile.OutcomeRefused })
+	recovering := slices.ContainsFunc(m.Intents, func(i Intent) bool { return i.Action == ActRecover && i.Outcome != clusterstate.OutcomeRefused })
 	if m.Snapshot.Raised == 0 || used <= m.Snapshot.Raised || recovering {
 		return nil
 	}

@@ -12,6 +12,7 @@ import (
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // markerVersion is the version of the marker's format that this program reads and writes, markerKind what tells it from another restore's.
@@ -58,8 +59,8 @@ type Marker struct {
 	// restore.
 	Operation string `json:"operation,omitempty"`
 	// Driver is the process allowed to act. A process that finds another driver stops.
-	Driver statefile.Writer `json:"driver"`
-	Began  time.Time        `json:"began"`
+	Driver clusterstate.Writer `json:"driver"`
+	Began  time.Time           `json:"began"`
 	// Resumed is when an operator last resumed the operation or reran the command, and Pause is the
 	// pause that this ended. Timeouts count from Resumed, or else from Began, so a crash does not
 	// extend them.
@@ -92,7 +93,7 @@ type Marker struct {
 	// Intents are the calls started so far, oldest first.
 	Intents []Intent `json:"intents,omitempty"`
 	// Drains holds the progress of the drain before each machine's reboot, by name.
-	Drains map[string]*statefile.Evacuation `json:"drains,omitempty"`
+	Drains map[string]*clusterstate.Evacuation `json:"drains,omitempty"`
 	// Recovered is set once the target's etcd answered.
 	Recovered *Recovered `json:"recovered,omitempty"`
 	// Survivors is set once the Kubernetes API of that etcd answered.
@@ -123,11 +124,11 @@ func (m *Marker) Resume(at time.Time, pause int) {
 }
 
 // Restored returns the record of a finished restore, or nil if the old etcd was not replaced.
-func (m *Marker) Restored() *statefile.RestoreRecord {
+func (m *Marker) Restored() *clusterstate.RestoreRecord {
 	if m.Recovered == nil {
 		return nil
 	}
-	return &statefile.RestoreRecord{At: m.Ended, Snapshot: m.Snapshot.Name, Target: m.Target}
+	return &clusterstate.RestoreRecord{At: m.Ended, Snapshot: m.Snapshot.Name, Target: m.Target}
 }
 
 // counts is since when the limits count.
@@ -239,12 +240,12 @@ type Intent struct {
 	Facts   map[string]string `json:"facts,omitempty"`
 	Attempt int               `json:"attempt"`
 	// Driver and Epoch identify the process that makes the call.
-	Driver    string            `json:"driver"`
-	Epoch     uint64            `json:"epoch"`
-	At        time.Time         `json:"at"`
-	Outcome   statefile.Outcome `json:"outcome,omitempty"`
-	Message   string            `json:"message,omitempty"`
-	OutcomeAt time.Time         `json:"outcomeAt,omitzero"`
+	Driver    string               `json:"driver"`
+	Epoch     uint64               `json:"epoch"`
+	At        time.Time            `json:"at"`
+	Outcome   clusterstate.Outcome `json:"outcome,omitempty"`
+	Message   string               `json:"message,omitempty"`
+	OutcomeAt time.Time            `json:"outcomeAt,omitzero"`
 }
 
 // ErrOtherRestore means that the marker belongs to a kind of restore that this program cannot
@@ -329,7 +330,7 @@ func (m *Marker) begin(i Intent) {
 	if len(same) >= keptIntents {
 		drop := same[0]
 		for _, n := range same {
-			if m.Intents[n].Outcome == statefile.OutcomeRefused {
+			if m.Intents[n].Outcome == clusterstate.OutcomeRefused {
 				drop = n
 				break
 			}
@@ -352,7 +353,7 @@ func (m *Marker) Leave(names []string) error {
 			continue
 		}
 		begun := slices.ContainsFunc(m.Intents, func(i Intent) bool {
-			return i.Action == ActRecover && i.Machine == name && i.Outcome != statefile.OutcomeRefused
+			return i.Action == ActRecover && i.Machine == name && i.Outcome != clusterstate.OutcomeRefused
 		})
 		if name == m.Target && begun {
 			return fmt.Errorf("cannot exclude %s: it was asked to recover etcd and could come back with that data, "+

@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/crashmatrix"
 )
@@ -293,7 +293,7 @@ type awayMarker struct {
 
 func (m awayMarker) away() error {
 	if m.clock.Now().Before(m.until) {
-		return statefile.ErrUnavailable
+		return objectstore.ErrUnavailable
 	}
 	return nil
 }

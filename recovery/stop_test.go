@@ -8,7 +8,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 // interruptedMarker stops its process during a write. Like the S3 client, it honours cancellation.
@@ -27,7 +28,7 @@ func (m interruptedMarker) Swap(ctx context.Context, content json.RawMessage) er
 		m.stop()
 	}
 	if ctx.Err() != nil {
-		return fmt.Errorf("%w: %w", statefile.ErrUnacknowledged, ctx.Err())
+		return fmt.Errorf("%w: %w", objectstore.ErrUnacknowledged, ctx.Err())
 	}
 	return err
 }
@@ -50,7 +51,7 @@ func TestRestore_StoppedAtEveryWrite(t *testing.T) {
 		require.NoError(t, err)
 		for _, intent := range m.Intents {
 			require.NotEmpty(t, intent.Outcome, "write %d: %s on %s", write, intent.Action, intent.Machine)
-			if intent.Message == statefile.WithdrawnMessage("the process is stopping") {
+			if intent.Message == clusterstate.WithdrawnMessage("the process is stopping") {
 				withdrawn++
 			}
 		}

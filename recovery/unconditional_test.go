@@ -7,19 +7,19 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/backup"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/test/support/crashmatrix"
 	"ichor.maesh.dev/test/support/s3quirks"
 )
 
 // dyingBucket has a crash point before and after each PUT, and keeps the PUTs for replay.
 type dyingBucket struct {
-	statefile.Store
+	objectstore.Store
 	process *mortal
 	sent    *[]func()
 }
 
-func (b dyingBucket) Put(ctx context.Context, key string, data []byte, cond statefile.If) (etag string, err error) {
+func (b dyingBucket) Put(ctx context.Context, key string, data []byte, cond objectstore.If) (etag string, err error) {
 	if ctx.Err() == nil {
 		*b.sent = append(*b.sent, func() { _, _ = b.Store.Put(context.Background(), key, data, cond) })
 	}

@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 // unheardMarker loses the acknowledgement of one write that brings an intent, and gives no answer to the read after it.
@@ -38,7 +38,7 @@ func (m *unheardMarker) Swap(ctx context.Context, content json.RawMessage) error
 	m.known = last.Nonce
 	if m.seen++; m.seen == m.lost {
 		m.deaf = true
-		return fmt.Errorf("writing the marker: %w", statefile.ErrUnacknowledged)
+		return fmt.Errorf("writing the marker: %w", objectstore.ErrUnacknowledged)
 	}
 	return nil
 }

@@ -6,6 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 // acceptStep is how far an acceptance lifts the generation above the highest that is known of here, so that it also lies above
@@ -67,9 +70,9 @@ func (c *Cluster) Accept(ctx context.Context, by, reason string) (*Acceptance, e
 		c.flushed = head.Sequence // what waited in the state is among the objects, or lost to another chain
 	}
 	event := Event{Action: "StateAccepted", Message: reason, Details: details}
-	err = c.commit(ctx, next, accepted.Now, IfMatch(object.ETag), []Event{event})
+	err = c.commit(ctx, next, accepted.Now, objectstore.IfMatch(object.ETag), []Event{event})
 	if errors.Is(err, errLostRace) {
-		return nil, fmt.Errorf("cannot accept the state of %s: it has just changed; check it again: %w", c.opts.Name, ErrConflict)
+		return nil, fmt.Errorf("cannot accept the state of %s: it has just changed; check it again: %w", c.opts.Name, objectstore.ErrConflict)
 	}
 	if err != nil {
 		return nil, err
@@ -82,17 +85,17 @@ func (c *Cluster) Accept(ctx context.Context, by, reason string) (*Acceptance, e
 
 // pauseOperations stops what ran when the state was as it is now: nobody knows how far it came since, so a person looks first. Its lock
 // is given back, but by a restore past its marker, which keeps it until it is over.
-func pauseOperations(state *State) {
+func pauseOperations(state *clusterstate.State) {
 	for _, op := range state.Operations {
-		if op.Phase != OperationRunning {
+		if op.Phase != clusterstate.OperationRunning {
 			continue
 		}
-		op.Phase, op.Pause = OperationPaused, op.Pause+1
+		op.Phase, op.Pause = clusterstate.OperationPaused, op.Pause+1
 		op.FailureReason = "the state was rolled back to a time when this operation was running, so its later " +
 			"progress is unknown; check " +
 			cmp.Or(op.Target, "the machines") + " before you resume it"
 		op.Message = op.FailureReason
-		if state.Lock != nil && state.Lock.Holder == op.lockHolder() && !op.Marked {
+		if state.Lock != nil && state.Lock.Holder == op.LockHolder() && !op.Marked {
 			state.Lock = nil
 		}
 	}

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"ichor.maesh.dev/internal/helper/xslices"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 // maxPending bounds the events that wait in the state while their objects can't be written. One write may bring more, if none waits.
@@ -25,9 +27,9 @@ const quietFlush = 2 * time.Second
 type Event struct {
 	Sequence uint64 `json:"sequence"`
 	// Previous is the hex SHA-256 of the previous event's content, or empty for the first event.
-	Previous string    `json:"previous,omitempty"`
-	At       time.Time `json:"at"`
-	Writer   Writer    `json:"writer"`
+	Previous string              `json:"previous,omitempty"`
+	At       time.Time           `json:"at"`
+	Writer   clusterstate.Writer `json:"writer"`
 	// StateGeneration is the generation of the state that was written with the event.
 	StateGeneration uint64 `json:"stateGeneration"`
 
@@ -56,8 +58,8 @@ func hashOf(content []byte) string {
 }
 
 // queue puts events at the end of the chain, inside the state that is about to be written.
-func (c *Cluster) queue(head *AuditHead, writer Writer, generation uint64, at time.Time, events []Event) error {
-	pending := xslices.Filter(head.Pending, func(waiting PendingEvent) bool { return sequenceOf(waiting.Content) > c.flushed })
+func (c *Cluster) queue(head *clusterstate.AuditHead, writer clusterstate.Writer, generation uint64, at time.Time, events []Event) error {
+	pending := xslices.Filter(head.Pending, func(waiting clusterstate.PendingEvent) bool { return sequenceOf(waiting.Content) > c.flushed })
 	if len(events) > 0 && len(pending) > 0 && len(pending)+len(events) > maxPending {
 		return fmt.Errorf("%d audit events of %s are pending because the audit log cannot be written (%s); audited "+
 			"actions are blocked until it can",
@@ -70,7 +72,7 @@ func (c *Cluster) queue(head *AuditHead, writer Writer, generation uint64, at ti
 		if err != nil {
 			return fmt.Errorf("encoding an audit event of %s: %w", c.opts.Name, err)
 		}
-		pending = append(pending, PendingEvent{Nonce: NewNonce(), Content: content})
+		pending = append(pending, clusterstate.PendingEvent{Nonce: objectstore.NewNonce(), Content: content})
 		head.Sequence, head.Hash = event.Sequence, hashOf(content)
 	}
 	head.Pending = pending
@@ -148,11 +150,11 @@ func (c *Cluster) flush(ctx context.Context) error {
 }
 
 func (c *Cluster) create(ctx context.Context, key string, data []byte) error {
-	_, err := c.store.Put(ctx, key, data, IfAbsent())
+	_, err := c.store.Put(ctx, key, data, objectstore.IfAbsent())
 	if err == nil {
 		return nil
 	}
-	if !errors.Is(err, ErrConflict) && !errors.Is(err, ErrUnacknowledged) {
+	if !errors.Is(err, objectstore.ErrConflict) && !errors.Is(err, objectstore.ErrUnacknowledged) {
 		return fmt.Errorf("recording an audit event of %s: %w", c.opts.Name, err)
 	}
 	object, readErr := c.store.Get(ctx, key, "")
@@ -187,9 +189,9 @@ func (c *Cluster) checkTip(ctx context.Context) error {
 }
 
 // newestEvent is the key of the last event after a number, or empty.
-func newestEvent(ctx context.Context, store Store, cluster string, after uint64) (string, error) {
+func newestEvent(ctx context.Context, store objectstore.Store, cluster string, after uint64) (string, error) {
 	newest := ""
-	err := store.List(ctx, auditPrefix(cluster), auditKey(cluster, after), func(info ObjectInfo) error {
+	err := store.List(ctx, auditPrefix(cluster), auditKey(cluster, after), func(info objectstore.ObjectInfo) error {
 		if auditName.MatchString(info.Key) {
 			newest = info.Key
 		}
@@ -203,19 +205,19 @@ func newestEvent(ctx context.Context, store Store, cluster string, after uint64)
 
 // auditTip is the end of the audit as its objects have it, and the state's generation that the last event names; head when the
 // objects know nothing newer.
-func (c *Cluster) auditTip(ctx context.Context, head AuditHead) (AuditHead, uint64, error) {
+func (c *Cluster) auditTip(ctx context.Context, head clusterstate.AuditHead) (clusterstate.AuditHead, uint64, error) {
 	newest, err := newestEvent(ctx, c.store, c.opts.Name, head.Sequence)
 	if err != nil || newest == "" {
 		return head, 0, err
 	}
 	event, content, err := readEvent(ctx, c.store, c.opts.Sealer, newest)
 	if err != nil {
-		return AuditHead{}, 0, err
+		return clusterstate.AuditHead{}, 0, err
 	}
-	return AuditHead{Sequence: event.Sequence, Hash: hashOf(content)}, event.StateGeneration, nil
+	return clusterstate.AuditHead{Sequence: event.Sequence, Hash: hashOf(content)}, event.StateGeneration, nil
 }
 
-func readEvent(ctx context.Context, store Store, sealer *Sealer, key string) (*Event, []byte, error) {
+func readEvent(ctx context.Context, store objectstore.Store, sealer *Sealer, key string) (*Event, []byte, error) {
 	object, err := store.Get(ctx, key, "")
 	if err != nil {
 		return nil, nil, fmt.Errorf("reading an audit event: %w", err)

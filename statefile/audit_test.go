@@ -9,11 +9,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/test/support/storetest"
 )
 
 // withEvents makes a state with six events.
-func withEvents(t *testing.T, store statefile.Store) *statefile.Cluster {
+func withEvents(t *testing.T, store objectstore.Store) *statefile.Cluster {
 	t.Helper()
 	cluster := create(t, store, "first")
 	for i := range 5 {
@@ -82,7 +83,7 @@ func TestVerifyingAnAuditFindsWhatWasDoneToIt(t *testing.T) {
 			store.Tamper(event(3), []byte(strings.ReplaceAll(string(all[event(2)]), event(2), event(3))))
 		}, []string{event(2) + ": it failed the integrity check", event(3) + ": it failed the integrity check"}},
 		{"someone with the key put another event in", func(t *testing.T, store *storetest.Memory) {
-			data, err := statefile.EncodeRecord(testSealer(t), event(3), 3, statefile.NewNonce(),
+			data, err := statefile.EncodeRecord(testSealer(t), event(3), 3, objectstore.NewNonce(),
 				[]byte(`{"sequence":3,"at":"2026-11-29T12:00:00Z","writer":{"id":"x","epoch":1},"stateGeneration":3,"action":"Forged"}`))
 			require.NoError(t, err)
 			store.Tamper(event(3), data)
@@ -90,12 +91,12 @@ func TestVerifyingAnAuditFindsWhatWasDoneToIt(t *testing.T) {
 		{"an event of another cluster was put in", func(t *testing.T, store *storetest.Memory) {
 			sealer, err := statefile.NewSealer("another", "secret", "")
 			require.NoError(t, err)
-			data, err := statefile.EncodeRecord(sealer, event(7), 7, statefile.NewNonce(), []byte(`{}`))
+			data, err := statefile.EncodeRecord(sealer, event(7), 7, objectstore.NewNonce(), []byte(`{}`))
 			require.NoError(t, err)
 			store.Tamper(event(7), data)
 		}, []string{event(7) + ": it failed the integrity check", "ends at event 7"}},
 		{"it says that it is another number", func(t *testing.T, store *storetest.Memory) {
-			data, err := statefile.EncodeRecord(testSealer(t), event(3), 3, statefile.NewNonce(),
+			data, err := statefile.EncodeRecord(testSealer(t), event(3), 3, objectstore.NewNonce(),
 				[]byte(`{"sequence":4,"at":"2026-11-29T12:00:00Z","writer":{"id":"x","epoch":1},"stateGeneration":3,"action":"Forged"}`))
 			require.NoError(t, err)
 			store.Tamper(event(3), data)
@@ -108,7 +109,7 @@ func TestVerifyingAnAuditFindsWhatWasDoneToIt(t *testing.T) {
 		{"the state was forged", func(_ *testing.T, store *storetest.Memory) { store.Tamper("prod/state.json", []byte("{}")) },
 			[]string{"prod/state.json: it has the unknown format"}},
 		{"an event has a field of a newer program", func(t *testing.T, store *storetest.Memory) {
-			data, err := statefile.EncodeRecord(testSealer(t), event(3), 3, statefile.NewNonce(), []byte(`{"sequence":3,"new":true}`))
+			data, err := statefile.EncodeRecord(testSealer(t), event(3), 3, objectstore.NewNonce(), []byte(`{"sequence":3,"new":true}`))
 			require.NoError(t, err)
 			store.Tamper(event(3), data)
 		}, []string{"written by a newer ichor"}},
@@ -128,7 +129,7 @@ func TestVerifyingAnAuditFindsWhatWasDoneToIt(t *testing.T) {
 	}
 }
 
-func mustTakeOver(t *testing.T, store statefile.Store) *statefile.Cluster {
+func mustTakeOver(t *testing.T, store objectstore.Store) *statefile.Cluster {
 	t.Helper()
 	cluster := open(t, store, "second")
 	_, err := cluster.TakeOver(t.Context())
@@ -189,7 +190,7 @@ func TestAnAuditThatCanNotBeReadIsAnErrorAndNoProblem(t *testing.T) {
 			}
 			return storetest.None
 		}), testSealer(t), "prod")
-		require.ErrorIs(t, err, statefile.ErrUnavailable)
+		require.ErrorIs(t, err, objectstore.ErrUnavailable)
 	}
 }
 
@@ -198,7 +199,7 @@ func TestAStoreThatFailsIsNotAskedForEachOfTheOtherEvents(t *testing.T) {
 	store := storetest.NewMemory()
 	withEvents(t, store)
 	for i := range 200 {
-		_, err := store.Put(t.Context(), event(1000+i), []byte("{}"), statefile.If{})
+		_, err := store.Put(t.Context(), event(1000+i), []byte("{}"), objectstore.If{})
 		require.NoError(t, err)
 	}
 	var asked atomic.Int32
@@ -209,7 +210,7 @@ func TestAStoreThatFailsIsNotAskedForEachOfTheOtherEvents(t *testing.T) {
 		asked.Add(1)
 		return storetest.Unavailable
 	}), testSealer(t), "prod")
-	require.ErrorIs(t, err, statefile.ErrUnavailable)
+	require.ErrorIs(t, err, objectstore.ErrUnavailable)
 	require.Less(t, asked.Load(), int32(100))
 }
 
@@ -233,7 +234,7 @@ func TestEventsWaitInTheStateWhileTheirObjectsCanNotBeWritten(t *testing.T) {
 	require.Equal(t, 100, report.Waiting)
 	require.ErrorContains(t, cluster.AppendAudit(t.Context(), statefile.Event{Action: "TooMany"}), "100 audit events of prod are pending")
 	require.NoError(t, cluster.Swap(t.Context(), observe("abc")), "what needs no event goes on")
-	require.ErrorIs(t, cluster.FlushAudit(t.Context()), statefile.ErrUnacknowledged)
+	require.ErrorIs(t, cluster.FlushAudit(t.Context()), objectstore.ErrUnacknowledged)
 
 	away = false
 	require.NoError(t, cluster.FlushAudit(t.Context()))
@@ -282,7 +283,7 @@ func TestAnEventWhoseAnswerIsLostIsNotWrittenTwice(t *testing.T) {
 func TestAnEventThatStandsWhereAnotherShouldStopsTheWork(t *testing.T) {
 	store := storetest.NewMemory()
 	cluster := withEvents(t, store)
-	data, err := statefile.EncodeRecord(testSealer(t), event(7), 7, statefile.NewNonce(), []byte(`{"sequence":7}`))
+	data, err := statefile.EncodeRecord(testSealer(t), event(7), 7, objectstore.NewNonce(), []byte(`{"sequence":7}`))
 	require.NoError(t, err)
 	store.Tamper(event(7), data)
 	require.NoError(t, cluster.AppendAudit(t.Context(), statefile.Event{Action: "Test"}), "it is in the state")

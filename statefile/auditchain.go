@@ -1,6 +1,10 @@
 package statefile
 
-import "fmt"
+import (
+	"fmt"
+
+	"ichor.maesh.dev/statefile/clusterstate"
+)
 
 // auditChain checks a log's events as they come, in the order of their numbers. It does no I/O.
 type auditChain struct {
@@ -62,7 +66,7 @@ func (c *auditChain) add(e foundEvent) {
 }
 
 // finish compares the last event with the state's head, which may be nil.
-func (c *auditChain) finish(head *AuditHead) {
+func (c *auditChain) finish(head *clusterstate.AuditHead) {
 	switch {
 	case head == nil:
 	case c.last < head.Sequence:

@@ -10,11 +10,12 @@ import (
 	"time"
 
 	"ichor.maesh.dev/internal/helper/parallel"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 // auditLog reads the audit log of one cluster. Without a sealer, it checks no MAC.
 type auditLog struct {
-	store   Store
+	store   objectstore.Store
 	sealer  *Sealer
 	cluster string
 }
@@ -37,7 +38,7 @@ func (l auditLog) sequenceOfKey(key string) (uint64, bool) {
 
 // readAll reads events in parallel, and returns them in the given order. It stops at the first failure of the store.
 func (l auditLog) readAll(ctx context.Context, sequences []uint64) ([]foundEvent, error) {
-	return parallel.Map(ctx, AtOnce, sequences, func(ctx context.Context, sequence uint64) (foundEvent, error) {
+	return parallel.Map(ctx, objectstore.AtOnce, sequences, func(ctx context.Context, sequence uint64) (foundEvent, error) {
 		if err := ctx.Err(); err != nil { // A store that does not answer is not asked for each of the others.
 			return foundEvent{}, err
 		}
@@ -53,7 +54,7 @@ func (l auditLog) read(ctx context.Context, sequence uint64) (foundEvent, error)
 	}
 	var forged *StateForgedError
 	switch {
-	case errors.As(err, &forged), errors.Is(err, ErrNewerSchema), errors.Is(err, ErrNotFound):
+	case errors.As(err, &forged), errors.Is(err, ErrNewerSchema), errors.Is(err, objectstore.ErrNotFound):
 		return foundEvent{sequence: sequence, problem: err}, nil
 	case err != nil:
 		return foundEvent{}, err
@@ -66,7 +67,7 @@ const firstEventWithin = time.Minute
 
 // OperationEvents returns the readable events of an operation, in order. It reads the log backwards,
 // as far as the time when the state first saw the operation, and does not verify the chain.
-func OperationEvents(ctx context.Context, store Store, sealer *Sealer, cluster, digest string, firstSeen time.Time) ([]Event, error) {
+func OperationEvents(ctx context.Context, store objectstore.Store, sealer *Sealer, cluster, digest string, firstSeen time.Time) ([]Event, error) {
 	log := auditLog{store, sealer, cluster}
 	end, err := log.readEnd(ctx)
 	if err != nil {
@@ -96,7 +97,7 @@ func OperationEvents(ctx context.Context, store Store, sealer *Sealer, cluster, 
 			}
 		}
 		var sequences []uint64
-		for ; next > 0 && len(sequences) < AtOnce; next-- {
+		for ; next > 0 && len(sequences) < objectstore.AtOnce; next-- {
 			sequences = append(sequences, next)
 		}
 		if page, err = log.readAll(ctx, sequences); err != nil {
@@ -110,4 +111,4 @@ func OperationEvents(ctx context.Context, store Store, sealer *Sealer, cluster, 
 	}
 }
 
-func (e foundEvent) exists() bool { return !errors.Is(e.problem, ErrNotFound) }
+func (e foundEvent) exists() bool { return !errors.Is(e.problem, objectstore.ErrNotFound) }

@@ -13,16 +13,18 @@ import (
 	testclock "k8s.io/utils/clock/testing"
 
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/test/support/storetest"
 )
 
 // distantStore takes a second for each read, and counts the reads of events.
 type distantStore struct {
-	statefile.Store
+	objectstore.Store
 	events atomic.Int32
 }
 
-func (s *distantStore) Get(ctx context.Context, key, known string) (*statefile.Object, error) {
+func (s *distantStore) Get(ctx context.Context, key, known string) (*objectstore.Object, error) {
 	if strings.Contains(key, "/audit/") {
 		s.events.Add(1)
 	}
@@ -65,7 +67,7 @@ func TestVerifyAudit_ComparesPendingEventsWithTheirObjects(t *testing.T) {
 	store := storetest.NewMemory()
 	appendEvents(t, create(t, store, "first"), 4)
 	store.Tamper(event(3), nil)
-	other, err := statefile.EncodeRecord(testSealer(t), event(5), 5, statefile.NewNonce(), []byte(`{"sequence":5}`))
+	other, err := statefile.EncodeRecord(testSealer(t), event(5), 5, objectstore.NewNonce(), []byte(`{"sequence":5}`))
 	require.NoError(t, err)
 	store.Tamper(event(5), other)
 
@@ -97,7 +99,7 @@ func TestOperationEvents_ReadsNoFurtherBackThanTheOperation(t *testing.T) {
 				memory, clock := storetest.NewMemory(), testclock.NewFakeClock(noon)
 				cluster, err := statefile.OpenCluster(memory, statefile.Options{Name: "prod", Sealer: testSealer(t), WriterID: "first", Clock: clock})
 				require.NoError(t, err)
-				require.NoError(t, cluster.Create(t.Context(), &statefile.State{}))
+				require.NoError(t, cluster.Create(t.Context(), &clusterstate.State{}))
 				appendEvents(t, cluster, 1000)
 				record := func(action string) {
 					require.NoError(t, cluster.AppendAudit(t.Context(), statefile.Event{Action: action, Operation: "digest"}))

@@ -8,6 +8,8 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/internal/helper/xslices"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 // AuditReport is the result of [WalkAudit] and [VerifyAudit].
@@ -25,12 +27,12 @@ type AuditReport struct {
 }
 
 // VerifyAudit is like [WalkAudit], but returns the events in the report.
-func VerifyAudit(ctx context.Context, store Store, sealer *Sealer, cluster string) (*AuditReport, error) {
+func VerifyAudit(ctx context.Context, store objectstore.Store, sealer *Sealer, cluster string) (*AuditReport, error) {
 	return VerifyRecentAudit(ctx, store, sealer, cluster, math.MaxUint64)
 }
 
 // VerifyRecentAudit is like [VerifyAudit], but starts the given number of events before the state's audit head.
-func VerifyRecentAudit(ctx context.Context, store Store, sealer *Sealer, cluster string, recent uint64) (*AuditReport, error) {
+func VerifyRecentAudit(ctx context.Context, store objectstore.Store, sealer *Sealer, cluster string, recent uint64) (*AuditReport, error) {
 	var events []Event
 	report, err := auditLog{store, sealer, cluster}.walk(ctx, recent, func(event Event) { events = append(events, event) })
 	if err != nil {
@@ -43,7 +45,7 @@ func VerifyRecentAudit(ctx context.Context, store Store, sealer *Sealer, cluster
 // WalkAudit reads a cluster's audit log and state, and reports events that are missing, modified,
 // out of order or unauthenticated. It calls visit with each readable event, in order, and keeps
 // only one page of them in memory. An error means that verification could not run.
-func WalkAudit(ctx context.Context, store Store, sealer *Sealer, cluster string, visit func(Event)) (*AuditReport, error) {
+func WalkAudit(ctx context.Context, store objectstore.Store, sealer *Sealer, cluster string, visit func(Event)) (*AuditReport, error) {
 	return auditLog{store, sealer, cluster}.walk(ctx, math.MaxUint64, visit)
 }
 
@@ -82,7 +84,7 @@ func (l auditLog) walk(ctx context.Context, recent uint64, visit func(Event)) (*
 // auditEnd is the end of the log as the state records it.
 type auditEnd struct {
 	// head is nil if the state is missing or cannot be trusted, and problem says which.
-	head    *AuditHead
+	head    *clusterstate.AuditHead
 	problem string
 	// pending are the readable events in the state, in order. pendingProblems describe the others.
 	pending         []foundEvent
@@ -100,7 +102,7 @@ func (e auditEnd) limit() uint64 {
 func (l auditLog) readEnd(ctx context.Context) (auditEnd, error) {
 	key := stateKey(l.cluster)
 	object, err := l.store.Get(ctx, key, "")
-	if errors.Is(err, ErrNotFound) {
+	if errors.Is(err, objectstore.ErrNotFound) {
 		return auditEnd{problem: key + " is missing, so the end of the audit log cannot be verified; the last events may be missing"}, nil
 	}
 	if err != nil {
@@ -145,7 +147,7 @@ func (l auditLog) feed(ctx context.Context, chain *auditChain, pending []foundEv
 		page = page[:0]
 		return nil
 	}
-	err = l.store.List(ctx, auditPrefix(l.cluster), auditKey(l.cluster, after), func(info ObjectInfo) error {
+	err = l.store.List(ctx, auditPrefix(l.cluster), auditKey(l.cluster, after), func(info objectstore.ObjectInfo) error {
 		sequence, isEvent := l.sequenceOfKey(info.Key)
 		if !isEvent {
 			return nil
@@ -154,7 +156,7 @@ func (l auditLog) feed(ctx context.Context, chain *auditChain, pending []foundEv
 		if sequence <= upTo {
 			page = append(page, sequence)
 		}
-		if len(page) < listPageSize {
+		if len(page) < objectstore.ListPageSize {
 			return nil
 		}
 		return readPage()

@@ -11,6 +11,9 @@ import (
 	"sync/atomic"
 
 	"k8s.io/utils/clock"
+
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 // Errors that stop work on a [Cluster].
@@ -24,9 +27,6 @@ var (
 
 // maxRaces bounds how often a lost race is run again. Only a take-over, an acceptance and one's own late write are ever raced against.
 const maxRaces = 8
-
-// leasesFolder is the folder beside the clusters' that is none of a cluster.
-const leasesFolder = "leases"
 
 var clusterName = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`)
 
@@ -47,7 +47,7 @@ type Options struct {
 // Cluster is the handle on one cluster's state. It is safe for concurrent use; its calls run one at
 // a time.
 type Cluster struct {
-	store Store
+	store objectstore.Store
 	opts  Options
 	key   string
 
@@ -57,10 +57,10 @@ type Cluster struct {
 	// What was last read or written. A nil record: there was none, or nothing was read yet.
 	etag    string
 	record  *Record
-	state   *State
+	state   *clusterstate.State
 	content []byte // the state as it would be written if nothing changed
 	// writer is what this process is in the state as long as it is the writer, else the zero Writer.
-	writer Writer
+	writer clusterstate.Writer
 	// lost says that another writer was found.
 	lost error
 	// flushed is the last event that is known to be an object.
@@ -75,11 +75,11 @@ type Cluster struct {
 
 type shown struct {
 	// decode returns the stored content, which it decodes at most once. Callers must not change it.
-	decode     func() (*State, error)
+	decode     func() (*clusterstate.State, error)
 	generation uint64
 }
 
-func (s *shown) copyState() (*State, error) {
+func (s *shown) copyState() (*clusterstate.State, error) {
 	state, err := s.decode()
 	if err != nil {
 		return nil, err
@@ -88,14 +88,14 @@ func (s *shown) copyState() (*State, error) {
 }
 
 // OpenCluster returns a handle to a cluster's state without reading from the store.
-func OpenCluster(store Store, opts Options) (*Cluster, error) {
-	if !clusterName.MatchString(opts.Name) || opts.Name == leasesFolder {
-		return nil, fmt.Errorf("invalid cluster name %.80q for a state: it must be an RFC 1123 label other than %q", opts.Name, leasesFolder)
+func OpenCluster(store objectstore.Store, opts Options) (*Cluster, error) {
+	if !clusterName.MatchString(opts.Name) || opts.Name == objectstore.LeasesFolder {
+		return nil, fmt.Errorf("invalid cluster name %.80q for a state: it must be an RFC 1123 label other than %q", opts.Name, objectstore.LeasesFolder)
 	}
 	if opts.Clock == nil {
 		opts.Clock = clock.RealClock{}
 	}
-	water, err := openHighWater(opts.CacheDir, LocationHash(store), opts.Name)
+	water, err := openHighWater(opts.CacheDir, objectstore.LocationHash(store), opts.Name)
 	if err != nil {
 		return nil, err
 	}
@@ -123,7 +123,7 @@ func stateKey(cluster string) string { return cluster + "/state.json" }
 // Load reads the state (cheaply when it has not changed) and returns a copy. Errors: [ErrNotFound],
 // [*StateForgedError], [*StateRolledBackError], [ErrNewerSchema], [ErrUnavailable],
 // [ErrPermission].
-func (c *Cluster) Load(ctx context.Context) (*State, error) {
+func (c *Cluster) Load(ctx context.Context) (*clusterstate.State, error) {
 	leave, err := c.enter(ctx)
 	if err != nil {
 		return nil, err
@@ -136,7 +136,7 @@ func (c *Cluster) Load(ctx context.Context) (*State, error) {
 }
 
 // Peek is [Cluster.Load] for a caller that reads once and never writes. The handle keeps no copy.
-func (c *Cluster) Peek(ctx context.Context) (*State, error) {
+func (c *Cluster) Peek(ctx context.Context) (*clusterstate.State, error) {
 	object, err := c.store.Get(ctx, c.key, "")
 	if err != nil {
 		return nil, fmt.Errorf("the state of %s: %w", c.opts.Name, err)
@@ -150,7 +150,7 @@ func (c *Cluster) Peek(ctx context.Context) (*State, error) {
 
 // Known returns a copy of the state that this handle last read or wrote, and its generation. It
 // returns nil if there is none or it failed verification. It never blocks.
-func (c *Cluster) Known() (*State, uint64) {
+func (c *Cluster) Known() (*clusterstate.State, uint64) {
 	shown := c.shown.Load()
 	if shown == nil {
 		return nil, 0
@@ -182,14 +182,14 @@ func (c *Cluster) Traces(ctx context.Context) ([]string, error) {
 		traces = append(traces, fmt.Sprintf("the local cache records a state of generation %d", c.water.generation))
 	}
 	const enough = 10
-	err = c.store.List(ctx, c.opts.Name+"/", "", func(info ObjectInfo) error {
+	err = c.store.List(ctx, c.opts.Name+"/", "", func(info objectstore.ObjectInfo) error {
 		traces = append(traces, "the state store contains "+info.Key)
 		if len(traces) >= enough {
-			return errEnough
+			return objectstore.ErrEnough
 		}
 		return nil
 	})
-	if err != nil && !errors.Is(err, errEnough) {
+	if err != nil && !errors.Is(err, objectstore.ErrEnough) {
 		return nil, fmt.Errorf("checking for earlier objects of %s: %w", c.opts.Name, err)
 	}
 	return traces, nil
@@ -202,9 +202,9 @@ func (c *Cluster) read(ctx context.Context) error {
 	}
 	object, err := c.store.Get(ctx, c.key, c.etag)
 	switch {
-	case errors.Is(err, ErrUnchanged) && c.record != nil:
+	case errors.Is(err, objectstore.ErrUnchanged) && c.record != nil:
 		return c.stop
-	case errors.Is(err, ErrNotFound):
+	case errors.Is(err, objectstore.ErrNotFound):
 		c.forget()
 		return fmt.Errorf("the state of %s: %w", c.opts.Name, err)
 	case err != nil:
@@ -232,18 +232,18 @@ func (c *Cluster) forget() {
 }
 
 // know takes a record as what is known.
-func (c *Cluster) know(record *Record, state *State, content []byte, etag string) {
+func (c *Cluster) know(record *Record, state *clusterstate.State, content []byte, etag string) {
 	c.etag, c.record, c.state, c.content = etag, record, state, content
 	c.everKnown = true
-	decode := sync.OnceValues(func() (*State, error) {
-		var stored State
+	decode := sync.OnceValues(func() (*clusterstate.State, error) {
+		var stored clusterstate.State
 		return &stored, json.Unmarshal(content, &stored)
 	})
 	c.shown.Store(&shown{decode: decode, generation: record.Generation})
 }
 
 // adopt takes a record that was read as what is known, and finds out whether this process is the writer still.
-func (c *Cluster) adopt(record *Record, state *State, etag string) error {
+func (c *Cluster) adopt(record *Record, state *clusterstate.State, etag string) error {
 	content, err := json.Marshal(state)
 	if err != nil {
 		return fmt.Errorf("encoding the state of %s: %w", c.opts.Name, err)
@@ -254,13 +254,13 @@ func (c *Cluster) adopt(record *Record, state *State, etag string) error {
 	if c.writer.ID != "" && (state.Writer.ID != c.writer.ID || state.Writer.Epoch != c.writer.Epoch) {
 		c.lost = fmt.Errorf("the state of %s: %w (%.64q, epoch %d); this process had epoch %d",
 			c.opts.Name, ErrOtherWriter, state.Writer.ID, state.Writer.Epoch, c.writer.Epoch)
-		c.writer = Writer{}
+		c.writer = clusterstate.Writer{}
 	}
 	return nil
 }
 
 // copyState returns a copy of the known state.
-func (c *Cluster) copyState() (*State, error) {
+func (c *Cluster) copyState() (*clusterstate.State, error) {
 	shown := c.shown.Load()
 	if shown == nil {
 		return nil, fmt.Errorf("copying the state of %s: it has not been read", c.opts.Name)
@@ -280,7 +280,7 @@ const (
 )
 
 // decodeState opens the object of a state.
-func decodeState(sealer *Sealer, key string, data []byte) (*Record, *State, error) {
+func decodeState(sealer *Sealer, key string, data []byte) (*Record, *clusterstate.State, error) {
 	record, err := DecodeRecord(sealer, key, data)
 	if err != nil {
 		return nil, nil, err
@@ -295,20 +295,20 @@ func decodeState(sealer *Sealer, key string, data []byte) (*Record, *State, erro
 		return nil, nil, fmt.Errorf("%s is not a valid state: %w", key, err)
 	}
 	switch {
-	case version.SchemaVersion > SchemaVersion:
+	case version.SchemaVersion > clusterstate.SchemaVersion:
 		return nil, nil, fmt.Errorf("%s has schemaVersion %d: %w; this ichor supports %d and will not modify it",
-			key, version.SchemaVersion, ErrNewerSchema, SchemaVersion)
+			key, version.SchemaVersion, ErrNewerSchema, clusterstate.SchemaVersion)
 	case version.SchemaVersion < 1:
 		return nil, nil, fmt.Errorf("%s is not a valid state: its schemaVersion is %d", key, version.SchemaVersion)
 	}
-	var state State
+	var state clusterstate.State
 	if err := decodeStrict(record.Content, &state); err != nil {
 		// A field that is not known here would be lost by rewriting, and with it what it protects.
 		return nil, nil, fmt.Errorf("%s has content that this ichor does not recognize (%w): %w", key, err, ErrNewerSchema)
 	}
-	if hole := state.hole(); hole != "" {
+	if hole := state.Hole(); hole != "" {
 		return nil, nil, fmt.Errorf("%s is not a valid state: the entry for %s is null", key, hole)
 	}
-	state.migrate()
+	state.Migrate()
 	return record, &state, nil
 }

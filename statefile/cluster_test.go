@@ -11,6 +11,8 @@ import (
 	clocktesting "k8s.io/utils/clock/testing"
 
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/test/support/storetest"
 )
 
@@ -24,7 +26,7 @@ func testSealer(t *testing.T) *statefile.Sealer {
 }
 
 // open makes a handle on the state of prod, as a process of its own would.
-func open(t *testing.T, store statefile.Store, writer string, change ...func(*statefile.Options)) *statefile.Cluster {
+func open(t *testing.T, store objectstore.Store, writer string, change ...func(*statefile.Options)) *statefile.Cluster {
 	t.Helper()
 	opts := statefile.Options{Name: "prod", Sealer: testSealer(t), WriterID: writer, Clock: clocktesting.NewFakePassiveClock(noon)}
 	for _, f := range change {
@@ -39,31 +41,31 @@ func cachedIn(dir string) func(*statefile.Options) {
 	return func(opts *statefile.Options) { opts.CacheDir = dir }
 }
 
-func create(t *testing.T, store statefile.Store, writer string, change ...func(*statefile.Options)) *statefile.Cluster {
+func create(t *testing.T, store objectstore.Store, writer string, change ...func(*statefile.Options)) *statefile.Cluster {
 	t.Helper()
 	cluster := open(t, store, writer, change...)
-	require.NoError(t, cluster.Create(t.Context(), &statefile.State{
-		Cluster: statefile.ClusterIdentity{Name: "prod", ID: "1f3a9c0d2b4e6f78"}, Origin: statefile.OriginNew,
+	require.NoError(t, cluster.Create(t.Context(), &clusterstate.State{
+		Cluster: clusterstate.ClusterIdentity{Name: "prod", ID: "1f3a9c0d2b4e6f78"}, Origin: clusterstate.OriginNew,
 	}))
 	return cluster
 }
 
 // observe is a change of the state that tests make: it says which revision was seen.
-func observe(commit string) func(*statefile.State) error {
-	return func(state *statefile.State) error {
+func observe(commit string) func(*clusterstate.State) error {
+	return func(state *clusterstate.State) error {
 		state.Revision.Observed = commit
 		return nil
 	}
 }
 
-func load(t *testing.T, cluster *statefile.Cluster) *statefile.State {
+func load(t *testing.T, cluster *statefile.Cluster) *clusterstate.State {
 	t.Helper()
 	state, err := cluster.Load(t.Context())
 	require.NoError(t, err)
 	return state
 }
 
-func requireWholeAudit(t *testing.T, store statefile.Store) []statefile.Event {
+func requireWholeAudit(t *testing.T, store objectstore.Store) []statefile.Event {
 	t.Helper()
 	report, err := statefile.VerifyAudit(t.Context(), store, testSealer(t), "prod")
 	require.NoError(t, err)
@@ -80,8 +82,8 @@ func TestWhatIsSwappedInIsLoadedByAnother(t *testing.T) {
 	other := open(t, store, "")
 	state := load(t, other)
 	require.Equal(t, "abc", state.Revision.Observed)
-	require.Equal(t, statefile.SchemaVersion, state.SchemaVersion)
-	require.Equal(t, statefile.Writer{ID: "first", Epoch: 1, Since: noon}, state.Writer)
+	require.Equal(t, clusterstate.SchemaVersion, state.SchemaVersion)
+	require.Equal(t, clusterstate.Writer{ID: "first", Epoch: 1, Since: noon}, state.Writer)
 	require.Equal(t, noon, state.Latest)
 	known, generation := other.Known()
 	require.Equal(t, state, known)
@@ -107,7 +109,7 @@ func TestAChangeThatFailsWritesNothing(t *testing.T) {
 	cluster := create(t, store, "first")
 	before := store.Snapshot()
 	no := errors.New("no")
-	require.ErrorIs(t, cluster.Swap(t.Context(), func(state *statefile.State) error {
+	require.ErrorIs(t, cluster.Swap(t.Context(), func(state *clusterstate.State) error {
 		state.Revision.Observed = "abc"
 		return no
 	}), no)
@@ -118,8 +120,8 @@ func TestAChangeThatFailsWritesNothing(t *testing.T) {
 func TestAChangeCanNotTouchWriterAuditTimeOrVersion(t *testing.T) {
 	store := storetest.NewMemory()
 	cluster := create(t, store, "first")
-	require.NoError(t, cluster.Swap(t.Context(), func(state *statefile.State) error {
-		state.Writer, state.Audit, state.SchemaVersion = statefile.Writer{ID: "mallory"}, statefile.AuditHead{}, 99
+	require.NoError(t, cluster.Swap(t.Context(), func(state *clusterstate.State) error {
+		state.Writer, state.Audit, state.SchemaVersion = clusterstate.Writer{ID: "mallory"}, clusterstate.AuditHead{}, 99
 		state.Latest = noon.Add(time.Hour)
 		state.Revision.Observed = "abc"
 		return nil
@@ -127,7 +129,7 @@ func TestAChangeCanNotTouchWriterAuditTimeOrVersion(t *testing.T) {
 	state := load(t, open(t, store, ""))
 	require.Equal(t, "first", state.Writer.ID)
 	require.Equal(t, uint64(1), state.Audit.Sequence)
-	require.Equal(t, statefile.SchemaVersion, state.SchemaVersion)
+	require.Equal(t, clusterstate.SchemaVersion, state.SchemaVersion)
 	require.Equal(t, noon, state.Latest)
 }
 
@@ -155,8 +157,8 @@ func TestAWriteWhoseAnswerIsLostIsFoundByItsNonce(t *testing.T) {
 	}{
 		{"the write was done and its answer lost", storetest.LostReply, nil, true},
 		{"the write was done and a copy of the request was answered with a conflict", storetest.ConflictAfterEffect, nil, true},
-		{"the write never came", storetest.LostRequest, statefile.ErrUnacknowledged, false},
-		{"the store answered 503", storetest.Unavailable, statefile.ErrUnacknowledged, false},
+		{"the write never came", storetest.LostRequest, objectstore.ErrUnacknowledged, false},
+		{"the store answered 503", storetest.Unavailable, objectstore.ErrUnacknowledged, false},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			memory := storetest.NewMemory()
@@ -189,11 +191,11 @@ func TestAnUnacknowledgedWriteThatComesAfterItWasReadBackIsDecidedAgain(t *testi
 		return storetest.None
 	}), "first")
 	late = true
-	require.ErrorIs(t, cluster.Swap(t.Context(), observe("late")), statefile.ErrUnacknowledged)
+	require.ErrorIs(t, cluster.Swap(t.Context(), observe("late")), objectstore.ErrUnacknowledged)
 	require.Empty(t, load(t, open(t, memory, "")).Revision.Observed, "it is on its way still")
 
 	var seen []string
-	require.NoError(t, cluster.Swap(t.Context(), func(state *statefile.State) error {
+	require.NoError(t, cluster.Swap(t.Context(), func(state *clusterstate.State) error {
 		seen = append(seen, state.Revision.Observed)
 		state.Revision.Applied = "next"
 		return nil

@@ -10,12 +10,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/test/support/storetest"
 )
 
 // life is what a process does from its start: it takes the lease, makes the state or takes it over, and counts up with an event each
 // time until the state says three. It stops at the first error.
-func life(t *testing.T, store statefile.Store, id string, clocks *handClocks, cache string) error {
+func life(t *testing.T, store objectstore.Store, id string, clocks *handClocks, cache string) error {
 	t.Helper()
 	ctx := t.Context()
 	if err := statefile.AgreeShards(ctx, store, 1); err != nil {
@@ -36,7 +38,7 @@ func life(t *testing.T, store statefile.Store, id string, clocks *handClocks, ca
 	}
 	cluster := open(t, store, id, cachedIn(cache))
 	if _, err := cluster.TakeOver(ctx); err != nil {
-		if err := cluster.Create(ctx, &statefile.State{Origin: statefile.OriginNew}); err != nil {
+		if err := cluster.Create(ctx, &clusterstate.State{Origin: clusterstate.OriginNew}); err != nil {
 			return err
 		}
 	}
@@ -56,7 +58,7 @@ func life(t *testing.T, store statefile.Store, id string, clocks *handClocks, ca
 	}
 }
 
-func count(state *statefile.State) int {
+func count(state *clusterstate.State) int {
 	n, _ := strconv.Atoi(state.Revision.Observed)
 	return n
 }
@@ -128,7 +130,7 @@ func hammer(t *testing.T, writers, each int, open func(writer int) *statefile.Cl
 		cluster := open(writer)
 		group.Go(func() {
 			for done := 0; done < each; {
-				err := cluster.Swap(t.Context(), func(state *statefile.State) error {
+				err := cluster.Swap(t.Context(), func(state *clusterstate.State) error {
 					state.Revision.Observed = strconv.Itoa(count(state) + 1)
 					return nil
 				}, statefile.Event{Action: "Counted"})
@@ -148,7 +150,7 @@ func hammer(t *testing.T, writers, each int, open func(writer int) *statefile.Cl
 }
 
 // countedEvents is how many of the audit's events say that something was counted.
-func countedEvents(t *testing.T, store statefile.Store) int {
+func countedEvents(t *testing.T, store objectstore.Store) int {
 	t.Helper()
 	counted := 0
 	for _, event := range requireWholeAudit(t, store) {
@@ -165,7 +167,7 @@ func TestWritersThatHammerOneStateInABucketLoseNoUpdate(t *testing.T) {
 	create(t, first, "creator")
 	prefix := fmt.Sprintf("fleet/%d", prefixes.Load())
 	reached := hammer(t, 2, 25, func(writer int) *statefile.Cluster {
-		store := openS3(t, server, func(config *statefile.S3Config) { config.Prefix = prefix })
+		store := openS3(t, server, func(config *objectstore.S3Config) { config.Prefix = prefix })
 		return open(t, store, fmt.Sprint(writer), cachedIn(t.TempDir()))
 	})
 	require.Equal(t, 50, reached)
@@ -174,8 +176,8 @@ func TestWritersThatHammerOneStateInABucketLoseNoUpdate(t *testing.T) {
 
 func TestWritersThatHammerOneStateInAFolderLoseNoUpdate(t *testing.T) {
 	dir := t.TempDir()
-	folder := func() statefile.Store {
-		store, err := statefile.OpenFolder(dir, statefile.FolderOptions{})
+	folder := func() objectstore.Store {
+		store, err := objectstore.OpenFolder(dir, objectstore.FolderOptions{})
 		require.NoError(t, err)
 		return store
 	}

@@ -1,7 +1,6 @@
-// Package statefile persists the agent's state for each cluster in an S3 bucket or a directory.
+// Package statefile keeps each cluster's records in an object store. Package clusterstate has the
+// types of the state, and package objectstore has the stores.
 //
-// A [Store] is a flat set of small objects with conditional writes. [OpenS3] and [OpenFolder] open
-// one, and [Probe] verifies that it enforces conditions. Three mechanisms build on it:
 //   - A [Cluster] is a handle to one cluster's state.json, which is read with [Cluster.Load] and
 //     changed only by compare-and-swap with [Cluster.Swap]. The state is authenticated ("sealed")
 //     with a key derived from the cluster's secrets bundle, and rejected if forged or rolled back.
@@ -10,9 +9,6 @@
 //     cannot fork their chain or leave a gap.
 //   - A [Lease] distributes clusters among agents. It provides no fencing; the state does.
 //
-// The stores use three internal packages: awschain finds credentials, s3http limits responses and
-// measures clock skew, and netfs detects network file systems.
-//
-// See docs/dev/formats.md for the object formats, which every later release reads. An object with an
+// See docs/dev/formats.md for the object formats and compatibility guarantees. An object with an
 // unknown, newer version is rejected and never rewritten.
 package statefile

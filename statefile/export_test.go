@@ -1,8 +1,12 @@
 package statefile
 
-import "context"
+import (
+	"context"
+
+	"ichor.maesh.dev/statefile/clusterstate"
+)
 
 // AppendAudit records events without otherwise changing the state.
 func (c *Cluster) AppendAudit(ctx context.Context, events ...Event) error {
-	return c.Swap(ctx, func(*State) error { return nil }, events...)
+	return c.Swap(ctx, func(*clusterstate.State) error { return nil }, events...)
 }

@@ -15,6 +15,7 @@ import (
 
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/problem/remedy"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 func readFormats(t *testing.T) string {
@@ -97,7 +98,7 @@ func TestEveryFieldIsOnTheFormatsPage(t *testing.T) {
 		}
 	}
 	for _, root := range []reflect.Type{
-		reflect.TypeFor[recordFile](), reflect.TypeFor[State](), reflect.TypeFor[Event](), reflect.TypeFor[leaseRecord](),
+		reflect.TypeFor[recordFile](), reflect.TypeFor[clusterstate.State](), reflect.TypeFor[Event](), reflect.TypeFor[leaseRecord](),
 		reflect.TypeFor[shardsRecord](), reflect.TypeFor[highWaterFile](), reflect.TypeFor[Once](),
 	} {
 		walk(root)

@@ -11,6 +11,9 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 func fuzzSealer(t testing.TB) *Sealer {
@@ -58,7 +61,7 @@ func FuzzDecodeRecord(f *testing.F) {
 		}
 		again, err := json.Marshal(state)
 		require.NoError(t, err)
-		var twice State
+		var twice clusterstate.State
 		require.NoError(t, json.Unmarshal(again, &twice))
 	})
 }
@@ -84,7 +87,7 @@ func FuzzParseS3Credentials(f *testing.F) {
 	f.Add("CANARY: [CANARY")
 	f.Add("&a [*a, CANARY]")
 	f.Fuzz(func(t *testing.T, text string) {
-		credentials, err := ParseS3Credentials([]byte(text))
+		credentials, err := objectstore.ParseS3Credentials([]byte(text))
 		if err != nil {
 			require.NotContains(t, err.Error(), "CANARY")
 			return
@@ -97,12 +100,12 @@ func FuzzParseS3Credentials(f *testing.F) {
 
 // oneObject is a store in which every key holds the same.
 type oneObject struct {
-	Store
+	objectstore.Store
 	data []byte
 }
 
-func (s oneObject) Get(_ context.Context, key, _ string) (*Object, error) {
-	return &Object{Key: key, Data: s.data, ETag: "etag"}, nil
+func (s oneObject) Get(_ context.Context, key, _ string) (*objectstore.Object, error) {
+	return &objectstore.Object{Key: key, Data: s.data, ETag: "etag"}, nil
 }
 
 // FuzzReadEvent feeds bytes as they might stand in a bucket where an event of the audit does. With the key only what was sealed for this very place
@@ -158,7 +161,7 @@ func FuzzBegun(f *testing.F) {
 	f.Add([]byte("{}"))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		c := &Cluster{store: oneObject{data: data}, opts: Options{Name: "prod", Sealer: sealer}}
-		err := c.begunBy(context.Background(), key, "0123456789abcdef", ErrConflict)
+		err := c.begunBy(context.Background(), key, "0123456789abcdef", objectstore.ErrConflict)
 		var begun *AlreadyBegunError
 		switch {
 		case err == nil:
@@ -202,7 +205,7 @@ func FuzzParseStoreURL(f *testing.F) {
 		f.Add(text)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
-		where, err := ParseStoreURL(text)
+		where, err := objectstore.ParseStoreURL(text)
 		if err != nil {
 			require.NotContains(t, err.Error(), "CANARY")
 			return

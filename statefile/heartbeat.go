@@ -10,7 +10,9 @@ import (
 	"time"
 
 	"ichor.maesh.dev/problem/diag"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/contract"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 // Progress is how recently an agent observed a cluster. An idle pass writes nothing, so the state
@@ -27,9 +29,9 @@ type Progress struct {
 	// Blocked is nil unless that failure lasts until a person acts. The cluster may have no state.
 	Blocked *Blocked `json:"blocked,omitempty"`
 	// Details are from the last successful pass, or nil.
-	Details *Details `json:"details,omitempty"`
+	Details *clusterstate.Details `json:"details,omitempty"`
 	// LastSuccess is the newest commit that the nodes have shown, or nil.
-	LastSuccess *Commit `json:"lastSuccess,omitempty"`
+	LastSuccess *clusterstate.Commit `json:"lastSuccess,omitempty"`
 	// Suspects is nil unless commits have changed machines since the last success, or one is held.
 	Suspects *Suspects `json:"suspects,omitempty"`
 	// Pulls are the commits since the last success that have [HistoryEntry.Pull]. It is nil if there are none.
@@ -41,7 +43,7 @@ type Progress struct {
 	// ForgeProblem is why the forge refuses the agent's commit statuses, or "".
 	ForgeProblem string `json:"forgeProblem,omitempty"`
 	// Starts is nil unless the cluster has a problem whose start the state does not record.
-	Starts *Starts `json:"starts,omitempty"`
+	Starts *clusterstate.Starts `json:"starts,omitempty"`
 	// Stop is nil unless a foreground run ended at a call that its plan had not listed.
 	Stop *contract.Stop `json:"stop,omitempty"`
 }
@@ -67,7 +69,7 @@ type Suspects struct {
 type SuspectCommit struct {
 	Commit string `json:"commit"`
 	// Parts has the machines for each part that it changes. An empty list stands for all of them.
-	Parts map[PartKind][]string `json:"parts"`
+	Parts map[clusterstate.PartKind][]string `json:"parts"`
 }
 
 // HeldChanges maps a held commit to the commits whose revert undoes its change, the newest first.
@@ -99,7 +101,7 @@ type ShardProgress struct {
 	// Once means that the agent runs with --once and has not failed.
 	Once bool
 	// Branch is nil until the agent has a revision.
-	Branch *Branch
+	Branch *clusterstate.Branch
 	// Announced are the reasons of the agent's own problems that were announced and have not ended.
 	Announced []string
 	Runner    Runner
@@ -109,19 +111,21 @@ type ShardProgress struct {
 type progressRecord struct {
 	SchemaVersion int `json:"schemaVersion"`
 	// Token is that of the lease that the record belongs to.
-	Token     uint64              `json:"token"`
-	Clusters  map[string]Progress `json:"clusters"`
-	Branch    *Branch             `json:"branch,omitempty"`
-	Announced []string            `json:"announced,omitempty"`
-	Runner    Runner              `json:"runner,omitempty"`
+	Token     uint64               `json:"token"`
+	Clusters  map[string]Progress  `json:"clusters"`
+	Branch    *clusterstate.Branch `json:"branch,omitempty"`
+	Announced []string             `json:"announced,omitempty"`
+	Runner    Runner               `json:"runner,omitempty"`
 }
 
-func progressKey(shard int) string { return fmt.Sprintf("%s/%d.progress.json", leasesFolder, shard) }
+func progressKey(shard int) string {
+	return fmt.Sprintf("%s/%d.progress.json", objectstore.LeasesFolder, shard)
+}
 
 // readProgress returns nil if there is no record. A malformed one confirms no cluster.
-func readProgress(ctx context.Context, store Store, shard int, token uint64) (*progressRecord, error) {
+func readProgress(ctx context.Context, store objectstore.Store, shard int, token uint64) (*progressRecord, error) {
 	object, err := store.Get(ctx, progressKey(shard), "")
-	if errors.Is(err, ErrNotFound) {
+	if errors.Is(err, objectstore.ErrNotFound) {
 		return nil, nil
 	}
 	if err != nil {
@@ -184,12 +188,12 @@ func (l *Lease) publish(ctx context.Context) error {
 		}
 	}
 	report := p.report()
-	data, err := json.Marshal(progressRecord{SchemaVersion, l.record.Token, mergeProgress(p.inherited, report), report.Branch, report.Announced, report.Runner})
+	data, err := json.Marshal(progressRecord{clusterstate.SchemaVersion, l.record.Token, mergeProgress(p.inherited, report), report.Branch, report.Announced, report.Runner})
 	if err != nil || bytes.Equal(data, p.written) {
 		return err
 	}
 	p.written = nil // a write that fails may still arrive
-	if _, err := l.store.Put(ctx, progressKey(l.opts.Shard), data, If{}); err != nil {
+	if _, err := l.store.Put(ctx, progressKey(l.opts.Shard), data, objectstore.If{}); err != nil {
 		return fmt.Errorf("writing the progress of shard %d: %w", l.opts.Shard, err)
 	}
 	p.written = data
@@ -237,7 +241,7 @@ type Heartbeat struct {
 	// Skew is how far the reader's clock is ahead of the holder's.
 	Skew time.Duration
 	// Branch is nil if the agent has not published it.
-	Branch *Branch
+	Branch *clusterstate.Branch
 	// Runner is empty if it is not known.
 	Runner Runner
 }
@@ -249,7 +253,7 @@ func (h Heartbeat) Running(now time.Time) bool {
 
 // ReadHeartbeat reads the heartbeat of a cluster of this shard. [ErrNotFound] means that no agent
 // ever held the lease. Use [ReadHeartbeats] for several clusters.
-func ReadHeartbeat(ctx context.Context, store Store, shard int, cluster string) (Heartbeat, error) {
+func ReadHeartbeat(ctx context.Context, store objectstore.Store, shard int, cluster string) (Heartbeat, error) {
 	heartbeats, err := ReadHeartbeats(ctx, store, shard)
 	return heartbeats.Of(cluster), err
 }
@@ -283,7 +287,7 @@ func (h Heartbeats) Blocked() (names []string) {
 
 // ReadHeartbeats reads the lease and the progress of a shard. [ErrNotFound] means that no agent ever
 // held the lease.
-func ReadHeartbeats(ctx context.Context, store Store, shard int) (Heartbeats, error) {
+func ReadHeartbeats(ctx context.Context, store objectstore.Store, shard int) (Heartbeats, error) {
 	lease, modified, err := readLease(ctx, store, shard)
 	if err != nil {
 		return Heartbeats{}, err

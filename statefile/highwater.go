@@ -12,6 +12,7 @@ import (
 	"ichor.maesh.dev/internal/file/wholefile"
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/problem/remedy"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 // StateRolledBackError reports a state that is older than one seen before.
@@ -114,7 +115,7 @@ func (w *highWater) retry() error {
 		}
 		if saved.Generation <= w.generation { // another process may have seen more
 			if err := w.save(); err != nil {
-				return fmt.Errorf("saving the highest known generation of %s in %s: %w", w.cluster, w.file, plain(err))
+				return fmt.Errorf("saving the highest known generation of %s in %s: %w", w.cluster, w.file, objectstore.DescribeFileError(err))
 			}
 		}
 	}

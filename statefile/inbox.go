@@ -11,6 +11,7 @@ import (
 
 	"ichor.maesh.dev/internal/helper/parallel"
 	"ichor.maesh.dev/internal/helper/xslices"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 const (
@@ -48,7 +49,7 @@ func InboxKey(cluster, name string) string { return inboxPrefix(cluster) + name 
 // signature is written first, so a reader that sees the file sees both. Resubmitting identical
 // content succeeds; different content returns [ErrInInbox] and replaces nothing. If the error is
 // [ErrNotRung], the operation was stored.
-func PutInbox(ctx context.Context, store Store, cluster, name string, data, signature []byte) error {
+func PutInbox(ctx context.Context, store objectstore.Store, cluster, name string, data, signature []byte) error {
 	if !clusterName.MatchString(cluster) || !clusterName.MatchString(name) {
 		return fmt.Errorf("cannot add operation %.80q of cluster %.80q to the inbox: both names must be RFC 1123 labels", name, cluster)
 	}
@@ -65,9 +66,9 @@ func PutInbox(ctx context.Context, store Store, cluster, name string, data, sign
 }
 
 // putOnce creates an object. That it is there with the same bytes is as good.
-func putOnce(ctx context.Context, store Store, key string, data []byte) error {
-	_, err := store.Put(ctx, key, data, IfAbsent())
-	if !errors.Is(err, ErrConflict) && !errors.Is(err, ErrUnacknowledged) {
+func putOnce(ctx context.Context, store objectstore.Store, key string, data []byte) error {
+	_, err := store.Put(ctx, key, data, objectstore.IfAbsent())
+	if !errors.Is(err, objectstore.ErrConflict) && !errors.Is(err, objectstore.ErrUnacknowledged) {
 		if err != nil {
 			return fmt.Errorf("adding %s to the inbox: %w", key, err)
 		}
@@ -88,7 +89,7 @@ type Inbox struct {
 	// Files are sorted by key, and have no content. A signature without a file is ignored.
 	Files []InboxFile
 
-	store Store
+	store objectstore.Store
 	// sizes has every object of the listing.
 	sizes map[string]int64
 	// truncated is set if the listing has reached its bound.
@@ -96,12 +97,12 @@ type Inbox struct {
 }
 
 // ListInbox lists a cluster's inbox, and reads no file.
-func ListInbox(ctx context.Context, store Store, cluster string) (*Inbox, error) {
+func ListInbox(ctx context.Context, store objectstore.Store, cluster string) (*Inbox, error) {
 	inbox := &Inbox{store: store, sizes: map[string]int64{}}
-	err := store.List(ctx, inboxPrefix(cluster), "", func(info ObjectInfo) error {
+	err := store.List(ctx, inboxPrefix(cluster), "", func(info objectstore.ObjectInfo) error {
 		if len(inbox.sizes) == inboxListed {
 			inbox.truncated = true
-			return errEnough
+			return objectstore.ErrEnough
 		}
 		inbox.sizes[info.Key] = info.Size
 		name, isFile := strings.CutSuffix(strings.TrimPrefix(info.Key, inboxPrefix(cluster)), ".yaml")
@@ -110,7 +111,7 @@ func ListInbox(ctx context.Context, store Store, cluster string) (*Inbox, error)
 		}
 		return nil
 	})
-	if err != nil && !errors.Is(err, errEnough) {
+	if err != nil && !errors.Is(err, objectstore.ErrEnough) {
 		return nil, fmt.Errorf("listing the inbox of %s: %w", cluster, err)
 	}
 	return inbox, nil
@@ -131,7 +132,7 @@ func (i *Inbox) Read(ctx context.Context, wanted func(InboxFile) bool) (files []
 		files = files[:inboxMost]
 		slices.SortFunc(files, func(a, b InboxFile) int { return strings.Compare(a.Key, b.Key) })
 	}
-	files, err = parallel.Map(ctx, AtOnce, files, func(ctx context.Context, file InboxFile) (InboxFile, error) {
+	files, err = parallel.Map(ctx, objectstore.AtOnce, files, func(ctx context.Context, file InboxFile) (InboxFile, error) {
 		if found, err := file.read(ctx, i.store, i.sizes); !found {
 			return InboxFile{}, err
 		}
@@ -142,7 +143,7 @@ func (i *Inbox) Read(ctx context.Context, wanted func(InboxFile) bool) (files []
 
 // ReadInbox lists a cluster's inbox, and reads the files that were submitted after a time.
 // Nothing deletes old files, so they must not delay new ones.
-func ReadInbox(ctx context.Context, store Store, cluster string, after time.Time) (files []InboxFile, more bool, err error) {
+func ReadInbox(ctx context.Context, store objectstore.Store, cluster string, after time.Time) (files []InboxFile, more bool, err error) {
 	inbox, err := ListInbox(ctx, store, cluster)
 	if err != nil {
 		return nil, false, err
@@ -151,10 +152,10 @@ func ReadInbox(ctx context.Context, store Store, cluster string, after time.Time
 }
 
 // read fills a file in; false where it is gone again. sizes are those of the listing.
-func (f *InboxFile) read(ctx context.Context, store Store, sizes map[string]int64) (bool, error) {
+func (f *InboxFile) read(ctx context.Context, store objectstore.Store, sizes map[string]int64) (bool, error) {
 	object, size, err := readSmall(ctx, store, f.Key, sizes[f.Key])
 	switch {
-	case errors.Is(err, ErrNotFound):
+	case errors.Is(err, objectstore.ErrNotFound):
 		return false, nil
 	case err != nil:
 		return false, fmt.Errorf("reading the inbox: %w", err)
@@ -165,7 +166,7 @@ func (f *InboxFile) read(ctx context.Context, store Store, sizes map[string]int6
 	f.Data, f.Modified = object.Data, object.Modified
 	signature, size, err := readSmall(ctx, store, f.Key+".sig", sizes[f.Key+".sig"])
 	switch {
-	case errors.Is(err, ErrNotFound):
+	case errors.Is(err, objectstore.ErrNotFound):
 	case err != nil:
 		return false, fmt.Errorf("reading the inbox: %w", err)
 	case signature == nil:
@@ -178,14 +179,14 @@ func (f *InboxFile) read(ctx context.Context, store Store, sizes map[string]int6
 
 // readSmall reads an object that the listing gave that size. It is nil where it is too large, which may be known without reading it;
 // then its size says so.
-func readSmall(ctx context.Context, store Store, key string, listed int64) (*Object, int64, error) {
+func readSmall(ctx context.Context, store objectstore.Store, key string, listed int64) (*objectstore.Object, int64, error) {
 	if listed > inboxLargest {
 		return nil, listed, nil
 	}
 	object, err := store.Get(ctx, key, "")
 	switch {
-	case errors.Is(err, ErrTooLarge): // it was replaced since
-		return nil, MaxObject + 1, nil
+	case errors.Is(err, objectstore.ErrTooLarge): // it was replaced since
+		return nil, objectstore.MaxObject + 1, nil
 	case err != nil:
 		return nil, 0, err
 	case len(object.Data) > inboxLargest:

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/test/support/storetest"
 )
 
@@ -62,9 +63,9 @@ type stopping struct {
 	left int
 }
 
-func (s *stopping) Put(ctx context.Context, key string, data []byte, cond statefile.If) (string, error) {
+func (s *stopping) Put(ctx context.Context, key string, data []byte, cond objectstore.If) (string, error) {
 	if s.left == 0 {
-		return "", statefile.ErrUnavailable
+		return "", objectstore.ErrUnavailable
 	}
 	s.left--
 	return s.Memory.Put(ctx, key, data, cond)
@@ -73,7 +74,7 @@ func (s *stopping) Put(ctx context.Context, key string, data []byte, cond statef
 func TestWhoCanWriteTheBucketCannotKeepTheAgentReading(t *testing.T) {
 	ctx, store := context.Background(), storetest.NewMemory()
 	put := func(key, data string) {
-		_, err := store.Put(ctx, key, []byte(data), statefile.If{})
+		_, err := store.Put(ctx, key, []byte(data), objectstore.If{})
 		require.NoError(t, err)
 	}
 	put("prod/inbox/y-oldest.yaml", "x")
@@ -122,9 +123,9 @@ func TestASignatureThatIsTooLargeIsTheProblemOfItsFileAlone(t *testing.T) {
 // heavy is a store in which the signature of one operation has grown since it was listed.
 type heavy struct{ *storetest.Memory }
 
-func (h *heavy) Get(ctx context.Context, key, known string) (*statefile.Object, error) {
+func (h *heavy) Get(ctx context.Context, key, known string) (*objectstore.Object, error) {
 	if key == "prod/inbox/swollen.yaml.sig" {
-		return nil, statefile.ErrTooLarge
+		return nil, objectstore.ErrTooLarge
 	}
 	return h.Memory.Get(ctx, key, known)
 }

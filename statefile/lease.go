@@ -13,6 +13,8 @@ import (
 	"k8s.io/utils/clock"
 
 	"ichor.maesh.dev/internal/helper/sleep"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 // Lease timing. A lease is held for LeaseTTL from the start of its last successful renewal.
@@ -48,7 +50,7 @@ type LeaseOptions struct {
 // Leases distribute work among agents and speed up failover. They provide no fencing: two agents
 // may briefly both consider themselves the holder, and the writer in each state is authoritative.
 type Lease struct {
-	store Store
+	store objectstore.Store
 	opts  LeaseOptions
 	key   string
 
@@ -95,7 +97,7 @@ type leaseRecord struct {
 }
 
 // NewLease returns a Lease without reading from the store.
-func NewLease(store Store, opts LeaseOptions) (*Lease, error) {
+func NewLease(store objectstore.Store, opts LeaseOptions) (*Lease, error) {
 	if opts.Shard < 0 || opts.Shard >= MaxShards || opts.Holder == "" {
 		return nil, fmt.Errorf("a lease needs a shard from 0 to %d and a holder; got shard %d", MaxShards-1, opts.Shard)
 	}
@@ -108,7 +110,7 @@ func NewLease(store Store, opts LeaseOptions) (*Lease, error) {
 	return &Lease{store: store, opts: opts, key: leaseKey(opts.Shard), progress: &publisher{}}, nil
 }
 
-func leaseKey(shard int) string { return fmt.Sprintf("%s/%d.json", leasesFolder, shard) }
+func leaseKey(shard int) string { return fmt.Sprintf("%s/%d.json", objectstore.LeasesFolder, shard) }
 
 // Age returns the time since the last successful renewal started, as [Instant.Since] measures it.
 // ok is false if the lease is not held or has expired.
@@ -183,11 +185,11 @@ func (l *Lease) tick(ctx context.Context, start Instant) error {
 	}
 	switch {
 	case l.record == nil:
-		return l.take(ctx, start, 1, IfAbsent())
+		return l.take(ctx, start, 1, objectstore.IfAbsent())
 	case l.record.Holder == "":
-		return l.take(ctx, start, l.record.Token+1, IfMatch(l.etag))
+		return l.take(ctx, start, l.record.Token+1, objectstore.IfMatch(l.etag))
 	case !changed && waited(start, l.firstSeen) >= LeaseTTL:
-		return l.take(ctx, start, l.record.Token+1, IfMatch(l.etag))
+		return l.take(ctx, start, l.record.Token+1, objectstore.IfMatch(l.etag))
 	}
 	return nil
 }
@@ -196,9 +198,9 @@ func (l *Lease) tick(ctx context.Context, start Instant) error {
 func (l *Lease) look(ctx context.Context) (changed bool, err error) {
 	object, err := l.store.Get(ctx, l.key, l.etag)
 	switch {
-	case errors.Is(err, ErrUnchanged):
+	case errors.Is(err, objectstore.ErrUnchanged):
 		return false, nil
-	case errors.Is(err, ErrNotFound):
+	case errors.Is(err, objectstore.ErrNotFound):
 		l.set(nil, "", false)
 		return true, nil
 	case err != nil:
@@ -221,18 +223,18 @@ func (l *Lease) set(record *leaseRecord, etag string, mine bool) {
 }
 
 func (l *Lease) renew(ctx context.Context, start Instant) error {
-	err := l.write(ctx, start, l.opts.Holder, l.record.Token, IfMatch(l.etag))
+	err := l.write(ctx, start, l.opts.Holder, l.record.Token, objectstore.IfMatch(l.etag))
 	if errors.Is(err, errLostRace) && l.mine {
 		// What stands there is an earlier renewal of this process that came late.
-		err = l.write(ctx, start, l.opts.Holder, l.record.Token, IfMatch(l.etag))
+		err = l.write(ctx, start, l.opts.Holder, l.record.Token, objectstore.IfMatch(l.etag))
 	}
 	if errors.Is(err, errLostRace) {
-		return fmt.Errorf("the lease of shard %d was lost: %w", l.opts.Shard, ErrConflict)
+		return fmt.Errorf("the lease of shard %d was lost: %w", l.opts.Shard, objectstore.ErrConflict)
 	}
 	return err
 }
 
-func (l *Lease) take(ctx context.Context, start Instant, token uint64, cond If) error {
+func (l *Lease) take(ctx context.Context, start Instant, token uint64, cond objectstore.If) error {
 	*l.progress = publisher{report: l.progress.report, inherit: l.progress.inherit, previous: l.record}
 	err := l.write(ctx, start, l.opts.Holder, token, cond)
 	if errors.Is(err, errLostRace) {
@@ -242,10 +244,10 @@ func (l *Lease) take(ctx context.Context, start Instant, token uint64, cond If) 
 }
 
 // write writes a record and finds out what became of it. On errLostRace the record that stands there instead was taken over.
-func (l *Lease) write(ctx context.Context, start Instant, holder string, token uint64, cond If) error {
+func (l *Lease) write(ctx context.Context, start Instant, holder string, token uint64, cond objectstore.If) error {
 	record := &leaseRecord{
-		SchemaVersion: SchemaVersion, Shard: l.opts.Shard, Holder: holder, Token: token, Generation: 1,
-		Nonce: NewNonce(), RenewedAt: start.Wall.UTC(),
+		SchemaVersion: clusterstate.SchemaVersion, Shard: l.opts.Shard, Holder: holder, Token: token, Generation: 1,
+		Nonce: objectstore.NewNonce(), RenewedAt: start.Wall.UTC(),
 	}
 	if l.record != nil {
 		record.Generation = l.record.Generation + 1
@@ -259,12 +261,12 @@ func (l *Lease) write(ctx context.Context, start Instant, holder string, token u
 		l.wrote(record, etag, start)
 		return nil
 	}
-	if !errors.Is(err, ErrConflict) && !errors.Is(err, ErrUnacknowledged) {
+	if !errors.Is(err, objectstore.ErrConflict) && !errors.Is(err, objectstore.ErrUnacknowledged) {
 		return fmt.Errorf("writing the lease of shard %d: %w", l.opts.Shard, err)
 	}
 	cause := err
 	object, err := l.store.Get(ctx, l.key, "")
-	if errors.Is(err, ErrNotFound) {
+	if errors.Is(err, objectstore.ErrNotFound) {
 		l.set(nil, "", false)
 		return errLostRace
 	}
@@ -305,7 +307,7 @@ func (l *Lease) Release(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, leaseCall)
 	defer cancel()
 	unpublished := l.publish(ctx)
-	err := l.write(ctx, l.opts.Clocks.Now(), "", l.record.Token, IfMatch(l.etag))
+	err := l.write(ctx, l.opts.Clocks.Now(), "", l.record.Token, objectstore.IfMatch(l.etag))
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.mine = false
@@ -333,7 +335,7 @@ func (l *Lease) Run(ctx context.Context, changed func(LeaseStatus)) error {
 }
 
 // readLease returns a lease's record, and when it was written by the store's clock.
-func readLease(ctx context.Context, store Store, shard int) (*leaseRecord, time.Time, error) {
+func readLease(ctx context.Context, store objectstore.Store, shard int) (*leaseRecord, time.Time, error) {
 	object, err := store.Get(ctx, leaseKey(shard), "")
 	if err != nil {
 		return nil, time.Time{}, fmt.Errorf("reading the lease of shard %d: %w", shard, err)
@@ -365,8 +367,8 @@ func decodeVersioned(key string, data []byte, into any) error {
 	if err := json.Unmarshal(data, &version); err != nil {
 		return fmt.Errorf("cannot read %s (%w); stop all agents and remove it", key, err)
 	}
-	if version.SchemaVersion > SchemaVersion {
-		return fmt.Errorf("%s has schemaVersion %d: %w; this ichor supports %d", key, version.SchemaVersion, ErrNewerSchema, SchemaVersion)
+	if version.SchemaVersion > clusterstate.SchemaVersion {
+		return fmt.Errorf("%s has schemaVersion %d: %w; this ichor supports %d", key, version.SchemaVersion, ErrNewerSchema, clusterstate.SchemaVersion)
 	}
 	if err := decodeStrict(data, into); err != nil {
 		return fmt.Errorf("cannot read %s (%w); stop all agents and remove it", key, err)
@@ -380,30 +382,30 @@ type shardsRecord struct {
 	Shards        int `json:"shards"`
 }
 
-const shardsKey = leasesFolder + "/shards.json"
+const shardsKey = objectstore.LeasesFolder + "/shards.json"
 
 // AgreeShards creates leases/shards.json with the shard count, or checks that the stored count
 // matches. Agents with different counts could claim the same cluster.
-func AgreeShards(ctx context.Context, store Store, shards int) error {
+func AgreeShards(ctx context.Context, store objectstore.Store, shards int) error {
 	if shards < 1 || shards > MaxShards {
 		return fmt.Errorf("--shards must be between 1 and %d, not %d", MaxShards, shards)
 	}
 	there, err := ReadShards(ctx, store)
-	if errors.Is(err, ErrNotFound) {
-		data, err := json.Marshal(shardsRecord{SchemaVersion: SchemaVersion, Shards: shards})
+	if errors.Is(err, objectstore.ErrNotFound) {
+		data, err := json.Marshal(shardsRecord{SchemaVersion: clusterstate.SchemaVersion, Shards: shards})
 		if err != nil {
 			return fmt.Errorf("encoding the number of shards: %w", err)
 		}
-		_, err = store.Put(ctx, shardsKey, append(data, '\n'), IfAbsent())
+		_, err = store.Put(ctx, shardsKey, append(data, '\n'), objectstore.IfAbsent())
 		if err == nil {
 			return nil
 		}
-		if !errors.Is(err, ErrConflict) && !errors.Is(err, ErrUnacknowledged) {
+		if !errors.Is(err, objectstore.ErrConflict) && !errors.Is(err, objectstore.ErrUnacknowledged) {
 			return fmt.Errorf("recording the number of shards: %w", err)
 		}
 		writeErr := err
 		there, err = ReadShards(ctx, store)
-		if errors.Is(err, ErrNotFound) {
+		if errors.Is(err, objectstore.ErrNotFound) {
 			return fmt.Errorf("recording the number of shards: %w", writeErr)
 		}
 		if err != nil {
@@ -424,7 +426,7 @@ func AgreeShards(ctx context.Context, store Store, shards int) error {
 	return nil
 }
 
-func ReadShards(ctx context.Context, store Store) (int, error) {
+func ReadShards(ctx context.Context, store objectstore.Store) (int, error) {
 	object, err := store.Get(ctx, shardsKey, "")
 	if err != nil {
 		return 0, fmt.Errorf("reading the number of shards: %w", err)

@@ -13,6 +13,7 @@ import (
 	clocktesting "k8s.io/utils/clock/testing"
 
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/test/support/storetest"
 )
 
@@ -44,7 +45,7 @@ func (c *handClocks) turn(monotonic, boot, wall time.Duration) {
 	c.now.Wall = c.now.Wall.Add(wall)
 }
 
-func newLease(t *testing.T, store statefile.Store, holder string, clocks statefile.Clocks) *statefile.Lease {
+func newLease(t *testing.T, store objectstore.Store, holder string, clocks statefile.Clocks) *statefile.Lease {
 	t.Helper()
 	lease, err := statefile.NewLease(store, statefile.LeaseOptions{Holder: holder, Clocks: clocks})
 	require.NoError(t, err)
@@ -108,7 +109,7 @@ func TestAChallengerTakesALeaseOnlyAfterTheSameRecordStoodForAWholeTTL(t *testin
 	require.Equal(t, uint64(2), challenger.Status().Token)
 
 	_, err := holder.Tick(t.Context())
-	require.ErrorIs(t, err, statefile.ErrConflict)
+	require.ErrorIs(t, err, objectstore.ErrConflict)
 	requireHeld(t, holder, false)
 	require.Equal(t, "challenger", holder.Status().Holder)
 }
@@ -155,11 +156,11 @@ func TestTheAgeOfALeaseIsTheLargestThatAnyClockSays(t *testing.T) {
 
 // slowStore lets time go by while a call is under way.
 type slowStore struct {
-	statefile.Store
+	objectstore.Store
 	before, after func()
 }
 
-func (s *slowStore) Put(ctx context.Context, key string, data []byte, cond statefile.If) (string, error) {
+func (s *slowStore) Put(ctx context.Context, key string, data []byte, cond objectstore.If) (string, error) {
 	s.before()
 	defer s.after()
 	return s.Store.Put(ctx, key, data, cond)
@@ -192,7 +193,7 @@ func TestAFrozenHolderFindsThatItHoldsNothingWhenItThaws(t *testing.T) {
 	requireHeld(t, challenger, true)
 	requireHeld(t, holder, false)
 	_, err := holder.Tick(t.Context())
-	require.ErrorIs(t, err, statefile.ErrConflict)
+	require.ErrorIs(t, err, objectstore.ErrConflict)
 	requireHeld(t, challenger, true)
 }
 
@@ -216,7 +217,7 @@ func TestAStoreThatIsAwayDoesNotRenew(t *testing.T) {
 	for range 2 {
 		clocks.run(statefile.LeaseRenew)
 		_, err := lease.Tick(t.Context())
-		require.ErrorIs(t, err, statefile.ErrUnacknowledged)
+		require.ErrorIs(t, err, objectstore.ErrUnacknowledged)
 		requireHeld(t, lease, true)
 		require.NotEmpty(t, lease.Status().Problem)
 	}
@@ -246,20 +247,20 @@ func TestARenewalThatFailedIsTriedAgainSoonWhileTheLeaseIsHeld(t *testing.T) {
 
 // away is a store that can't be reached while it is gone.
 type away struct {
-	statefile.Store
+	objectstore.Store
 	gone bool
 }
 
-func (a *away) Get(ctx context.Context, key, known string) (*statefile.Object, error) {
+func (a *away) Get(ctx context.Context, key, known string) (*objectstore.Object, error) {
 	if a.gone {
-		return nil, statefile.ErrUnavailable
+		return nil, objectstore.ErrUnavailable
 	}
 	return a.Store.Get(ctx, key, known)
 }
 
-func (a *away) Put(ctx context.Context, key string, data []byte, cond statefile.If) (string, error) {
+func (a *away) Put(ctx context.Context, key string, data []byte, cond objectstore.If) (string, error) {
 	if a.gone {
-		return "", statefile.ErrUnavailable
+		return "", objectstore.ErrUnavailable
 	}
 	return a.Store.Put(ctx, key, data, cond)
 }
@@ -304,7 +305,7 @@ func TestAnEarlierRenewalThatComesLateTakesNothingAway(t *testing.T) {
 	late = true
 	before := memory.Snapshot()
 	_, err := lease.Tick(t.Context())
-	require.ErrorIs(t, err, statefile.ErrUnacknowledged)
+	require.ErrorIs(t, err, objectstore.ErrUnacknowledged)
 	require.Equal(t, before, memory.Snapshot(), "the renewal is on its way still")
 	clocks.run(statefile.LeaseRenew)
 	age, _ := lease.Age()

@@ -7,16 +7,19 @@ import (
 	"fmt"
 	"regexp"
 	"time"
+
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 // Once is the content of audit/once/<digest>.json, which ensures that an operation starts at most
 // once. It is created before the operation's first effect and survives the loss or rollback of the
 // state.
 type Once struct {
-	Name   string    `json:"name"`
-	Digest string    `json:"digest"`
-	At     time.Time `json:"at"`
-	Writer Writer    `json:"writer"`
+	Name   string              `json:"name"`
+	Digest string              `json:"digest"`
+	At     time.Time           `json:"at"`
+	Writer clusterstate.Writer `json:"writer"`
 }
 
 // AlreadyBegunError reports that an operation was already started under a different state.
@@ -70,15 +73,15 @@ func (c *Cluster) Begin(ctx context.Context, name, digest, nonce string) error {
 	}
 	// A store that doesn't honour conditions (--single-agent) would write over the object: it is looked for first.
 	if _, err := c.store.Get(ctx, key, ""); err == nil {
-		return c.begunBy(ctx, key, nonce, ErrConflict)
-	} else if !errors.Is(err, ErrNotFound) {
+		return c.begunBy(ctx, key, nonce, objectstore.ErrConflict)
+	} else if !errors.Is(err, objectstore.ErrNotFound) {
 		return fmt.Errorf("starting operation %s of %s: %w", name, c.opts.Name, err)
 	}
-	_, err = c.store.Put(ctx, key, data, IfAbsent())
+	_, err = c.store.Put(ctx, key, data, objectstore.IfAbsent())
 	if err == nil {
 		return nil
 	}
-	if !errors.Is(err, ErrConflict) && !errors.Is(err, ErrUnacknowledged) {
+	if !errors.Is(err, objectstore.ErrConflict) && !errors.Is(err, objectstore.ErrUnacknowledged) {
 		return fmt.Errorf("starting operation %s of %s: %w", name, c.opts.Name, err)
 	}
 	return c.begunBy(ctx, key, nonce, err)

@@ -8,6 +8,8 @@ import (
 
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/test/support/storetest"
 )
 
@@ -17,9 +19,9 @@ func TestLoad_TellsAnotherBundleFromAForgery(t *testing.T) {
 		require.NoError(t, err)
 		return func(opts *statefile.Options) { opts.Sealer = sealer }
 	}
-	write := func(store statefile.Store, id string) *statefile.Cluster {
+	write := func(store objectstore.Store, id string) *statefile.Cluster {
 		writer := open(t, store, "writer", bundle(id, "secret"))
-		require.NoError(t, writer.Create(t.Context(), &statefile.State{Cluster: statefile.ClusterIdentity{Name: "prod", ID: schema.ClusterID(id)}}))
+		require.NoError(t, writer.Create(t.Context(), &clusterstate.State{Cluster: clusterstate.ClusterIdentity{Name: "prod", ID: schema.ClusterID(id)}}))
 		return writer
 	}
 	requireForged := func(reader *statefile.Cluster, otherBundle bool) {

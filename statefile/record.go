@@ -2,8 +2,6 @@ package statefile
 
 import (
 	"bytes"
-	"crypto/rand"
-	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -49,13 +47,6 @@ type Record struct {
 	Content json.RawMessage
 	// Checked reports whether the MAC was verified. It is false if no key was available.
 	Checked bool
-}
-
-// NewNonce returns a random identifier for one write.
-func NewNonce() string {
-	var b [16]byte
-	_, _ = rand.Read(b[:]) // never fails: crypto/rand ends the program instead
-	return hex.EncodeToString(b[:])
 }
 
 type recordHeader struct {

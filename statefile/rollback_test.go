@@ -10,6 +10,7 @@ import (
 	clocktesting "k8s.io/utils/clock/testing"
 
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/support/storetest"
 )
 
@@ -151,7 +152,7 @@ func TestAcceptingAStateTakesBackATimeThatAWrongClockWrote(t *testing.T) {
 	wrong := clocktesting.NewFakePassiveClock(time.Now().Add(10 * 365 * 24 * time.Hour))
 	ahead, err := statefile.OpenCluster(store, statefile.Options{Name: "prod", Sealer: testSealer(t), WriterID: "ahead", Clock: wrong})
 	require.NoError(t, err)
-	require.NoError(t, ahead.Create(t.Context(), &statefile.State{}))
+	require.NoError(t, ahead.Create(t.Context(), &clusterstate.State{}))
 	right, err := statefile.OpenCluster(store, statefile.Options{Name: "prod", Sealer: testSealer(t), WriterID: "right"})
 	require.NoError(t, err)
 	_, err = right.TakeOver(t.Context())
@@ -167,28 +168,28 @@ func TestAcceptingAStateTakesBackATimeThatAWrongClockWrote(t *testing.T) {
 }
 
 func TestAcceptingAStateGivesBackTheLockOfWhatItPausesAndNoOther(t *testing.T) {
-	reboot := statefile.OperationState{Name: "reboot", Digest: strings.Repeat("a", 64), Phase: statefile.OperationRunning}
-	snapshot := statefile.OperationState{Name: "snapshot", Digest: strings.Repeat("b", 64), Phase: statefile.OperationRunning}
-	restore := statefile.OperationState{Name: "restore", Digest: strings.Repeat("c", 64), Phase: statefile.OperationPaused, Pause: 1, Marked: true}
+	reboot := clusterstate.OperationState{Name: "reboot", Digest: strings.Repeat("a", 64), Phase: clusterstate.OperationRunning}
+	snapshot := clusterstate.OperationState{Name: "snapshot", Digest: strings.Repeat("b", 64), Phase: clusterstate.OperationRunning}
+	restore := clusterstate.OperationState{Name: "restore", Digest: strings.Repeat("c", 64), Phase: clusterstate.OperationPaused, Pause: 1, Marked: true}
 	restoring := restore
-	restoring.Phase = statefile.OperationRunning
+	restoring.Phase = clusterstate.OperationRunning
 	for name, c := range map[string]struct {
-		operations []statefile.OperationState
+		operations []clusterstate.OperationState
 		holder     string
 		kept       bool
 	}{
-		"of an operation that ran":                     {[]statefile.OperationState{reboot, snapshot}, "operation:aaaaaaaaaaaa", false},
-		"of a restore past its marker that was paused": {[]statefile.OperationState{restore, snapshot}, "operation:cccccccccccc", true},
-		"of a restore past its marker that ran":        {[]statefile.OperationState{restoring}, "operation:cccccccccccc", true},
-		"of a person's":                                {[]statefile.OperationState{reboot}, "recover:1f3a9c0d2b4e6f78", true},
+		"of an operation that ran":                     {[]clusterstate.OperationState{reboot, snapshot}, "operation:aaaaaaaaaaaa", false},
+		"of a restore past its marker that was paused": {[]clusterstate.OperationState{restore, snapshot}, "operation:cccccccccccc", true},
+		"of a restore past its marker that ran":        {[]clusterstate.OperationState{restoring}, "operation:cccccccccccc", true},
+		"of a person's":                                {[]clusterstate.OperationState{reboot}, "recover:1f3a9c0d2b4e6f78", true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			agent := create(t, storetest.NewMemory(), "agent")
-			require.NoError(t, agent.Swap(t.Context(), func(s *statefile.State) error {
+			require.NoError(t, agent.Swap(t.Context(), func(s *clusterstate.State) error {
 				for n := range c.operations {
 					s.Operations = append(s.Operations, &c.operations[n])
 				}
-				s.Lock = &statefile.Lock{Holder: c.holder, Reason: "a test"}
+				s.Lock = &clusterstate.Lock{Holder: c.holder, Reason: "a test"}
 				return nil
 			}))
 			_, err := agent.Accept(t.Context(), "alice", "")
@@ -196,7 +197,7 @@ func TestAcceptingAStateGivesBackTheLockOfWhatItPausesAndNoOther(t *testing.T) {
 			state := load(t, agent)
 			require.Equal(t, c.kept, state.Lock != nil)
 			for _, op := range state.Operations {
-				require.Equal(t, statefile.OperationPaused, op.Phase)
+				require.Equal(t, clusterstate.OperationPaused, op.Phase)
 			}
 		})
 	}

@@ -7,6 +7,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 // errLostRace: someone else's write, or an earlier one of this process, stands where this one should. It never leaves the package.
@@ -15,7 +18,7 @@ var errLostRace = errors.New("another writer updated the state first")
 // Create writes the initial state with this process as its writer, or returns [ErrConflict] if a
 // state exists. The generation exceeds any in the local cache or audit log. An existing audit log
 // is continued, with a StateCreated event if no events are given.
-func (c *Cluster) Create(ctx context.Context, state *State, events ...Event) error {
+func (c *Cluster) Create(ctx context.Context, state *clusterstate.State, events ...Event) error {
 	leave, err := c.enter(ctx)
 	if err != nil {
 		return err
@@ -26,18 +29,18 @@ func (c *Cluster) Create(ctx context.Context, state *State, events ...Event) err
 	}
 	switch err := c.read(ctx); {
 	case err == nil:
-		return fmt.Errorf("creating the state of %s: %w", c.opts.Name, ErrConflict)
-	case !errors.Is(err, ErrNotFound):
+		return fmt.Errorf("creating the state of %s: %w", c.opts.Name, objectstore.ErrConflict)
+	case !errors.Is(err, objectstore.ErrNotFound):
 		return err
 	}
-	head, known, err := c.auditTip(ctx, AuditHead{})
+	head, known, err := c.auditTip(ctx, clusterstate.AuditHead{})
 	if err != nil {
 		return err
 	}
 	next := state.Clone()
 	now := c.opts.Clock.Now().UTC()
-	next.SchemaVersion = SchemaVersion
-	next.Writer = Writer{ID: c.opts.WriterID, Epoch: 1, Since: now}
+	next.SchemaVersion = clusterstate.SchemaVersion
+	next.Writer = clusterstate.Writer{ID: c.opts.WriterID, Epoch: 1, Since: now}
 	next.Audit = head
 	c.flushed = head.Sequence
 	generation := max(known, c.water.generation) + 1
@@ -45,9 +48,9 @@ func (c *Cluster) Create(ctx context.Context, state *State, events ...Event) err
 		created := Event{Action: "StateCreated", Details: map[string]string{"origin": string(next.Origin)}}
 		events = append([]Event{created}, events...)
 	}
-	err = c.commit(ctx, next, generation, IfAbsent(), events)
+	err = c.commit(ctx, next, generation, objectstore.IfAbsent(), events)
 	if errors.Is(err, errLostRace) {
-		return fmt.Errorf("creating the state of %s: %w", c.opts.Name, ErrConflict)
+		return fmt.Errorf("creating the state of %s: %w", c.opts.Name, objectstore.ErrConflict)
 	}
 	if err != nil {
 		return err
@@ -59,7 +62,7 @@ func (c *Cluster) Create(ctx context.Context, state *State, events ...Event) err
 
 // TakeOver makes this process the writer with the next epoch, replacing any other, and returns the
 // state. It returns [*StateRolledBackError] if the audit log is ahead of the state.
-func (c *Cluster) TakeOver(ctx context.Context) (*State, error) {
+func (c *Cluster) TakeOver(ctx context.Context) (*clusterstate.State, error) {
 	leave, err := c.enter(ctx)
 	if err != nil {
 		return nil, err
@@ -85,9 +88,9 @@ func (c *Cluster) TakeOver(ctx context.Context) (*State, error) {
 			return nil, err
 		}
 		before := next.Writer
-		next.Writer = Writer{ID: c.opts.WriterID, Epoch: before.Epoch + 1, Since: c.opts.Clock.Now().UTC()}
+		next.Writer = clusterstate.Writer{ID: c.opts.WriterID, Epoch: before.Epoch + 1, Since: c.opts.Clock.Now().UTC()}
 		event := Event{Action: "WriterChanged", Message: fmt.Sprintf("the writer is now %s (was %s)", next.Writer.ID, before.ID)}
-		err = c.commit(ctx, next, c.record.Generation+1, IfMatch(c.etag), []Event{event})
+		err = c.commit(ctx, next, c.record.Generation+1, objectstore.IfMatch(c.etag), []Event{event})
 		if errors.Is(err, errLostRace) {
 			continue
 		}
@@ -98,7 +101,7 @@ func (c *Cluster) TakeOver(ctx context.Context) (*State, error) {
 		c.flushQuietly(ctx)
 		return c.copyState()
 	}
-	return nil, fmt.Errorf("taking over the state of %s: it was modified concurrently %d times: %w", c.opts.Name, maxRaces, ErrConflict)
+	return nil, fmt.Errorf("taking over the state of %s: it was modified concurrently %d times: %w", c.opts.Name, maxRaces, objectstore.ErrConflict)
 }
 
 // Swap updates the state by compare-and-swap. It calls change with a copy of the state, and again
@@ -111,7 +114,7 @@ func (c *Cluster) TakeOver(ctx context.Context) (*State, error) {
 // [ErrUnacknowledged], after which the write may have been or may yet be applied; check with Load.
 // An error never proves that nothing was written: an unacknowledged write may have succeeded and
 // then been overwritten.
-func (c *Cluster) Swap(ctx context.Context, change func(*State) error, events ...Event) error {
+func (c *Cluster) Swap(ctx context.Context, change func(*clusterstate.State) error, events ...Event) error {
 	leave, err := c.enter(ctx)
 	if err != nil {
 		return err
@@ -128,7 +131,7 @@ func (c *Cluster) Swap(ctx context.Context, change func(*State) error, events ..
 		if err := change(next); err != nil {
 			return err
 		}
-		next.SchemaVersion, next.Writer, next.Latest, next.Audit = SchemaVersion, c.state.Writer, c.state.Latest, c.state.Audit
+		next.SchemaVersion, next.Writer, next.Latest, next.Audit = clusterstate.SchemaVersion, c.state.Writer, c.state.Latest, c.state.Audit
 		content, err := json.Marshal(next)
 		if err != nil {
 			return fmt.Errorf("encoding the state of %s: %w", c.opts.Name, err)
@@ -136,7 +139,7 @@ func (c *Cluster) Swap(ctx context.Context, change func(*State) error, events ..
 		if len(events) == 0 && bytes.Equal(content, c.content) {
 			return nil
 		}
-		err = c.commit(ctx, next, c.record.Generation+1, IfMatch(c.etag), events)
+		err = c.commit(ctx, next, c.record.Generation+1, objectstore.IfMatch(c.etag), events)
 		if errors.Is(err, errLostRace) {
 			continue
 		}
@@ -146,7 +149,7 @@ func (c *Cluster) Swap(ctx context.Context, change func(*State) error, events ..
 		c.flushQuietly(ctx)
 		return nil
 	}
-	return fmt.Errorf("updating the state of %s: it was modified concurrently %d times: %w", c.opts.Name, maxRaces, ErrConflict)
+	return fmt.Errorf("updating the state of %s: it was modified concurrently %d times: %w", c.opts.Name, maxRaces, objectstore.ErrConflict)
 }
 
 // canWrite says whether this handle could ever write.
@@ -187,7 +190,7 @@ func (c *Cluster) ready(ctx context.Context) error {
 
 // commit stamps and writes a state, and adopts it when it is known to be written. When it was lost, what stands there instead is read
 // and adopted, and the error is errLostRace, or says that another is the writer.
-func (c *Cluster) commit(ctx context.Context, next *State, generation uint64, cond If, events []Event) error {
+func (c *Cluster) commit(ctx context.Context, next *clusterstate.State, generation uint64, cond objectstore.If, events []Event) error {
 	now := c.opts.Clock.Now().UTC()
 	if now.After(next.Latest) {
 		next.Latest = now
@@ -202,7 +205,7 @@ func (c *Cluster) commit(ctx context.Context, next *State, generation uint64, co
 	if err != nil {
 		return fmt.Errorf("encoding the state of %s: %w", c.opts.Name, err)
 	}
-	nonce := NewNonce()
+	nonce := objectstore.NewNonce()
 	data, err := EncodeRecord(c.opts.Sealer, c.key, generation, nonce, content)
 	if err != nil {
 		return err
@@ -211,14 +214,14 @@ func (c *Cluster) commit(ctx context.Context, next *State, generation uint64, co
 	if err == nil {
 		return c.wrote(next, generation, nonce, content, etag)
 	}
-	if !errors.Is(err, ErrConflict) && !errors.Is(err, ErrUnacknowledged) {
+	if !errors.Is(err, objectstore.ErrConflict) && !errors.Is(err, objectstore.ErrUnacknowledged) {
 		return fmt.Errorf("the state of %s: %w", c.opts.Name, err)
 	}
 	return c.resolve(ctx, next, generation, nonce, content, err)
 }
 
 // wrote adopts what this process wrote itself.
-func (c *Cluster) wrote(next *State, generation uint64, nonce string, content []byte, etag string) error {
+func (c *Cluster) wrote(next *clusterstate.State, generation uint64, nonce string, content []byte, etag string) error {
 	record := &Record{Key: c.key, Generation: generation, Nonce: nonce, Content: content, Checked: true}
 	c.know(record, next, content, etag)
 	c.water.raiseLater(record)
@@ -227,22 +230,22 @@ func (c *Cluster) wrote(next *State, generation uint64, nonce string, content []
 
 // resolve finds out what became of a write that was answered with a conflict or not at all, by reading: only a record with this very
 // request's nonce is its own.
-func (c *Cluster) resolve(ctx context.Context, next *State, generation uint64, nonce string, content []byte, cause error) error {
+func (c *Cluster) resolve(ctx context.Context, next *clusterstate.State, generation uint64, nonce string, content []byte, cause error) error {
 	before := ""
 	if c.record != nil {
 		before = c.record.Nonce
 	}
 	unknown := fmt.Errorf("the state of %s: %w", c.opts.Name, cause)
 	object, err := c.store.Get(ctx, c.key, "")
-	if errors.Is(err, ErrNotFound) {
+	if errors.Is(err, objectstore.ErrNotFound) {
 		c.forget()
-		if errors.Is(cause, ErrUnacknowledged) && before == "" {
+		if errors.Is(cause, objectstore.ErrUnacknowledged) && before == "" {
 			return unknown
 		}
 		return fmt.Errorf("the state of %s is missing: %w", c.opts.Name, err)
 	}
 	if err != nil {
-		return fmt.Errorf("the state of %s: %w (%w), and reading it back failed: %w", c.opts.Name, ErrUnacknowledged, cause, err)
+		return fmt.Errorf("the state of %s: %w (%w), and reading it back failed: %w", c.opts.Name, objectstore.ErrUnacknowledged, cause, err)
 	}
 	record, state, err := decodeState(c.opts.Sealer, c.key, object.Data)
 	if err == nil {
@@ -256,7 +259,7 @@ func (c *Cluster) resolve(ctx context.Context, next *State, generation uint64, n
 	case nonce:
 		return c.wrote(next, generation, nonce, content, object.ETag)
 	case before:
-		if errors.Is(cause, ErrUnacknowledged) {
+		if errors.Is(cause, objectstore.ErrUnacknowledged) {
 			return unknown // not there, and may come yet
 		}
 	}

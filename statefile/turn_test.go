@@ -6,17 +6,17 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/test/support/storetest"
 )
 
 // stuckStore answers no read until it is let go.
 type stuckStore struct {
-	statefile.Store
+	objectstore.Store
 	reads, answer chan struct{}
 }
 
-func (s *stuckStore) Get(ctx context.Context, key, known string) (*statefile.Object, error) {
+func (s *stuckStore) Get(ctx context.Context, key, known string) (*objectstore.Object, error) {
 	if s.reads != nil {
 		close(s.reads)
 		s.reads = nil

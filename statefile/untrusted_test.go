@@ -9,6 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/test/support/storetest"
 	"ichor.maesh.dev/test/support/tier"
 )
@@ -30,7 +32,7 @@ func TestAForgedStateStopsTheCluster(t *testing.T) {
 		{"its nonce was changed", func(t *testing.T, _ *storetest.Memory, data []byte) []byte {
 			var record struct{ Nonce string }
 			require.NoError(t, json.Unmarshal(data, &record))
-			return []byte(strings.Replace(string(data), record.Nonce, statefile.NewNonce(), 1))
+			return []byte(strings.Replace(string(data), record.Nonce, objectstore.NewNonce(), 1))
 		}, "failed the integrity check"},
 		{"it has no seal", func(t *testing.T, _ *storetest.Memory, data []byte) []byte {
 			before, rest, _ := strings.Cut(string(data), `"seal":"`)
@@ -43,7 +45,7 @@ func TestAForgedStateStopsTheCluster(t *testing.T) {
 			return []byte(before + `"seal":""` + after)
 		}, "failed the integrity check"},
 		{"it was sealed with another bundle", func(t *testing.T, _ *storetest.Memory, _ []byte) []byte {
-			data, err := statefile.EncodeRecord(other, "prod/state.json", 9, statefile.NewNonce(), []byte(`{"schemaVersion":1}`))
+			data, err := statefile.EncodeRecord(other, "prod/state.json", 9, objectstore.NewNonce(), []byte(`{"schemaVersion":1}`))
 			require.NoError(t, err)
 			return data
 		}, "failed the integrity check"},
@@ -88,7 +90,7 @@ func TestAStateOfANewerProgramIsRefusedAndLeftAlone(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			store := storetest.NewMemory()
-			data, err := statefile.EncodeRecord(testSealer(t), "prod/state.json", 5, statefile.NewNonce(), []byte(content))
+			data, err := statefile.EncodeRecord(testSealer(t), "prod/state.json", 5, objectstore.NewNonce(), []byte(content))
 			require.NoError(t, err)
 			store.Tamper("prod/state.json", data)
 			cluster := open(t, store, "first")
@@ -96,7 +98,7 @@ func TestAStateOfANewerProgramIsRefusedAndLeftAlone(t *testing.T) {
 			require.ErrorIs(t, err, statefile.ErrNewerSchema)
 			_, err = cluster.TakeOver(t.Context())
 			require.ErrorIs(t, err, statefile.ErrNewerSchema)
-			require.ErrorIs(t, cluster.Create(t.Context(), &statefile.State{}), statefile.ErrNewerSchema)
+			require.ErrorIs(t, cluster.Create(t.Context(), &clusterstate.State{}), statefile.ErrNewerSchema)
 			_, err = cluster.Accept(t.Context(), "alice", "")
 			require.ErrorIs(t, err, statefile.ErrNewerSchema)
 			require.Equal(t, data, store.Snapshot()["prod/state.json"])
@@ -112,7 +114,7 @@ func TestAStateOfANewerProgramIsRefusedAndLeftAlone(t *testing.T) {
 
 func TestAStateWithNothingWhereAnEntryShouldBeIsNoState(t *testing.T) {
 	kinds := map[string]string{}
-	for field := range reflect.TypeFor[statefile.State]().Fields() {
+	for field := range reflect.TypeFor[clusterstate.State]().Fields() {
 		name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
 		switch typ := field.Type; {
 		case typ.Kind() == reflect.Map && typ.Elem().Kind() == reflect.Pointer:
@@ -126,7 +128,7 @@ func TestAStateWithNothingWhereAnEntryShouldBeIsNoState(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			store := storetest.NewMemory()
 			content := `{"schemaVersion":1,"cluster":{"name":"prod","id":"","bundleFingerprint":""},"writer":{"id":"x","epoch":1},"` + name + `":` + value + `}`
-			data, err := statefile.EncodeRecord(testSealer(t), "prod/state.json", 5, statefile.NewNonce(), []byte(content))
+			data, err := statefile.EncodeRecord(testSealer(t), "prod/state.json", 5, objectstore.NewNonce(), []byte(content))
 			require.NoError(t, err)
 			store.Tamper("prod/state.json", data)
 			_, err = open(t, store, "first").Load(t.Context())
@@ -147,7 +149,7 @@ func TestAStateThatWouldGrowInMemoryIsReadWithItsSealOnly(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			store := storetest.NewMemory()
-			data, err := statefile.EncodeRecord(testSealer(t), "prod/state.json", 5, statefile.NewNonce(), []byte(`{"schemaVersion":1,`+
+			data, err := statefile.EncodeRecord(testSealer(t), "prod/state.json", 5, objectstore.NewNonce(), []byte(`{"schemaVersion":1,`+
 				`"cluster":{"name":"prod","id":"","bundleFingerprint":""},"writer":{"id":"x","epoch":1},`+part+`}`))
 			require.NoError(t, err)
 			store.Tamper("prod/state.json", data)
@@ -171,7 +173,7 @@ func TestNamesThatAreNoClustersHaveNoState(t *testing.T) {
 func TestTheClustersOfAStoreAreNamed(t *testing.T) {
 	server := startS3(t)
 	folder := openFolder(t, t.TempDir(), true)
-	for name, store := range map[string]statefile.Store{"memory": storetest.NewMemory(), "folder": folder, "bucket": openS3(t, server)} {
+	for name, store := range map[string]objectstore.Store{"memory": storetest.NewMemory(), "folder": folder, "bucket": openS3(t, server)} {
 		t.Run(name, func(t *testing.T) {
 			names, err := statefile.Clusters(t.Context(), store)
 			require.NoError(t, err)
@@ -180,7 +182,7 @@ func TestTheClustersOfAStoreAreNamed(t *testing.T) {
 				"a/state.json", "a/audit/0000000001.json", "a-2/state.json", "a0/state.json", "leases/state.json", "leases/0.json",
 				"lost/audit/0000000001.json", "prod/state.json", "prod/state.json.old", "old/state.json.old", "zz/inbox/x.yaml", "z.json", "Caps/state.json",
 			} {
-				_, err := store.Put(t.Context(), key, []byte("x"), statefile.If{})
+				_, err := store.Put(t.Context(), key, []byte("x"), objectstore.If{})
 				require.NoError(t, err)
 			}
 			names, err = statefile.Clusters(t.Context(), store)
@@ -189,7 +191,7 @@ func TestTheClustersOfAStoreAreNamed(t *testing.T) {
 		})
 	}
 	_, err := statefile.Clusters(t.Context(), storetest.NewFaulty(storetest.NewMemory(), func(storetest.Call) storetest.Fault { return storetest.ShortRead }))
-	require.ErrorIs(t, err, statefile.ErrUnavailable)
+	require.ErrorIs(t, err, objectstore.ErrUnavailable)
 }
 
 func TestTracesSayWhatSpeaksOfAPast(t *testing.T) {
@@ -210,5 +212,5 @@ func TestTracesSayWhatSpeaksOfAPast(t *testing.T) {
 	require.Equal(t, []string{"the local cache records a state of generation 1"}, traces)
 
 	_, err = open(t, storetest.NewFaulty(store, func(storetest.Call) storetest.Fault { return storetest.Unavailable }), "x").Traces(t.Context())
-	require.ErrorIs(t, err, statefile.ErrUnavailable, "what can't be listed is not empty")
+	require.ErrorIs(t, err, objectstore.ErrUnavailable, "what can't be listed is not empty")
 }

@@ -7,6 +7,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/test/support/storetest"
 )
 
@@ -27,7 +29,7 @@ func TestWhoFindsAnotherWriterStops(t *testing.T) {
 			touch(t, first)
 			for range 3 {
 				called := 0
-				err = first.Swap(t.Context(), func(state *statefile.State) error {
+				err = first.Swap(t.Context(), func(state *clusterstate.State) error {
 					called++
 					state.Revision.Observed = "stale"
 					return nil
@@ -73,11 +75,11 @@ func TestAStateIsMadeOnce(t *testing.T) {
 	store := storetest.NewMemory()
 	second := open(t, store, "second")
 	_, err := second.Load(t.Context())
-	require.ErrorIs(t, err, statefile.ErrNotFound)
+	require.ErrorIs(t, err, objectstore.ErrNotFound)
 	_, err = second.TakeOver(t.Context())
-	require.ErrorIs(t, err, statefile.ErrNotFound)
+	require.ErrorIs(t, err, objectstore.ErrNotFound)
 	create(t, store, "first")
-	require.ErrorIs(t, second.Create(t.Context(), &statefile.State{}), statefile.ErrConflict)
+	require.ErrorIs(t, second.Create(t.Context(), &clusterstate.State{}), objectstore.ErrConflict)
 	require.False(t, second.IsWriter())
 }
 
@@ -90,7 +92,7 @@ func TestWithoutTheBundleTheStateIsShownAndNotWritten(t *testing.T) {
 	_, err := blind.TakeOver(t.Context())
 	require.ErrorIs(t, err, statefile.ErrNoSealer)
 	require.ErrorIs(t, blind.Swap(t.Context(), observe("abc")), statefile.ErrNoSealer)
-	require.ErrorIs(t, blind.Create(t.Context(), &statefile.State{}), statefile.ErrNoSealer)
+	require.ErrorIs(t, blind.Create(t.Context(), &clusterstate.State{}), statefile.ErrNoSealer)
 	_, err = blind.Accept(t.Context(), "alice", "")
 	require.ErrorIs(t, err, statefile.ErrNoSealer)
 	require.Equal(t, before, store.Snapshot())
@@ -109,14 +111,14 @@ func TestALostStateIsMadeAgainAboveWhatWasAndItsAuditGoesOn(t *testing.T) {
 	}
 	store.Tamper("prod/state.json", nil)
 	_, err := first.Load(t.Context())
-	require.ErrorIs(t, err, statefile.ErrNotFound)
+	require.ErrorIs(t, err, objectstore.ErrNotFound)
 
 	second := open(t, store, "second", cachedIn(cache))
-	require.NoError(t, second.Create(t.Context(), &statefile.State{Origin: statefile.OriginLost}))
+	require.NoError(t, second.Create(t.Context(), &clusterstate.State{Origin: clusterstate.OriginLost}))
 	state, generation := second.Known()
 	require.Equal(t, uint64(7), generation)
 	require.Equal(t, uint64(7), state.Audit.Sequence)
-	require.Equal(t, statefile.OriginLost, state.Origin)
+	require.Equal(t, clusterstate.OriginLost, state.Origin)
 	require.ErrorIs(t, first.Swap(t.Context(), observe("stale")), statefile.ErrOtherWriter)
 	events := requireWholeAudit(t, store)
 	require.Equal(t, "StateCreated", events[6].Action)

@@ -67,5 +67,3 @@ func renderMachine(t testing.TB, cluster *schema.TalosCluster, machine *schema.T
 	require.NoError(t, err)
 	return rendered
 }
-
-func inline(fields map[string]any) []schema.Patch { return []schema.Patch{{Inline: fields}} }

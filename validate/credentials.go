@@ -6,7 +6,7 @@ import (
 
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 const ruleCredentials = "backup-credentials"
@@ -25,7 +25,7 @@ func CheckCredentials(fleet *schema.Fleet, identities *sealed.Identities) []Find
 			continue // file-exists reports it.
 		}
 		if data, _, err = identities.Open(name, data); err == nil {
-			_, err = statefile.ParseS3Credentials(data)
+			_, err = objectstore.ParseS3Credentials(data)
 		}
 		if err != nil && !errors.Is(err, sealed.ErrOtherRecipients) {
 			findings = append(findings, Finding{Rule: ruleCredentials, Severity: Error, Position: b.Source.At("spec.destination.s3.credentials.file"),

@@ -24,6 +24,8 @@ import (
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 const (
@@ -71,7 +73,7 @@ type bench struct {
 	*Server
 	t     testing.TB
 	agent *told
-	store statefile.Store
+	store objectstore.Store
 	clock *testclock.FakeClock
 	log   *transcript
 	dir   string
@@ -82,7 +84,7 @@ func newBench(t testing.TB, change func(*Config)) *bench {
 	t.Helper()
 	b := &bench{t: t, agent: &told{report: working(prod())}, clock: testclock.NewFakeClock(noon), log: &transcript{}, dir: t.TempDir()}
 	var err error
-	b.store, err = statefile.OpenFolder(filepath.Join(b.dir, "state"), statefile.FolderOptions{Agent: true})
+	b.store, err = objectstore.OpenFolder(filepath.Join(b.dir, "state"), objectstore.FolderOptions{Agent: true})
 	require.NoError(t, err)
 	scrubber := scrub.New()
 	config := Config{Address: "127.0.0.1:0", Version: "v1.2.3", Clock: b.clock, Scrubber: scrubber,
@@ -150,32 +152,32 @@ func working(clusters ...reconcile.ClusterReport) reconcile.Report {
 		Leases: []statefile.LeaseStatus{lease}, Clusters: clusters}
 }
 
-func ready(name string) statefile.Condition {
-	return statefile.Condition{Type: "Ready", Status: true, Reason: "Ready", Message: name + " runs what Git wants", Since: noon.Add(-time.Hour)}
+func ready(name string) clusterstate.Condition {
+	return clusterstate.Condition{Type: "Ready", Status: true, Reason: "Ready", Message: name + " runs what Git wants", Since: noon.Add(-time.Hour)}
 }
 
 // prod is a cluster of three control planes and a worker that is down.
 func prod() reconcile.ClusterReport {
-	s := &statefile.State{SchemaVersion: 1, Cluster: statefile.ClusterIdentity{Name: "prod", ID: "1f3a9c0d2b4e6f78"},
-		Revision: statefile.RevisionState{Observed: "7d1e5ca0c0ffee", Applied: "7d1e5ca0c0ffee"},
-		Ready:    statefile.Condition{Type: "Ready", Reason: "MachinesNotReady", Message: "3 of 4 machines are Ready; not: w-1"},
-		Machines: map[string]*statefile.MachineState{}}
+	s := &clusterstate.State{SchemaVersion: 1, Cluster: clusterstate.ClusterIdentity{Name: "prod", ID: "1f3a9c0d2b4e6f78"},
+		Revision: clusterstate.RevisionState{Observed: "7d1e5ca0c0ffee", Applied: "7d1e5ca0c0ffee"},
+		Ready:    clusterstate.Condition{Type: "Ready", Reason: "MachinesNotReady", Message: "3 of 4 machines are Ready; not: w-1"},
+		Machines: map[string]*clusterstate.MachineState{}}
 	for n := range 3 {
 		name := fmt.Sprintf("cp-%d", n+1)
-		s.Machines[name] = &statefile.MachineState{Role: "controlplane", Address: fmt.Sprintf("10.0.0.1%d", n+1), TalosVersion: "v1.13.6",
+		s.Machines[name] = &clusterstate.MachineState{Role: "controlplane", Address: fmt.Sprintf("10.0.0.1%d", n+1), TalosVersion: "v1.13.6",
 			Ready: ready(name), LastReconciled: noon.Add(-time.Hour)}
 	}
-	s.Machines["w-1"] = &statefile.MachineState{Role: "worker", Address: "10.0.0.21",
-		Ready: statefile.Condition{Type: "Ready", Reason: "Unreachable", Message: "w-1 does not answer on 10.0.0.21:50000"}}
-	s.Backups = map[string]*statefile.BackupState{
-		"hourly": {Ready: statefile.Condition{Status: true, Reason: "Ready", Message: "the newest snapshot is of 11:00"}, LastAttempt: noon.Add(-time.Hour),
+	s.Machines["w-1"] = &clusterstate.MachineState{Role: "worker", Address: "10.0.0.21",
+		Ready: clusterstate.Condition{Type: "Ready", Reason: "Unreachable", Message: "w-1 does not answer on 10.0.0.21:50000"}}
+	s.Backups = map[string]*clusterstate.BackupState{
+		"hourly": {Ready: clusterstate.Condition{Status: true, Reason: "Ready", Message: "the newest snapshot is of 11:00"}, LastAttempt: noon.Add(-time.Hour),
 			LastSuccess: noon.Add(-time.Hour), LastDuration: "12.5s", Failures: 3,
-			Drill: &statefile.BackupDrill{Snapshot: "etcd-20261130T040000Z.snapshot.age", At: noon.Add(-8 * time.Hour), Passed: true, Keys: 1204, Revision: 88000},
-			Snapshots: []statefile.BackupSnapshot{
+			Drill: &clusterstate.BackupDrill{Snapshot: "etcd-20261130T040000Z.snapshot.age", At: noon.Add(-8 * time.Hour), Passed: true, Keys: 1204, Revision: 88000},
+			Snapshots: []clusterstate.BackupSnapshot{
 				{Name: "etcd-20261130T110000Z.snapshot.age", Time: noon.Add(-time.Hour), Size: 48 << 20, Revision: 90210},
 				{Name: "etcd-20261130T040000Z.snapshot.age", Time: noon.Add(-8 * time.Hour), Size: 47 << 20, Revision: 88000, Drill: "passed"}}},
-		"offsite": {Ready: statefile.Condition{Reason: "StoreFailed", Message: "the bucket offsite refuses to be written: access denied"}, Failures: 7,
-			LastError: "access denied", Drill: &statefile.BackupDrill{At: noon.Add(-50 * time.Hour), Problem: "the snapshot is cut"}},
+		"offsite": {Ready: clusterstate.Condition{Reason: "StoreFailed", Message: "the bucket offsite refuses to be written: access denied"}, Failures: 7,
+			LastError: "access denied", Drill: &clusterstate.BackupDrill{At: noon.Add(-50 * time.Hour), Problem: "the snapshot is cut"}},
 	}
 	return reconcile.ClusterReport{Name: "prod", Ready: s.Ready, State: s,
 		Passes:   reconcile.PassCount{Count: 12, Spent: 6 * time.Second, LastWhole: noon.Add(-3 * time.Second)},

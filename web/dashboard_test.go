@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/support/tier"
 )
 
@@ -17,14 +18,14 @@ import (
 func busyMetrics(t *testing.T) string {
 	b := newBench(t, nil)
 	c := &b.agent.report.Clusters[0]
-	c.Heartbeat = &statefile.Heartbeat{RenewedAt: noon, Progress: statefile.Progress{Current: true, LastSuccess: &statefile.Commit{Hash: "900d"},
-		Details: &statefile.Details{Etcd: &statefile.EtcdSummary{Members: []statefile.EtcdMemberSummary{{Machine: "cp-1", DBSize: 900, Quota: 1000}}}}}}
-	c.State.Upgrade = &statefile.Upgrade{Stage: "Talos", Left: 1}
-	c.State.Authorities = map[string]statefile.Authority{"os": {NotAfter: noon}}
+	c.Heartbeat = &statefile.Heartbeat{RenewedAt: noon, Progress: statefile.Progress{Current: true, LastSuccess: &clusterstate.Commit{Hash: "900d"},
+		Details: &clusterstate.Details{Etcd: &clusterstate.EtcdSummary{Members: []clusterstate.EtcdMemberSummary{{Machine: "cp-1", DBSize: 900, Quota: 1000}}}}}}
+	c.State.Upgrade = &clusterstate.Upgrade{Stage: "Talos", Left: 1}
+	c.State.Authorities = map[string]clusterstate.Authority{"os": {NotAfter: noon}}
 	for _, m := range c.State.Machines {
 		m.Managed, m.MemberID = true, "1"
 	}
-	c.State.Machines["w-1"].Unhealthy, c.State.Machines["w-1"].Ready.Reason = &statefile.Unhealthy{}, "UpgradeStopped"
+	c.State.Machines["w-1"].Unhealthy, c.State.Machines["w-1"].Ready.Reason = &clusterstate.Unhealthy{}, "UpgradeStopped"
 	return b.get("/metrics").Body.String()
 }
 

@@ -13,7 +13,7 @@ import (
 	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/reconcile"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // metricsHandler is /metrics. Each scrape is made from the agent's report alone, so it reads no store and no repository, and
@@ -186,21 +186,21 @@ func (c *collector) attention(out output, info reason.Info, cluster, kind, name 
 
 // operationsOf counts a cluster's operations, in every phase, so that an alert sees a phase that becomes empty.
 func (c *collector) operationsOf(out output, r reconcile.ClusterReport) {
-	counts := map[statefile.OperationPhase]int{}
+	counts := map[clusterstate.OperationPhase]int{}
 	for _, op := range r.State.Operations {
 		counts[op.Phase]++
-		if op.Phase == statefile.OperationRunning || op.Phase == statefile.OperationShutDown {
+		if op.Phase == clusterstate.OperationRunning || op.Phase == clusterstate.OperationShutDown {
 			out.moment(operationStartedMetric, op.StartedAt, r.Name, op.Name)
 		}
 	}
-	for _, phase := range statefile.OperationPhases() {
+	for _, phase := range clusterstate.OperationPhases() {
 		out.gauge(operationsMetric, float64(counts[phase]), r.Name, string(phase))
 	}
 	out.gauge(operationsRefusedMoreMetric, float64(r.State.RefusedMore), r.Name)
 }
 
 // backup gives the metrics of one TalosEtcdBackup. What never was is left out.
-func (c *collector) backup(out output, b *statefile.BackupState, labels ...string) {
+func (c *collector) backup(out output, b *clusterstate.BackupState, labels ...string) {
 	out.truth(backupReadyMetric, b.Ready.Status, labels...)
 	out.moment(backupSuccessMetric, b.LastSuccess, labels...)
 	out.counter(backupFailuresMetric, float64(b.Failures), labels...)

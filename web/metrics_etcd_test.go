@@ -6,13 +6,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 func TestMetrics_Etcd(t *testing.T) {
 	b := newBench(t, nil)
-	b.agent.report.Clusters[0].Heartbeat = &statefile.Heartbeat{Progress: statefile.Progress{Details: &statefile.Details{Etcd: &statefile.EtcdSummary{
+	b.agent.report.Clusters[0].Heartbeat = &statefile.Heartbeat{Progress: statefile.Progress{Details: &clusterstate.Details{Etcd: &clusterstate.EtcdSummary{
 		Alarms:  []string{"NOSPACE"},
-		Members: []statefile.EtcdMemberSummary{{Machine: "cp-1", DBSize: 900, DBSizeInUse: 300, Quota: 1000}, {Machine: "down"}, {Machine: "unlimited", DBSize: 5}},
+		Members: []clusterstate.EtcdMemberSummary{{Machine: "cp-1", DBSize: 900, DBSizeInUse: 300, Quota: 1000}, {Machine: "down"}, {Machine: "unlimited", DBSize: 5}},
 	}}}}
 	text := b.get("/metrics").Body.String()
 	for _, line := range []string{

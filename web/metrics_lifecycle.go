@@ -1,8 +1,6 @@
 package web
 
-import (
-	"ichor.maesh.dev/statefile"
-)
+import "ichor.maesh.dev/statefile/clusterstate"
 
 // The metrics of CAs and cluster shutdowns.
 var (
@@ -10,7 +8,7 @@ var (
 	shutdownMetric = desc("cluster_shutdown", "1 during a signed cluster shutdown that is not paused; absent otherwise.", "cluster", "stage")
 )
 
-func collectLifecycle(out output, cluster string, s *statefile.State) {
+func collectLifecycle(out output, cluster string, s *clusterstate.State) {
 	for name, ca := range s.Authorities {
 		out.moment(caExpiryMetric, ca.NotAfter, cluster, name)
 	}

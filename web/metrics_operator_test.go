@@ -6,14 +6,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 func TestMetrics_NeedsOperator(t *testing.T) {
 	b := newBench(t, nil)
 	cluster := &b.agent.report.Clusters[0]
 	cluster.Ready.Reason = "StateForged"
-	cluster.State.Machines["cp-1"].Conditions = []statefile.Condition{{Type: "StaleNode", Status: true}, {Type: "Ahead", Status: true}}
+	cluster.State.Machines["cp-1"].Conditions = []clusterstate.Condition{{Type: "StaleNode", Status: true}, {Type: "Ahead", Status: true}}
 	cluster.State.Machines["cp-2"].Ready.Reason = "RollingOut"
 	cluster.State.Machines["w-1"].Ready.Reason = "RolloutStopped"
 	cluster.State.Backups["offsite"].Ready.Reason = "DrillFailed"

@@ -3,7 +3,7 @@ package web
 import (
 	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/reconcile/report/status"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // These metrics report the verdict, and health and sync separately.
@@ -26,9 +26,9 @@ func collectOutcomes(out output, c status.ClusterStatus) {
 	}
 	current := c.Sync.Result
 	if c.Sync.Undecided() {
-		current = statefile.ResultPending // Queries rely on exactly one series being 1.
+		current = clusterstate.ResultPending // Queries rely on exactly one series being 1.
 	}
-	for _, result := range []statefile.Result{statefile.ResultPending, statefile.ResultSuccess, statefile.ResultFailure, statefile.ResultObserved} {
+	for _, result := range []clusterstate.Result{clusterstate.ResultPending, clusterstate.ResultSuccess, clusterstate.ResultFailure, clusterstate.ResultObserved} {
 		out.truth(syncMetric, current == result, c.Name, string(result))
 	}
 	out.truth(frozenMetric, c.Freeze != nil, c.Name)

@@ -3,7 +3,7 @@ package web
 import (
 	"cmp"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // The metrics of upgrades and health gates.
@@ -17,8 +17,8 @@ var (
 	gateBlockedMetric    = desc("gate_blocked", "1 once the health gate has timed out.", "cluster", "gate")
 )
 
-func collectUpgrade(out output, cluster string, s *statefile.State) {
-	u := cmp.Or(s.Upgrade, &statefile.Upgrade{})
+func collectUpgrade(out output, cluster string, s *clusterstate.State) {
+	u := cmp.Or(s.Upgrade, &clusterstate.Upgrade{})
 	running := u.Reason == "Upgrading"
 	out.truth(upgradingMetric, running, cluster)
 	out.truth(upgradeStoppedMetric, u.Reason != "" && !running, cluster)
@@ -34,12 +34,12 @@ func collectUpgrade(out output, cluster string, s *statefile.State) {
 }
 
 // collectGates merges the waits, because several can involve the same gate.
-func collectGates(out output, cluster string, s *statefile.State) {
-	merged := map[string]statefile.GateStatus{}
+func collectGates(out output, cluster string, s *clusterstate.State) {
+	merged := map[string]clusterstate.GateStatus{}
 	for _, w := range s.GateWaits {
 		for _, g := range w.Gates {
 			other := merged[g.Name]
-			merged[g.Name] = statefile.GateStatus{Message: cmp.Or(other.Message, g.Message), Error: other.Error || g.Error, Blocked: other.Blocked || g.Blocked}
+			merged[g.Name] = clusterstate.GateStatus{Message: cmp.Or(other.Message, g.Message), Error: other.Error || g.Error, Blocked: other.Blocked || g.Blocked}
 		}
 	}
 	for name, g := range merged {

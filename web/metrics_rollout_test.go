@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 func TestMetrics_UpgradesAndGates(t *testing.T) {
@@ -19,11 +19,11 @@ func TestMetrics_UpgradesAndGates(t *testing.T) {
 	expect(`upgrade_in_progress{cluster="prod"} 0`, `upgrade_stopped{cluster="prod"} 0`)
 
 	state := b.agent.report.Clusters[0].State
-	state.Upgrade = &statefile.Upgrade{Stage: "Talos", Done: 2, Left: 3, Reason: "Upgrading"}
+	state.Upgrade = &clusterstate.Upgrade{Stage: "Talos", Done: 2, Left: 3, Reason: "Upgrading"}
 	state.Machines["w-1"].Ready.Reason = "ChangePending"
-	state.GateWaits = []*statefile.GateWait{
-		{Gates: []statefile.GateStatus{{Name: "db", Message: "fails", Error: true, Blocked: true}}},
-		{Gates: []statefile.GateStatus{{Name: "db"}, {Name: "web"}}},
+	state.GateWaits = []*clusterstate.GateWait{
+		{Gates: []clusterstate.GateStatus{{Name: "db", Message: "fails", Error: true, Blocked: true}}},
+		{Gates: []clusterstate.GateStatus{{Name: "db"}, {Name: "web"}}},
 	}
 	expect(`upgrade_in_progress{cluster="prod"} 1`, `upgrade_stopped{cluster="prod"} 0`,
 		`upgrade_steps{cluster="prod",stage="Talos",state="done"} 2`, `upgrade_machine_pending{cluster="prod",machine="w-1"} 1`,

@@ -12,7 +12,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil/promlint"
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 func TestMetricsAreAsPrometheusWantsThem(t *testing.T) {
@@ -63,13 +64,13 @@ func TestMetricsAreAsPrometheusWantsThem(t *testing.T) {
 }
 
 func TestRequestsToBucketsAreCounted(t *testing.T) {
-	requests := &statefile.Requests{}
+	requests := &objectstore.Requests{}
 	b := newBench(t, func(c *Config) { c.Requests = requests })
 	require.NotContains(t, b.get("/metrics").Body.String(), "ichor_s3_requests_total")
 	empty := httptest.NewServer(http.NotFoundHandler())
 	defer empty.Close()
-	store, err := statefile.OpenS3(t.Context(), statefile.S3Config{Endpoint: empty.URL, Bucket: "state", Requests: requests, Use: statefile.BucketOfState,
-		Credentials: &statefile.S3Credentials{AccessKeyID: "access", SecretAccessKey: "a-secret-of-some-length"}})
+	store, err := objectstore.OpenS3(t.Context(), objectstore.S3Config{Endpoint: empty.URL, Bucket: "state", Requests: requests, Use: objectstore.BucketOfState,
+		Credentials: &objectstore.S3Credentials{AccessKeyID: "access", SecretAccessKey: "a-secret-of-some-length"}})
 	require.NoError(t, err)
 	defer func() { require.NoError(t, store.Close()) }()
 	_, err = store.Get(t.Context(), "prod/state.json", "")
@@ -91,8 +92,8 @@ func TestWhatIsGoneFromTheFleetIsGoneFromTheMetrics(t *testing.T) {
 func TestANameThatIsNoLabelTakesNoOtherMetricWithIt(t *testing.T) {
 	b := newBench(t, nil)
 	machines := b.agent.report.Clusters[0].State.Machines
-	machines["\xff\xfe\x00\"\n"] = &statefile.MachineState{}
-	machines["a\x00"], machines["a"] = &statefile.MachineState{}, &statefile.MachineState{}
+	machines["\xff\xfe\x00\"\n"] = &clusterstate.MachineState{}
+	machines["a\x00"], machines["a"] = &clusterstate.MachineState{}, &clusterstate.MachineState{}
 	text := b.get("/metrics").Body.String()
 	require.Contains(t, text, `ichor_machine_ready{cluster="prod",machine="cp-1"} 1`)
 	require.Contains(t, text, "ichor_ready 1\n")
@@ -133,9 +134,9 @@ func TestEveryMetricIsDocumentedAndEachThatARuleAsksForIsThere(t *testing.T) {
 
 func TestOperationsAreCountedByPhase(t *testing.T) {
 	b := newBench(t, nil)
-	b.agent.report.Clusters[0].State.Operations = []*statefile.OperationState{
-		{Name: "reboot-w1", Phase: statefile.OperationRunning, StartedAt: noon}, {Name: "reboot-w2", Phase: statefile.OperationPaused},
-		{Name: "reboot-w3", Phase: statefile.OperationPaused}}
+	b.agent.report.Clusters[0].State.Operations = []*clusterstate.OperationState{
+		{Name: "reboot-w1", Phase: clusterstate.OperationRunning, StartedAt: noon}, {Name: "reboot-w2", Phase: clusterstate.OperationPaused},
+		{Name: "reboot-w3", Phase: clusterstate.OperationPaused}}
 	b.agent.report.Clusters[0].State.RefusedMore = 7
 	text := b.get("/metrics").Body.String()
 	for _, line := range []string{

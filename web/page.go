@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/web/ui"
 )
 
@@ -17,14 +17,14 @@ func (s *Server) site() *ui.Site {
 	return site
 }
 
-func (s *Server) pageHistory(ctx context.Context, cluster string) ([]statefile.HistoryEntry, error) {
+func (s *Server) pageHistory(ctx context.Context, cluster string) ([]clusterstate.HistoryEntry, error) {
 	from := s.sources.Load()
 	if from == nil {
 		return nil, errors.New("the agent is starting")
 	}
 	for _, c := range from.agent.Report().Clusters {
 		if c.Name == cluster && c.History != nil {
-			return statefile.Journal{Entries: c.History, Reverts: c.Reverts}.Changes(), nil
+			return clusterstate.Journal{Entries: c.History, Reverts: c.Reverts}.Changes(), nil
 		}
 	}
 	return from.stored.history(ctx, cluster)

@@ -11,6 +11,7 @@ import (
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // hostile is a text that would do something wherever it isn't escaped.
@@ -19,21 +20,21 @@ func hostile(what string) string {
 }
 
 func hostileReport() reconcile.Report {
-	s := &statefile.State{SchemaVersion: 1, Cluster: statefile.ClusterIdentity{Name: hostile("prod"), ID: hostile("id")},
-		Revision: statefile.RevisionState{Observed: hostile("observed"), Applied: hostile("applied"), Problem: hostile("problem"),
-			NotYet: []string{hostile("notyet")}, Refused: &statefile.RefusedRevision{Commit: hostile("commit"), Findings: []string{hostile("finding")}}},
-		Ready:  statefile.Condition{Reason: hostile("reason"), Message: hostile("message")},
-		Intent: &statefile.Intent{Action: hostile("action"), Machine: hostile("target"), Outcome: statefile.Outcome(hostile("outcome")), At: noon.Add(-time.Minute)},
-		Lock:   &statefile.Lock{Holder: hostile("holder"), Reason: hostile("lock"), Since: noon.Add(-time.Hour)},
-		Machines: map[string]*statefile.MachineState{hostile("cp"): {Role: hostile("role"), Address: hostile("address"), TalosVersion: hostile("talos"),
-			Ready: statefile.Condition{Reason: hostile("down"), Message: hostile("why")}}},
+	s := &clusterstate.State{SchemaVersion: 1, Cluster: clusterstate.ClusterIdentity{Name: hostile("prod"), ID: hostile("id")},
+		Revision: clusterstate.RevisionState{Observed: hostile("observed"), Applied: hostile("applied"), Problem: hostile("problem"),
+			NotYet: []string{hostile("notyet")}, Refused: &clusterstate.RefusedRevision{Commit: hostile("commit"), Findings: []string{hostile("finding")}}},
+		Ready:  clusterstate.Condition{Reason: hostile("reason"), Message: hostile("message")},
+		Intent: &clusterstate.Intent{Action: hostile("action"), Machine: hostile("target"), Outcome: clusterstate.Outcome(hostile("outcome")), At: noon.Add(-time.Minute)},
+		Lock:   &clusterstate.Lock{Holder: hostile("holder"), Reason: hostile("lock"), Since: noon.Add(-time.Hour)},
+		Machines: map[string]*clusterstate.MachineState{hostile("cp"): {Role: hostile("role"), Address: hostile("address"), TalosVersion: hostile("talos"),
+			Ready: clusterstate.Condition{Reason: hostile("down"), Message: hostile("why")}}},
 	}
-	s.Backups = map[string]*statefile.BackupState{hostile("backup"): {Ready: statefile.Condition{Reason: hostile("stale"), Message: hostile("message")},
-		LastError: hostile("error"), Drill: &statefile.BackupDrill{Snapshot: hostile("snapshot"), At: noon.Add(-time.Hour), Problem: hostile("drill"),
+	s.Backups = map[string]*clusterstate.BackupState{hostile("backup"): {Ready: clusterstate.Condition{Reason: hostile("stale"), Message: hostile("message")},
+		LastError: hostile("error"), Drill: &clusterstate.BackupDrill{Snapshot: hostile("snapshot"), At: noon.Add(-time.Hour), Problem: hostile("drill"),
 			Resources: map[string]int64{hostile("resource"): 1}},
-		Snapshots: []statefile.BackupSnapshot{{Name: hostile("snapshot"), Time: noon.Add(-time.Hour), Size: 1, Drill: hostile("failed")}}}}
-	s.Operations = []*statefile.OperationState{{Name: hostile("operation"), Digest: "ab", Kind: hostile("kind"), Action: hostile("act"), Target: hostile("machine"),
-		Phase: statefile.OperationPaused, Pause: 1, Step: hostile("step"), Steps: []statefile.OperationStep{{Name: hostile("step"), At: noon.Add(-time.Minute)}},
+		Snapshots: []clusterstate.BackupSnapshot{{Name: hostile("snapshot"), Time: noon.Add(-time.Hour), Size: 1, Drill: hostile("failed")}}}}
+	s.Operations = []*clusterstate.OperationState{{Name: hostile("operation"), Digest: "ab", Kind: hostile("kind"), Action: hostile("act"), Target: hostile("machine"),
+		Phase: clusterstate.OperationPaused, Pause: 1, Step: hostile("step"), Steps: []clusterstate.OperationStep{{Name: hostile("step"), At: noon.Add(-time.Minute)}},
 		Signer: hostile("signer"), Message: hostile("says"), FailureReason: hostile("failure"), FirstSeen: noon.Add(-time.Hour), StartedAt: noon.Add(-time.Hour)}}
 	s.RefusedMore = 3
 	r := working(reconcile.ClusterReport{Name: s.Cluster.Name, Ready: s.Ready, State: s})

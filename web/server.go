@@ -20,7 +20,7 @@ import (
 	"ichor.maesh.dev/internal/network/oidcconfig"
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/reconcile"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/web/internal/login"
 )
 
@@ -60,7 +60,7 @@ type Config struct {
 	Log      *slog.Logger
 	Scrubber *scrub.Scrubber
 	// Requests, if set, provides the S3 request counts.
-	Requests *statefile.Requests
+	Requests *objectstore.Requests
 	// Deliveries, if set, provides the counts of commit statuses and notifications.
 	Deliveries func() []Deliveries
 }
@@ -205,7 +205,7 @@ func (s *Server) URL() string {
 }
 
 // Attach supplies the agent, its state backend and its Git statistics.
-func (s *Server) Attach(agent Agent, store statefile.Store, git func() gitsource.Stats) {
+func (s *Server) Attach(agent Agent, store objectstore.Store, git func() gitsource.Stats) {
 	s.sources.Store(&sources{agent: agent, git: git, stored: newStored(store, s.config.Clock, s.storedFailed)})
 }
 

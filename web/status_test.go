@@ -15,6 +15,8 @@ import (
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/test/support/storetest"
 )
 
@@ -26,7 +28,7 @@ func sealer(t testing.TB) *statefile.Sealer {
 }
 
 // put stores a cluster's state as an agent does.
-func (b *bench) put(r reconcile.ClusterReport) *statefile.State {
+func (b *bench) put(r reconcile.ClusterReport) *clusterstate.State {
 	b.t.Helper()
 	handle, err := statefile.OpenCluster(b.store, statefile.Options{Name: r.Name, Sealer: sealer(b.t), WriterID: "a3f1", Clock: b.clock})
 	require.NoError(b.t, err)
@@ -93,7 +95,7 @@ func TestAnAgentThatStandsByShowsWhatTheOtherWrote(t *testing.T) {
 	b.put(prod())
 	b.holdLease()
 	standby := reconcile.ClusterReport{Name: "prod", Blocked: true, Lease: statefile.LeaseStatus{Holder: "a3f1", Token: 1},
-		Ready: statefile.Condition{Reason: "Standby", Message: "the lease of shard 0 is held by agent a3f1: this one stands by"}}
+		Ready: clusterstate.Condition{Reason: "Standby", Message: "the lease of shard 0 is held by agent a3f1: this one stands by"}}
 	b.agent.report.Clusters = []reconcile.ClusterReport{standby}
 	b.agent.report.Leases = []statefile.LeaseStatus{standby.Lease}
 	want := strings.Replace(b.command("prod"), `"seal": "checked"`, `"seal": "not checked: this agent does not manage the cluster"`, 1)
@@ -107,7 +109,7 @@ func TestWhyAnAgentCanNotWorkForAClusterStandsInTheStatus(t *testing.T) {
 	b := newBench(t, nil)
 	b.put(prod())
 	blocked := reconcile.ClusterReport{Name: "prod", Blocked: true,
-		Ready: statefile.Condition{Reason: "WrongIdentity", Message: "the secrets bundle of prod can't be opened"}}
+		Ready: clusterstate.Condition{Reason: "WrongIdentity", Message: "the secrets bundle of prod can't be opened"}}
 	b.agent.report = working(blocked)
 	var one status.ClusterStatus
 	require.NoError(t, json.Unmarshal(b.get("/api/v1/clusters/prod").Body.Bytes(), &one))
@@ -135,10 +137,10 @@ func TestAStateThatNoAgentWroteTakesTheAgentNotDown(t *testing.T) {
 			b := newBench(t, nil)
 			other, err := statefile.NewSealer("another cluster", "another secret", "")
 			require.NoError(t, err)
-			data, err := statefile.EncodeRecord(other, "mallory/state.json", 1, statefile.NewNonce(), []byte(`{"schemaVersion":1,`+
+			data, err := statefile.EncodeRecord(other, "mallory/state.json", 1, objectstore.NewNonce(), []byte(`{"schemaVersion":1,`+
 				`"cluster":{"name":"mallory","id":"","bundleFingerprint":""},"writer":{"id":"x","epoch":1},`+part+`}`))
 			require.NoError(t, err)
-			_, err = b.store.Put(t.Context(), "mallory/state.json", data, statefile.IfAbsent())
+			_, err = b.store.Put(t.Context(), "mallory/state.json", data, objectstore.IfAbsent())
 			require.NoError(t, err)
 			var status status.Status
 			require.NoError(t, json.Unmarshal(b.get("/api/v1/status").Body.Bytes(), &status))
@@ -153,11 +155,11 @@ func TestAStateThatNoAgentWroteTakesTheAgentNotDown(t *testing.T) {
 
 // trapStore panics over what it holds of a cluster.
 type trapStore struct {
-	statefile.Store
+	objectstore.Store
 	key string
 }
 
-func (s *trapStore) Get(ctx context.Context, key, known string) (*statefile.Object, error) {
+func (s *trapStore) Get(ctx context.Context, key, known string) (*objectstore.Object, error) {
 	if key == s.key {
 		panic("what stands in " + key + " is not understood")
 	}
@@ -181,18 +183,18 @@ func TestAClusterThatCannotBeReadForAFaultOfTheProgramTakesNoOtherWithIt(t *test
 
 // deadStore fails every call.
 type deadStore struct {
-	statefile.Store
+	objectstore.Store
 	calls int
 }
 
 var errDead = errors.New("the store is down")
 
-func (s *deadStore) Get(context.Context, string, string) (*statefile.Object, error) {
+func (s *deadStore) Get(context.Context, string, string) (*objectstore.Object, error) {
 	s.calls++
 	return nil, errDead
 }
 
-func (s *deadStore) List(context.Context, string, string, func(statefile.ObjectInfo) error) error {
+func (s *deadStore) List(context.Context, string, string, func(objectstore.ObjectInfo) error) error {
 	s.calls++
 	return errDead
 }
@@ -201,7 +203,7 @@ func TestAStoreThatIsDownTakesNoPageWithIt(t *testing.T) {
 	b := newBench(t, nil)
 	dead := &deadStore{Store: b.store}
 	blocked := prod()
-	blocked.Blocked, blocked.Ready = true, statefile.Condition{Reason: "StateUnavailable", Message: "nothing is done for prod: the store is down"}
+	blocked.Blocked, blocked.Ready = true, clusterstate.Condition{Reason: "StateUnavailable", Message: "nothing is done for prod: the store is down"}
 	b.agent.report = working(blocked)
 	b.agent.report.Leases[0].Problem = "the store is down"
 	b.sources.Store(&sources{agent: b.agent, git: b.sources.Load().git, stored: newStored(dead, b.clock, b.storedFailed)})
@@ -216,11 +218,11 @@ func TestAStoreThatIsDownTakesNoPageWithIt(t *testing.T) {
 
 // heldStore answers no read before it is let go.
 type heldStore struct {
-	statefile.Store
+	objectstore.Store
 	let chan struct{}
 }
 
-func (s *heldStore) Get(ctx context.Context, key, known string) (*statefile.Object, error) {
+func (s *heldStore) Get(ctx context.Context, key, known string) (*objectstore.Object, error) {
 	select {
 	case <-s.let:
 	case <-ctx.Done():
@@ -356,7 +358,7 @@ func TestStatus_ShowsAgeAndConditions(t *testing.T) {
 	report.Ready, report.State.Ready = ready("prod"), ready("prod")
 	report.Heartbeat = &statefile.Heartbeat{Progress: statefile.Progress{ObservedAt: noon.Add(-50 * time.Second)}}
 	for _, name := range []string{"cp-1", "cp-2"} {
-		report.State.Machines[name].Conditions = []statefile.Condition{{Type: "UpgradePending", Status: true, Message: "Talos v1.13.7 is desired"}}
+		report.State.Machines[name].Conditions = []clusterstate.Condition{{Type: "UpgradePending", Status: true, Message: "Talos v1.13.7 is desired"}}
 	}
 	b.agent.report = working(report)
 	require.Contains(t, b.get("/").Body.String(), "50s ago")

@@ -14,6 +14,8 @@ import (
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 const (
@@ -31,7 +33,7 @@ const (
 // many look, the store is read at most once in storedAge. A reading that takes longer than a page waits is shown by the next page: else
 // a slow store, or one of many clusters, would never be shown at all.
 type stored struct {
-	store statefile.Store
+	store objectstore.Store
 	clock clock.PassiveClock
 	limit time.Duration // storedLimit
 	// failed is told of a panic over what was read: anybody may have written that, and it must not end the agent.
@@ -67,7 +69,7 @@ func (s storedStatus) at(now time.Time) *status.ClusterStatus {
 	return &status
 }
 
-func newStored(store statefile.Store, clock clock.PassiveClock, failed func(value any)) *stored {
+func newStored(store objectstore.Store, clock clock.PassiveClock, failed func(value any)) *stored {
 	return &stored{store: store, clock: clock, limit: storedLimit, failed: failed, known: map[string]storedStatus{}, histories: map[string]storedHistory{}}
 }
 
@@ -180,7 +182,7 @@ func (s *stored) readOne(ctx context.Context, reader status.StatusReader, name s
 		}
 	}()
 	status, err := reader.Read(ctx, []string{name})
-	if errors.Is(err, statefile.ErrNotFound) {
+	if errors.Is(err, objectstore.ErrNotFound) {
 		return nil, nil
 	}
 	if err != nil {
@@ -198,12 +200,12 @@ func (s *stored) old(names []string) []string {
 
 type storedHistory struct {
 	read    time.Time
-	entries []statefile.HistoryEntry
+	entries []clusterstate.HistoryEntry
 	err     error
 }
 
 // history reads a cluster's history, and reuses the result for storedAge.
-func (s *stored) history(ctx context.Context, name string) ([]statefile.HistoryEntry, error) {
+func (s *stored) history(ctx context.Context, name string) ([]clusterstate.HistoryEntry, error) {
 	s.mu.Lock()
 	h := s.histories[name]
 	s.mu.Unlock()
@@ -214,7 +216,7 @@ func (s *stored) history(ctx context.Context, name string) ([]statefile.HistoryE
 	defer cancel()
 	handle, err := statefile.OpenCluster(s.store, statefile.Options{Name: name})
 	if h = (storedHistory{read: s.clock.Now(), err: err}); err == nil {
-		var journal statefile.Journal
+		var journal clusterstate.Journal
 		journal, h.err = handle.LoadJournal(ctx)
 		h.entries = journal.Changes()
 	}

@@ -16,6 +16,7 @@ import (
 
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 const (
@@ -49,7 +50,7 @@ func (c *Copy) Encrypt(sealer *statefile.Sealer) ([]byte, error) {
 		return nil, err
 	}
 	members := maps.Clone(c.Files)
-	if members[manifestName], err = statefile.EncodeRecord(sealer, Key, 1, statefile.NewNonce(), content); err != nil {
+	if members[manifestName], err = statefile.EncodeRecord(sealer, Key, 1, objectstore.NewNonce(), content); err != nil {
 		return nil, err
 	}
 	var out bytes.Buffer
@@ -67,7 +68,7 @@ func (c *Copy) Encrypt(sealer *statefile.Sealer) ([]byte, error) {
 		return nil, err
 	}
 	data, err := sealed.Seal(recipients, out.Bytes())
-	if len(data) > statefile.MaxObject {
+	if len(data) > objectstore.MaxObject {
 		return nil, ErrTooLarge
 	}
 	return data, err

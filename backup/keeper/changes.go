@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 const (
@@ -27,7 +27,7 @@ type watched struct {
 }
 
 // noticeChanges makes a listing due after a restore, a change of credentials or files, or a write to the index.
-func (t *tender) noticeChanges(ctx context.Context, s *statefile.State) {
+func (t *tender) noticeChanges(ctx context.Context, s *clusterstate.State) {
 	if at := restoredAt(s); !at.Equal(t.watched.restored) {
 		t.watched.restored, t.seen.Looked = at, time.Time{}
 	}
@@ -70,7 +70,7 @@ func (t *tender) connect(ctx context.Context) (*Place, error) {
 }
 
 // restoredAt returns when a restore or a rebuild last replaced etcd, or the zero time.
-func restoredAt(s *statefile.State) time.Time {
+func restoredAt(s *clusterstate.State) time.Time {
 	if !s.RestoredSinceBootstrap() {
 		return s.RebuiltAt()
 	}

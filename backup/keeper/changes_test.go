@@ -8,7 +8,7 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 func (h *host) destination(t *testing.T, k *kept) *backup.Destination {
@@ -26,9 +26,9 @@ func TestKeeper_PreRestoreSnapshotIsNeverTheDefault(t *testing.T) {
 	good := k.memory().Snapshots[0].Name
 
 	h.clock.Step(time.Minute)
-	require.NoError(t, k.state.Swap(t.Context(), func(s *statefile.State) error {
-		s.Operations = []*statefile.OperationState{{Digest: "d1", Kind: string(schema.OperationEtcdRestore)}}
-		s.Backups["hourly"].Request = &statefile.BackupRequest{Digest: "d1"}
+	require.NoError(t, k.state.Swap(t.Context(), func(s *clusterstate.State) error {
+		s.Operations = []*clusterstate.OperationState{{Digest: "d1", Kind: string(schema.OperationEtcdRestore)}}
+		s.Backups["hourly"].Request = &clusterstate.BackupRequest{Digest: "d1"}
 		return nil
 	}))
 	k.keeper.Once(t.Context(), k.want)
@@ -46,8 +46,8 @@ func TestKeeper_TakesOneSnapshotAfterEachRestore(t *testing.T) {
 	k := h.keep(t, "prod", streaming{data})
 	k.keeper.Once(t.Context(), k.want)
 	for n, skew := range []time.Duration{0, -time.Hour, time.Hour} {
-		require.NoError(t, k.state.Swap(t.Context(), func(s *statefile.State) error {
-			s.LastRestore = &statefile.RestoreRecord{At: h.clock.Now().Add(skew)}
+		require.NoError(t, k.state.Swap(t.Context(), func(s *clusterstate.State) error {
+			s.LastRestore = &clusterstate.RestoreRecord{At: h.clock.Now().Add(skew)}
 			return nil
 		}))
 		for range 2 {
@@ -91,16 +91,16 @@ func TestKeeper_RetriesWhenCredentialsChange(t *testing.T) {
 }
 
 func TestKeeper_KeepsMarkedSnapshotsForSevenDays(t *testing.T) {
-	for kind, digest := range map[string]string{"pre-upgrade": statefile.UpgradeSnapshotPrefix + "1:Talos", "requested": "d1"} {
+	for kind, digest := range map[string]string{"pre-upgrade": clusterstate.UpgradeSnapshotPrefix + "1:Talos", "requested": "d1"} {
 		t.Run(kind, func(t *testing.T) {
 			h, data := newHost(t)
 			k := h.keep(t, "prod", streaming{data})
 			k.want.Backups[0].Spec.Retention = &schema.Retention{KeepLast: new(1), KeepDaily: new(0), KeepWeekly: new(0)}
 			k.keeper.Once(t.Context(), k.want)
 			h.clock.Step(time.Minute)
-			require.NoError(t, k.state.Swap(t.Context(), func(s *statefile.State) error {
-				s.Operations = []*statefile.OperationState{{Digest: "d1", Kind: string(schema.OperationEtcdBackup)}}
-				s.Backups["hourly"].Request = &statefile.BackupRequest{Digest: digest}
+			require.NoError(t, k.state.Swap(t.Context(), func(s *clusterstate.State) error {
+				s.Operations = []*clusterstate.OperationState{{Digest: "d1", Kind: string(schema.OperationEtcdBackup)}}
+				s.Backups["hourly"].Request = &clusterstate.BackupRequest{Digest: digest}
 				return nil
 			}))
 			k.keeper.Once(t.Context(), k.want)

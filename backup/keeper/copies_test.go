@@ -11,7 +11,8 @@ import (
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/backup/keyspace"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 func TestTheCopyOfARestoreThatNeverBeganIsTakenAwayADayAfterItsEnd(t *testing.T) {
@@ -27,36 +28,36 @@ func TestTheCopyOfARestoreThatNeverBeganIsTakenAwayADayAfterItsEnd(t *testing.T)
 	require.NoError(t, err)
 
 	now := h.clock.Now()
-	restore := func(digest string, change func(op *statefile.OperationState)) *statefile.OperationState {
-		op := &statefile.OperationState{Name: "restore-" + digest, Digest: digest, Kind: string(schema.OperationEtcdRestore), Target: "hourly", Phase: statefile.OperationCancelled,
+	restore := func(digest string, change func(op *clusterstate.OperationState)) *clusterstate.OperationState {
+		op := &clusterstate.OperationState{Name: "restore-" + digest, Digest: digest, Kind: string(schema.OperationEtcdRestore), Target: "hourly", Phase: clusterstate.OperationCancelled,
 			AcceptedAt: now, StartedAt: now, FinishedAt: now}
 		change(op)
 		return op
 	}
-	stays := map[string]*statefile.OperationState{
-		"its marker was written":        restore("000000000001", func(op *statefile.OperationState) { op.Marked = true }),
-		"it is paused":                  restore("000000000002", func(op *statefile.OperationState) { op.Phase = statefile.OperationPaused }),
-		"it was cancelled an hour ago":  restore("000000000003", func(op *statefile.OperationState) { op.FinishedAt = now.Add(24 * time.Hour) }),
-		"it is of another backup":       restore("000000000004", func(op *statefile.OperationState) { op.Target = "daily" }),
-		"the last restore rested on it": restore("000000000005", func(op *statefile.OperationState) { op.Phase = statefile.OperationCompleted }),
+	stays := map[string]*clusterstate.OperationState{
+		"its marker was written":        restore("000000000001", func(op *clusterstate.OperationState) { op.Marked = true }),
+		"it is paused":                  restore("000000000002", func(op *clusterstate.OperationState) { op.Phase = clusterstate.OperationPaused }),
+		"it was cancelled an hour ago":  restore("000000000003", func(op *clusterstate.OperationState) { op.FinishedAt = now.Add(24 * time.Hour) }),
+		"it is of another backup":       restore("000000000004", func(op *clusterstate.OperationState) { op.Target = "daily" }),
+		"the last restore rested on it": restore("000000000005", func(op *clusterstate.OperationState) { op.Phase = clusterstate.OperationCompleted }),
 	}
-	goes := restore("00000000000f", func(*statefile.OperationState) {})
-	require.NoError(t, k.state.Swap(t.Context(), func(s *statefile.State) error {
-		s.Operations = []*statefile.OperationState{goes}
+	goes := restore("00000000000f", func(*clusterstate.OperationState) {})
+	require.NoError(t, k.state.Swap(t.Context(), func(s *clusterstate.State) error {
+		s.Operations = []*clusterstate.OperationState{goes}
 		for _, op := range stays {
 			s.Operations = append(s.Operations, op)
 		}
-		s.LastRestore = &statefile.RestoreRecord{At: now.Add(24 * time.Hour), Backup: "hourly", Pinned: backup.PinnedName("000000000005")}
+		s.LastRestore = &clusterstate.RestoreRecord{At: now.Add(24 * time.Hour), Backup: "hourly", Pinned: backup.PinnedName("000000000005")}
 		return nil
 	}))
-	isThere := func(op *statefile.OperationState) error {
+	isThere := func(op *clusterstate.OperationState) error {
 		plain, err := place.Open(t.Context(), backup.PinnedName(op.Digest), first.SHA256)
 		if err == nil {
 			_ = plain.Close()
 		}
 		return err
 	}
-	pin := func(op *statefile.OperationState) {
+	pin := func(op *clusterstate.OperationState) {
 		require.NoError(t, place.Pin(t.Context(), h.spool, first.Name, first.SHA256, backup.PinnedName(op.Digest)))
 		require.NoError(t, isThere(op))
 	}
@@ -68,7 +69,7 @@ func TestTheCopyOfARestoreThatNeverBeganIsTakenAwayADayAfterItsEnd(t *testing.T)
 	h.clock.Step(25 * time.Hour)
 	k.keeper.Once(t.Context(), k.want)
 	require.Equal(t, h.clock.Now(), k.memory().LastSuccess)
-	require.ErrorIs(t, isThere(goes), statefile.ErrNotFound)
+	require.ErrorIs(t, isThere(goes), objectstore.ErrNotFound)
 	for why, op := range stays {
 		require.NoError(t, isThere(op), why)
 	}
@@ -127,8 +128,8 @@ func TestASnapshotThatIsAskedForInTheSecondOfTheNewestWaitsForTheNextSecond(t *t
 	k.keeper.Once(t.Context(), k.want)
 	first := k.memory()
 	require.Equal(t, h.clock.Now(), first.LastSuccess)
-	require.NoError(t, k.state.Swap(t.Context(), func(s *statefile.State) error {
-		s.Backups["hourly"].Request = &statefile.BackupRequest{Digest: "asked", At: h.clock.Now()}
+	require.NoError(t, k.state.Swap(t.Context(), func(s *clusterstate.State) error {
+		s.Backups["hourly"].Request = &clusterstate.BackupRequest{Digest: "asked", At: h.clock.Now()}
 		return nil
 	}))
 	done := make(chan struct{})

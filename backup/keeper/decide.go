@@ -6,7 +6,7 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // How often a destination is looked at: when all is well, while a restore's marker stands there, and after it could not be looked at.
@@ -67,7 +67,7 @@ type facts struct {
 	// Held says that nothing may be done at the moment.
 	Held bool
 	// Memory is what the state remembers.
-	Memory statefile.BackupState
+	Memory clusterstate.BackupState
 	// Now is never behind the latest time in the state.
 	Now time.Time
 	// Looked is when this process last looked at the destination; zero: never. LookFailed says that it could not, Marker that a restore's
@@ -153,7 +153,7 @@ func (f facts) timeForDrill() time.Duration {
 }
 
 // lostNewest reports whether the last attempt stored a snapshot that is no longer usable.
-func lostNewest(m statefile.BackupState) bool {
+func lostNewest(m clusterstate.BackupState) bool {
 	return m.LastError == "" && m.LastSuccess.Before(m.LastAttempt.Truncate(time.Second))
 }
 
@@ -204,6 +204,6 @@ func first(all []decision, also time.Time) decision {
 }
 
 // drillable says whether there is a snapshot that can be drilled.
-func drillable(m statefile.BackupState) bool {
-	return slices.ContainsFunc(m.Available(), func(s statefile.BackupSnapshot) bool { return !s.PreRestore })
+func drillable(m clusterstate.BackupState) bool {
+	return slices.ContainsFunc(m.Available(), func(s clusterstate.BackupSnapshot) bool { return !s.PreRestore })
 }

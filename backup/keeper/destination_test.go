@@ -9,7 +9,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/test/support/s3gateway"
 )
 
@@ -23,9 +24,9 @@ func (h *host) daily(t *testing.T, data []byte) *kept {
 	return k
 }
 
-func (h *host) objects(t *testing.T, prefix string) *statefile.Bucket {
-	bucket, err := statefile.OpenBucket(t.Context(), statefile.S3Config{Endpoint: h.server.Endpoint, Region: s3gateway.Region, Bucket: "backups", Prefix: prefix,
-		Credentials: &statefile.S3Credentials{AccessKeyID: access, SecretAccessKey: secret}})
+func (h *host) objects(t *testing.T, prefix string) *objectstore.Bucket {
+	bucket, err := objectstore.OpenBucket(t.Context(), objectstore.S3Config{Endpoint: h.server.Endpoint, Region: s3gateway.Region, Bucket: "backups", Prefix: prefix,
+		Credentials: &objectstore.S3Credentials{AccessKeyID: access, SecretAccessKey: secret}})
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = bucket.Close() })
 	return bucket
@@ -33,10 +34,10 @@ func (h *host) objects(t *testing.T, prefix string) *statefile.Bucket {
 
 func (h *host) copyObjects(t *testing.T, from, to string) {
 	source, target := h.objects(t, from), h.objects(t, to)
-	require.NoError(t, source.List(t.Context(), "", "", func(o statefile.ObjectInfo) error {
+	require.NoError(t, source.List(t.Context(), "", "", func(o objectstore.ObjectInfo) error {
 		object, err := source.Get(t.Context(), o.Key, "")
 		if err == nil {
-			_, err = target.Put(t.Context(), o.Key, object.Data, statefile.If{})
+			_, err = target.Put(t.Context(), o.Key, object.Data, objectstore.If{})
 		}
 		return err
 	}))
@@ -44,7 +45,7 @@ func (h *host) copyObjects(t *testing.T, from, to string) {
 
 func (h *host) empty(t *testing.T, prefix string) {
 	bucket := h.objects(t, prefix)
-	require.NoError(t, bucket.List(t.Context(), "", "", func(o statefile.ObjectInfo) error { return bucket.Delete(t.Context(), o.Key) }))
+	require.NoError(t, bucket.List(t.Context(), "", "", func(o objectstore.ObjectInfo) error { return bucket.Delete(t.Context(), o.Key) }))
 }
 
 // moveTo changes the prefix, as a commit would.
@@ -69,7 +70,7 @@ func (w watching) EtcdSnapshot(context.Context) (io.ReadCloser, error) {
 func TestDestination_NewOneGetsASnapshotAtOnce(t *testing.T) {
 	h, data := newHost(t)
 	k := h.daily(t, data)
-	var meanwhile statefile.BackupState
+	var meanwhile clusterstate.BackupState
 	k.want.Nodes[0] = watching{streaming{data}, func() { meanwhile = k.memory() }}
 	k.moveTo("new")
 	k.keeper.Once(t.Context(), k.want)
@@ -128,11 +129,11 @@ func TestDestination_MovedOneContinues(t *testing.T) {
 func TestKeeper_RetakesAnInterruptedSnapshot(t *testing.T) {
 	h, data := newHost(t)
 	k := h.daily(t, data)
-	require.NoError(t, k.state.Swap(t.Context(), func(s *statefile.State) error {
+	require.NoError(t, k.state.Swap(t.Context(), func(s *clusterstate.State) error {
 		m := s.Backups["hourly"]
 		m.LastAttempt = h.clock.Now()
-		m.Request = &statefile.BackupRequest{Digest: "d1", Started: h.clock.Now()}
-		m.Attempt = &statefile.BackupAttempt{At: h.clock.Now(), Request: "d1"}
+		m.Request = &clusterstate.BackupRequest{Digest: "d1", Started: h.clock.Now()}
+		m.Attempt = &clusterstate.BackupAttempt{At: h.clock.Now(), Request: "d1"}
 		return nil
 	}))
 	k.keeper.Once(t.Context(), k.want)
@@ -145,16 +146,16 @@ func TestKeeper_RetakesAnInterruptedSnapshot(t *testing.T) {
 func TestKeeper_FailsASnapshotThatIsInterruptedTwice(t *testing.T) {
 	h, data := newHost(t)
 	k := h.daily(t, data)
-	var second statefile.BackupAttempt
+	var second clusterstate.BackupAttempt
 	k.want.Nodes[0] = watching{streaming{data}, func() { second = *k.memory().Attempt }}
-	leave := func(a statefile.BackupAttempt) {
-		require.NoError(t, k.state.Swap(t.Context(), func(s *statefile.State) error {
+	leave := func(a clusterstate.BackupAttempt) {
+		require.NoError(t, k.state.Swap(t.Context(), func(s *clusterstate.State) error {
 			s.Backups["hourly"].Attempt = &a
 			return nil
 		}))
 		k.keeper.Once(t.Context(), k.want)
 	}
-	leave(statefile.BackupAttempt{At: h.clock.Now()})
+	leave(clusterstate.BackupAttempt{At: h.clock.Now()})
 	require.Empty(t, k.memory().LastError)
 	leave(second)
 	require.Contains(t, k.memory().LastError, "stopped twice")

@@ -22,7 +22,8 @@ import (
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/test/support/fleettest"
 )
 
@@ -41,20 +42,20 @@ func (v *volume) full() error {
 }
 
 type limited struct {
-	*statefile.Directory
+	*objectstore.Directory
 	*volume
 }
 
-func (l limited) Put(ctx context.Context, key string, data []byte, condition statefile.If) (string, error) {
+func (l limited) Put(ctx context.Context, key string, data []byte, condition objectstore.If) (string, error) {
 	if err := l.full(); err != nil {
 		return "", err
 	}
 	return l.Directory.Put(ctx, key, data, condition)
 }
 
-func (l limited) Upload(ctx context.Context, key string, content *io.SectionReader, metadata map[string]string) (statefile.Stat, error) {
+func (l limited) Upload(ctx context.Context, key string, content *io.SectionReader, metadata map[string]string) (objectstore.Stat, error) {
 	if err := l.full(); err != nil {
-		return statefile.Stat{}, err
+		return objectstore.Stat{}, err
 	}
 	return l.Directory.Upload(ctx, key, content, metadata)
 }
@@ -63,7 +64,7 @@ func (v *volume) Open(_ context.Context, _ *schema.Fleet, _ *schema.TalosEtcdBac
 	if err := os.MkdirAll(filepath.Join(v.root, "prod"), 0o700); err != nil {
 		return nil, err
 	}
-	dir, err := statefile.OpenDirectory(v.root, "prod")
+	dir, err := objectstore.OpenDirectory(v.root, "prod")
 	if err != nil {
 		return nil, err
 	}
@@ -71,11 +72,11 @@ func (v *volume) Open(_ context.Context, _ *schema.Fleet, _ *schema.TalosEtcdBac
 }
 
 // inDirectory returns a backup, and a function that advances the clock and runs a new process on it.
-func inDirectory(t *testing.T, opener keeper.Opener, identities func() *sealed.Identities) (*kept, func(time.Duration) statefile.Condition) {
+func inDirectory(t *testing.T, opener keeper.Opener, identities func() *sealed.Identities) (*kept, func(time.Duration) clusterstate.Condition) {
 	h, data := newHost(t)
 	k := h.keep(t, "prod", streaming{data})
 	k.want.Backups[0].Spec.Destination = schema.BackupDestination{Directory: "prod"}
-	return k, func(after time.Duration) statefile.Condition {
+	return k, func(after time.Duration) clusterstate.Condition {
 		h.clock.Step(after)
 		keeper.New(keeper.Options{State: k.state, Opener: opener, Spool: h.spool, Limits: h.limits, Clock: h.clock, Log: slog.New(slog.DiscardHandler), Scrubber: scrub.New(),
 			Identities: func() (*sealed.Identities, error) { return identities(), nil }}).Once(t.Context(), k.want)

@@ -6,6 +6,7 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 // textLimit bounds a sentence in the state, in bytes.
@@ -39,10 +40,10 @@ func ofStore(err error) *problem {
 			"the newest authentic etcd-index.json", err)}
 	case errors.As(err, &behind):
 		return &problem{"ClockBehind", fmt.Errorf("store: %w", err)}
-	case errors.Is(err, statefile.ErrPermission):
+	case errors.Is(err, objectstore.ErrPermission):
 		return &problem{"DestinationUnusable", fmt.Errorf("store: %w; correct the credentials, or grant them read, "+
 			"write and list permissions", err)}
-	case errors.Is(err, statefile.ErrUnavailable), errors.Is(err, statefile.ErrUnacknowledged):
+	case errors.Is(err, objectstore.ErrUnavailable), errors.Is(err, objectstore.ErrUnacknowledged):
 		return &problem{"Failed", fmt.Errorf("store: %w; the backup will be retried", err)}
 	}
 	return &problem{"Failed", fmt.Errorf("store: %w", err)}

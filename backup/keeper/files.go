@@ -12,7 +12,7 @@ import (
 	"ichor.maesh.dev/backup/clustercopy"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 // History answers questions about a cluster's commits. It must be safe for concurrent use.
@@ -137,7 +137,7 @@ func (t *tender) syncFiles(ctx context.Context, place *Place, c backup.Contents)
 		return err
 	}
 	stored, err := place.Files(ctx, identities)
-	if errors.Is(err, statefile.ErrUnavailable) {
+	if errors.Is(err, objectstore.ErrUnavailable) {
 		return err
 	}
 	if err != nil && len(c.Foreign) > 0 {
@@ -160,7 +160,7 @@ func (t *tender) syncFiles(ctx context.Context, place *Place, c backup.Contents)
 // storeCopies writes the copies that are not current. storedApplied may be nil.
 func (t *tender) storeCopies(ctx context.Context, place *Place, success clustercopy.Version, files copies, storedApplied *clustercopy.Copy, identities *sealed.Identities) error {
 	storedSuccessful, err := place.FilesAt(ctx, clustercopy.SuccessfulKey, identities) // One that does not open is replaced.
-	if errors.Is(err, statefile.ErrUnavailable) {
+	if errors.Is(err, objectstore.ErrUnavailable) {
 		return err
 	}
 	successful := t.findVersion(success, files.successful, storedSuccessful, storedApplied, files.applied)

@@ -20,14 +20,15 @@ import (
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/test/support/fleettest"
 )
 
 // copyFixture is a backup, its directory and its history. A commit's name starts
 // with those of its ancestors.
 type copyFixture struct {
-	*statefile.Directory
+	*objectstore.Directory
 	t                 *testing.T
 	host              *host
 	kept              *kept
@@ -44,13 +45,13 @@ func newCopyFixture(t *testing.T) *copyFixture {
 	f := &copyFixture{t: t, host: h, kept: h.keep(t, "prod", streaming{data}), key: fleettest.NewKey(), root: t.TempDir(), fleets: map[string]*schema.Fleet{}}
 	require.NoError(t, os.Mkdir(filepath.Join(f.root, "prod"), 0o700))
 	var err error
-	f.Directory, err = statefile.OpenDirectory(f.root, "prod")
+	f.Directory, err = objectstore.OpenDirectory(f.root, "prod")
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = f.Close() })
 	return f
 }
 
-func (f *copyFixture) Put(ctx context.Context, key string, data []byte, condition statefile.If) (string, error) {
+func (f *copyFixture) Put(ctx context.Context, key string, data []byte, condition objectstore.If) (string, error) {
 	if strings.HasPrefix(key, "cluster-files") {
 		f.writes++
 		if f.failsFrom > 0 && f.writes >= f.failsFrom {
@@ -82,7 +83,7 @@ func (f *copyFixture) Load(commit string) (*schema.Fleet, time.Time, error) {
 }
 
 // apply runs a new process on a commit.
-func (f *copyFixture) apply(commit, content string) statefile.Condition {
+func (f *copyFixture) apply(commit, content string) clusterstate.Condition {
 	file := func(text string) *fstest.MapFile { return &fstest.MapFile{Data: []byte(text), Mode: 0o644} }
 	fleet, problems := schema.Load(fstest.MapFS{"secrets.age": file(content), "recipients.txt": file(f.key.Recipient().String() + f.otherRecipients),
 		"cluster.yaml": file(fleettest.Cluster("prod", "1f3a9c0d2b4e6f70", "10.0.0.10", 1) + f.spec)}, []string{"."})
@@ -92,7 +93,7 @@ func (f *copyFixture) apply(commit, content string) statefile.Condition {
 	return f.run()
 }
 
-func (f *copyFixture) run() statefile.Condition {
+func (f *copyFixture) run() clusterstate.Condition {
 	keeper.New(keeper.Options{State: f.kept.state, Opener: f, History: f, Spool: f.host.spool, Limits: f.host.limits, Clock: f.host.clock,
 		Log: slog.New(slog.DiscardHandler), Scrubber: scrub.New(), Identities: func() (*sealed.Identities, error) { return f.key.Identities, nil },
 	}).Once(f.t.Context(), f.kept.want)

@@ -21,6 +21,8 @@ import (
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/test/support/etcdfile"
 	"ichor.maesh.dev/test/support/fleettest"
 	"ichor.maesh.dev/test/support/s3gateway"
@@ -82,7 +84,7 @@ func (h *host) keep(t *testing.T, name string, node backup.Node) *kept {
 	require.NoError(t, err)
 	state, err := statefile.OpenCluster(storetest.NewMemory(), statefile.Options{Name: name, Sealer: owner.Sealer, WriterID: "agent", Clock: h.clock})
 	require.NoError(t, err)
-	require.NoError(t, state.Create(t.Context(), &statefile.State{Cluster: statefile.ClusterIdentity{Name: name, ID: owner.ClusterID}, Origin: statefile.OriginNew}))
+	require.NoError(t, state.Create(t.Context(), &clusterstate.State{Cluster: clusterstate.ClusterIdentity{Name: name, ID: owner.ClusterID}, Origin: clusterstate.OriginNew}))
 	document := &schema.TalosEtcdBackup{Metadata: schema.ObjectMeta{Name: "hourly"}, Spec: schema.BackupSpec{ClusterRef: schema.ClusterRef{Name: name},
 		Destination: schema.BackupDestination{S3: &schema.S3Destination{Bucket: "backups", Prefix: name}}}}
 	return &kept{state: state, want: keeper.Want{Fleet: fleetOf(name), Backups: []*schema.TalosEtcdBackup{document}, Owner: owner, Nodes: []backup.Node{node}},
@@ -101,8 +103,8 @@ func fleetOf(name string) *schema.Fleet {
 
 // Open implements keeper.Opener.
 func (h *host) Open(ctx context.Context, _ *schema.Fleet, b *schema.TalosEtcdBackup, owner backup.Owner) (*keeper.Place, error) {
-	config := statefile.S3Config{Endpoint: h.server.Endpoint, Region: s3gateway.Region, Bucket: b.Spec.Destination.S3.Bucket, Prefix: b.Spec.Destination.S3.Prefix,
-		Credentials: &statefile.S3Credentials{AccessKeyID: access, SecretAccessKey: secret + h.typo}, Timeout: time.Minute}
+	config := objectstore.S3Config{Endpoint: h.server.Endpoint, Region: s3gateway.Region, Bucket: b.Spec.Destination.S3.Bucket, Prefix: b.Spec.Destination.S3.Prefix,
+		Credentials: &objectstore.S3Credentials{AccessKeyID: access, SecretAccessKey: secret + h.typo}, Timeout: time.Minute}
 	opened, err := backup.OpenDestination(ctx, config, owner)
 	if err != nil {
 		return nil, err
@@ -110,12 +112,12 @@ func (h *host) Open(ctx context.Context, _ *schema.Fleet, b *schema.TalosEtcdBac
 	return &keeper.Place{Destination: opened.Destination, Key: config.Prefix + h.typo, Close: opened.Close}, nil
 }
 
-func (k *kept) memory() statefile.BackupState {
+func (k *kept) memory() clusterstate.BackupState {
 	state, _ := k.state.Known()
 	if m := state.Backups["hourly"]; m != nil {
 		return *m
 	}
-	return statefile.BackupState{}
+	return clusterstate.BackupState{}
 }
 
 // streaming is a control plane whose etcd streams a snapshot.

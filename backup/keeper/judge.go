@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/internal/text/plural"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // behind is how far this machine's clock may run behind the latest time in the state before that is said.
@@ -18,7 +18,7 @@ type situation struct {
 	// Hold is why nothing is done at the moment; its reason is empty when it isn't so.
 	Hold Verdict
 	// Memory is what the state remembers, with the verdict before.
-	Memory statefile.BackupState
+	Memory clusterstate.BackupState
 	// Now is never behind Latest, the latest time in the state; Clock is what this machine's clock says.
 	Now, Latest, Clock time.Time
 	Seen               Seen
@@ -42,13 +42,13 @@ type Seen struct {
 type Verdict struct{ Reason, Message string }
 
 // judge says how a backup stands.
-func judge(s situation) statefile.Condition {
+func judge(s situation) clusterstate.Condition {
 	before := s.Memory.Ready
 	ready, v := s.verdict()
 	if s.Seen.Looked.IsZero() && seenThere(before.Reason) && s.Hold.Reason == "" && !s.Order.Suspended {
 		return before // until it was looked at again
 	}
-	c := statefile.Condition{Type: "Ready", Status: ready, Reason: v.Reason, Message: v.Message, Since: before.Since}
+	c := clusterstate.Condition{Type: "Ready", Status: ready, Reason: v.Reason, Message: v.Message, Since: before.Since}
 	if before.Reason != c.Reason || before.Status != c.Status || c.Since.IsZero() {
 		c.Since = s.Now
 	}
@@ -176,7 +176,7 @@ func (s situation) wellDone() string {
 }
 
 // marked gives the names of the snapshots that the bucket lost, and of those that the index lost.
-func marked(list []statefile.BackupSnapshot) (missing, lost []string) {
+func marked(list []clusterstate.BackupSnapshot) (missing, lost []string) {
 	for _, s := range list {
 		switch {
 		case s.Deleting:

@@ -17,16 +17,16 @@ import (
 	"ichor.maesh.dev/backup/drill"
 	"ichor.maesh.dev/backup/keyspace"
 	"ichor.maesh.dev/internal/secret/scrub"
+	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
-
-	"ichor.maesh.dev/internal/secret/sealed"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // State is the writer's handle to a cluster's state. [*statefile.Cluster] implements it.
 type State interface {
-	Known() (*statefile.State, uint64)
-	Swap(ctx context.Context, change func(*statefile.State) error, events ...statefile.Event) error
+	Known() (*clusterstate.State, uint64)
+	Swap(ctx context.Context, change func(*clusterstate.State) error, events ...statefile.Event) error
 }
 
 // Limits bounds concurrency across the Keepers of all clusters.
@@ -71,7 +71,7 @@ type Want struct {
 	// Excluded are those that a restore has left out. They provide only a pre-restore snapshot that names them.
 	Excluded []backup.Node
 	// CAs are recorded with each snapshot.
-	CAs statefile.SnapshotCAs
+	CAs clusterstate.SnapshotCAs
 	// Hold suspends backups if its Reason is set.
 	Hold Verdict
 	// Named maps backup and snapshot names to the accepted restore that needs the snapshot. It
@@ -212,7 +212,7 @@ func (k *Keeper) forget(ctx context.Context) {
 		if m.Attempt != nil {
 			message += "; an attempt was in progress, and its result is unknown"
 		}
-		err := k.options.State.Swap(ctx, func(s *statefile.State) error {
+		err := k.options.State.Swap(ctx, func(s *clusterstate.State) error {
 			delete(s.Backups, name)
 			return nil
 		}, statefile.Event{Action: "BackupForgotten", Message: message})

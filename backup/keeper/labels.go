@@ -5,14 +5,14 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/backup"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // labelsOf describes the snapshots of an index. The result changes only with an upgrade, so that
 // scheduled snapshots do not rewrite the progress record.
-func labelsOf(snapshots []backup.Snapshot) (labels []statefile.SnapshotLabel) {
+func labelsOf(snapshots []backup.Snapshot) (labels []clusterstate.SnapshotLabel) {
 	for _, s := range slices.SortedFunc(slices.Values(snapshots), func(a, b backup.Snapshot) int { return strings.Compare(a.Name, b.Name) }) {
-		label := statefile.SnapshotLabel{From: s.Name, TalosVersion: s.TalosVersion, KubernetesVersion: s.KubernetesVersion, PreUpgrade: s.PreUpgrade}
+		label := clusterstate.SnapshotLabel{From: s.Name, TalosVersion: s.TalosVersion, KubernetesVersion: s.KubernetesVersion, PreUpgrade: s.PreUpgrade}
 		switch last := len(labels) - 1; {
 		case s.PreUpgrade:
 		case last < 0:
@@ -26,7 +26,7 @@ func labelsOf(snapshots []backup.Snapshot) (labels []statefile.SnapshotLabel) {
 }
 
 // Labels describes the snapshots that each backup's index last listed. k may be nil.
-func (k *Keeper) Labels() (labels map[string][]statefile.SnapshotLabel) {
+func (k *Keeper) Labels() (labels map[string][]clusterstate.SnapshotLabel) {
 	if k == nil {
 		return nil
 	}
@@ -35,7 +35,7 @@ func (k *Keeper) Labels() (labels map[string][]statefile.SnapshotLabel) {
 	for name, t := range k.tenders {
 		if known := t.labels.Load(); known != nil && len(*known) > 0 {
 			if labels == nil {
-				labels = map[string][]statefile.SnapshotLabel{}
+				labels = map[string][]clusterstate.SnapshotLabel{}
 			}
 			labels[name] = *known
 		}

@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/backup"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 func TestLabels_DescribeEverySnapshot(t *testing.T) {
@@ -17,7 +17,7 @@ func TestLabels_DescribeEverySnapshot(t *testing.T) {
 	}
 	labels := labelsOf(snapshots)
 	for _, s := range snapshots {
-		got := statefile.LabelOf(labels, s.Name)
+		got := clusterstate.LabelOf(labels, s.Name)
 		require.Equal(t, s, backup.Snapshot{Name: s.Name, TalosVersion: got.TalosVersion, KubernetesVersion: got.KubernetesVersion, PreUpgrade: got.PreUpgrade})
 	}
 	require.Equal(t, labels, labelsOf(snapshots[1:6]), "a scheduled snapshot and its pruning change nothing")

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 type backupWithReason struct {
@@ -15,8 +15,8 @@ type backupWithReason struct {
 	reason string
 }
 
-func (b backupWithReason) Known() (*statefile.State, uint64) {
-	return &statefile.State{Backups: map[string]*statefile.BackupState{"hourly": {Ready: statefile.Condition{Reason: b.reason}}}}, 0
+func (b backupWithReason) Known() (*clusterstate.State, uint64) {
+	return &clusterstate.State{Backups: map[string]*clusterstate.BackupState{"hourly": {Ready: clusterstate.Condition{Reason: b.reason}}}}, 0
 }
 
 func TestTender_LogsProblemsAboveInfo(t *testing.T) {

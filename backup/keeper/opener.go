@@ -13,7 +13,7 @@ import (
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 // Place is an open destination.
@@ -39,19 +39,19 @@ type Places struct {
 	StateLocation string
 	// Own lists the destinations that may use the agent's own credentials, Keys. If Keys is nil,
 	// the AWS SDK's default credential chain is used.
-	Own  []statefile.StoreURL
-	Keys *statefile.S3Credentials
+	Own  []objectstore.StoreURL
+	Keys *objectstore.S3Credentials
 	// Requests, if set, counts S3 requests.
-	Requests *statefile.Requests
+	Requests *objectstore.Requests
 	// Root is the directory below which destinations may be. If it is empty, only buckets are allowed.
 	Root string
 }
 
 // ParseOwn parses the values of --backup-destination.
-func ParseOwn(list []string) ([]statefile.StoreURL, error) {
-	var own []statefile.StoreURL
+func ParseOwn(list []string) ([]objectstore.StoreURL, error) {
+	var own []objectstore.StoreURL
 	for _, text := range list {
-		where, err := statefile.ParseStoreURL(text)
+		where, err := objectstore.ParseStoreURL(text)
 		if err != nil || where.Bucket == "" {
 			return nil, fmt.Errorf("the destination %s is not a bucket; use s3://bucket/prefix", text)
 		}
@@ -75,7 +75,7 @@ func (p *Places) Open(ctx context.Context, fleet *schema.Fleet, b *schema.TalosE
 		return nil, &problem{"CredentialsUnreadable", fmt.Errorf("cannot open the destination: %w", err)}
 	}
 	if config.Credentials == nil {
-		if !slices.Contains(p.Own, statefile.StoreURL{Bucket: config.Bucket, Prefix: strings.Trim(config.Prefix, "/")}) {
+		if !slices.Contains(p.Own, objectstore.StoreURL{Bucket: config.Bucket, Prefix: strings.Trim(config.Prefix, "/")}) {
 			return nil, &problem{"CredentialsUnreadable", fmt.Errorf("the backup has no credentials, and the agent's "+
 				"own are not allowed for this destination; set spec.destination.s3.credentials, or start the agent "+
 				"with --backup-destination s3://%s/%s", config.Bucket, config.Prefix)}
@@ -85,7 +85,7 @@ func (p *Places) Open(ctx context.Context, fleet *schema.Fleet, b *schema.TalosE
 	if c := config.Credentials; c != nil {
 		p.Scrubber.Add(c.SecretAccessKey, c.SessionToken)
 	}
-	config.Requests, config.Use = p.Requests, statefile.BucketOfBackups
+	config.Requests, config.Use = p.Requests, objectstore.BucketOfBackups
 	opened, err := backup.OpenDestination(ctx, config, owner)
 	if err != nil {
 		return nil, &problem{"DestinationUnusable", err}
@@ -99,7 +99,7 @@ func (p *Places) Open(ctx context.Context, fleet *schema.Fleet, b *schema.TalosE
 
 func (p *Places) openDirectory(name string, owner backup.Owner) (*Place, error) {
 	// The whole root must be apart from the state, because a commit can name any path below it.
-	if root, err := statefile.OpenDirectory(p.Root, "."); p.Root != "" && err == nil {
+	if root, err := objectstore.OpenDirectory(p.Root, "."); p.Root != "" && err == nil {
 		defer func() { _ = root.Close() }()
 		if Within(root.Location(), p.StateLocation) || Within(p.StateLocation, root.Location()) {
 			return nil, &problem{"DestinationUnusable", fmt.Errorf("--backup-root %s overlaps the agent's state; use separate directories", p.Root)}
@@ -123,7 +123,7 @@ func Within(location, other string) bool {
 }
 
 // key tells two configs apart without holding their keys.
-func key(c statefile.S3Config) string {
+func key(c objectstore.S3Config) string {
 	sum := sha256.New()
 	for _, part := range []string{c.Endpoint, c.Region, c.Bucket, c.Prefix, c.Addressing, string(c.CA)} {
 		fmt.Fprintf(sum, "%d:%s,", len(part), part)

@@ -9,18 +9,18 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // remember puts what a destination was seen to hold into the memory. A snapshot that is remembered, and that the index doesn't list
 // although nothing pruned it, is kept as lost until the retention would have let it go.
-func remember(m *statefile.BackupState, location string, c backup.Contents, retention backup.Retention, guard backup.Guard) {
+func remember(m *clusterstate.BackupState, location string, c backup.Contents, retention backup.Retention, guard backup.Guard) {
 	if m.Destination != "" && !sameLocation(m.Destination, location) {
 		forgetDestination(m)
 	}
 	before := m.Snapshots
 	m.Destination = location
-	var now []statefile.BackupSnapshot
+	var now []clusterstate.BackupSnapshot
 	all := slices.Clone(c.Snapshots)
 	listed := map[string]bool{}
 	for _, s := range c.Snapshots {
@@ -30,7 +30,7 @@ func remember(m *statefile.BackupState, location string, c backup.Contents, rete
 			noteDrill(m, s)
 		}
 	}
-	var lost []statefile.BackupSnapshot
+	var lost []clusterstate.BackupSnapshot
 	for _, s := range before {
 		if !listed[s.Name] && !s.Deleting {
 			s.Lost = true
@@ -65,7 +65,7 @@ func movedFrom(d schema.BackupDestination, location string) bool {
 
 // hideSnapshots is for a new destination that cannot be read. The names stay, so that a loss is
 // still noticed if the backup returns to the old one.
-func hideSnapshots(m *statefile.BackupState) {
+func hideSnapshots(m *clusterstate.BackupState) {
 	for n := range m.Snapshots {
 		m.Snapshots[n].Missing = true
 	}
@@ -74,7 +74,7 @@ func hideSnapshots(m *statefile.BackupState) {
 }
 
 // forgetDestination drops what is known of a destination that the backup no longer uses.
-func forgetDestination(m *statefile.BackupState) {
+func forgetDestination(m *clusterstate.BackupState) {
 	m.Destination = ""
 	m.Snapshots = nil
 	m.LastSuccess = time.Time{}
@@ -82,14 +82,14 @@ func forgetDestination(m *statefile.BackupState) {
 }
 
 // forgetDrills makes a drill due, because earlier ones prove nothing about the next snapshot's destination.
-func forgetDrills(m *statefile.BackupState) {
+func forgetDrills(m *clusterstate.BackupState) {
 	m.Drill = nil
 	m.LastDrillAttempt = time.Time{}
 	m.DrillProblem = ""
 }
 
 // newestUsable returns the time of the newest snapshot that exists and has not failed a drill, or zero.
-func newestUsable(m *statefile.BackupState) time.Time {
+func newestUsable(m *clusterstate.BackupState) time.Time {
 	for _, s := range m.Available() {
 		if s.Drill != word(false) {
 			return s.Time
@@ -98,13 +98,13 @@ func newestUsable(m *statefile.BackupState) time.Time {
 	return time.Time{}
 }
 
-func newestFirst(list []statefile.BackupSnapshot) []statefile.BackupSnapshot {
-	slices.SortFunc(list, func(a, b statefile.BackupSnapshot) int { return strings.Compare(b.Name, a.Name) })
-	return list[:min(len(list), statefile.MaxSnapshots)]
+func newestFirst(list []clusterstate.BackupSnapshot) []clusterstate.BackupSnapshot {
+	slices.SortFunc(list, func(a, b clusterstate.BackupSnapshot) int { return strings.Compare(b.Name, a.Name) })
+	return list[:min(len(list), clusterstate.MaxSnapshots)]
 }
 
-func entry(s backup.Snapshot) statefile.BackupSnapshot {
-	e := statefile.BackupSnapshot{Name: s.Name, Time: s.Time, Size: s.Size, Revision: s.Revision, Missing: s.Missing && !s.Deleting, Deleting: s.Deleting,
+func entry(s backup.Snapshot) clusterstate.BackupSnapshot {
+	e := clusterstate.BackupSnapshot{Name: s.Name, Time: s.Time, Size: s.Size, Revision: s.Revision, Missing: s.Missing && !s.Deleting, Deleting: s.Deleting,
 		PreRestore: s.PreRestore, Requested: s.Requested}
 	if s.Drill != nil {
 		e.Drill = word(s.Drill.Passed)
@@ -120,29 +120,29 @@ func word(passed bool) string {
 }
 
 // noteDrill takes a snapshot's drill as the newest one if it is. One that was made by command stands in the index alone.
-func noteDrill(m *statefile.BackupState, s backup.Snapshot) {
+func noteDrill(m *clusterstate.BackupState, s backup.Snapshot) {
 	if s.Drill == nil || m.Drill != nil && !s.Drill.At.After(m.Drill.At) {
 		return
 	}
-	m.Drill = &statefile.BackupDrill{Snapshot: s.Name, At: s.Drill.At, Passed: s.Drill.Passed, Problem: s.Drill.Problem, Keys: s.Drill.Keys,
+	m.Drill = &clusterstate.BackupDrill{Snapshot: s.Name, At: s.Drill.At, Passed: s.Drill.Passed, Problem: s.Drill.Problem, Keys: s.Drill.Keys,
 		Revision: s.Drill.Revision, Resources: s.Drill.Resources}
 }
 
 // stored makes the state's description of a snapshot from the index's, and back.
-func stored(s backup.Snapshot) *statefile.StoredSnapshot {
-	return &statefile.StoredSnapshot{Name: s.Name, Time: s.Time, SHA256: s.SHA256, SealedSize: s.SealedSize, Size: s.Size, Revision: s.Revision,
+func stored(s backup.Snapshot) *clusterstate.StoredSnapshot {
+	return &clusterstate.StoredSnapshot{Name: s.Name, Time: s.Time, SHA256: s.SHA256, SealedSize: s.SealedSize, Size: s.Size, Revision: s.Revision,
 		Member: s.Member, TalosVersion: s.TalosVersion, KubernetesVersion: s.KubernetesVersion, PreRestore: s.PreRestore, PreUpgrade: s.PreUpgrade,
 		Requested: s.Requested, Copied: s.Copied, CAs: s.CAs}
 }
 
-func described(s *statefile.StoredSnapshot) backup.Snapshot {
+func described(s *clusterstate.StoredSnapshot) backup.Snapshot {
 	return backup.Snapshot{Name: s.Name, Time: s.Time, SHA256: s.SHA256, SealedSize: s.SealedSize, Size: s.Size, Revision: s.Revision,
 		Member: s.Member, TalosVersion: s.TalosVersion, KubernetesVersion: s.KubernetesVersion, PreRestore: s.PreRestore, PreUpgrade: s.PreUpgrade,
 		Requested: s.Requested, Copied: s.Copied, CAs: s.CAs}
 }
 
 // failed notes the end of an attempt that came to nothing.
-func failed(m *statefile.BackupState, why Verdict, at time.Time) {
+func failed(m *clusterstate.BackupState, why Verdict, at time.Time) {
 	m.LastReason, m.LastError = why.Reason, why.Message
 	m.Failures++
 	if r := servedRequest(m); r != nil {
@@ -153,7 +153,7 @@ func failed(m *statefile.BackupState, why Verdict, at time.Time) {
 }
 
 // retake drops an attempt that was interrupted, so that it is due again.
-func retake(m *statefile.BackupState) {
+func retake(m *clusterstate.BackupState) {
 	if r := servedRequest(m); r != nil {
 		r.Started = time.Time{}
 	}
@@ -163,7 +163,7 @@ func retake(m *statefile.BackupState) {
 }
 
 // succeeded notes the end of an attempt whose snapshot is stored and listed.
-func succeeded(m *statefile.BackupState, snapshot backup.Snapshot, at time.Time) {
+func succeeded(m *clusterstate.BackupState, snapshot backup.Snapshot, at time.Time) {
 	m.LastReason, m.LastError = "", ""
 	if m.Request != nil {
 		m.Request.Unusable = false
@@ -171,22 +171,22 @@ func succeeded(m *statefile.BackupState, snapshot backup.Snapshot, at time.Time)
 	if snapshot.Time.After(m.LastSuccess) {
 		m.LastSuccess = snapshot.Time
 	}
-	if !slices.ContainsFunc(m.Snapshots, func(have statefile.BackupSnapshot) bool { return have.Name == snapshot.Name }) {
+	if !slices.ContainsFunc(m.Snapshots, func(have clusterstate.BackupSnapshot) bool { return have.Name == snapshot.Name }) {
 		m.Snapshots = newestFirst(append(m.Snapshots, entry(snapshot)))
 	}
-	answer(m, statefile.StoredOutcome(snapshot.Name), at)
+	answer(m, clusterstate.StoredOutcome(snapshot.Name), at)
 	m.Attempt = nil
 }
 
 // answer ends the request that the attempt was made for.
-func answer(m *statefile.BackupState, outcome string, at time.Time) {
+func answer(m *clusterstate.BackupState, outcome string, at time.Time) {
 	if r := servedRequest(m); r != nil {
 		r.Done, r.Outcome = at, outcome
 	}
 }
 
 // servedRequest returns the request that the attempt in progress was made for, or nil.
-func servedRequest(m *statefile.BackupState) *statefile.BackupRequest {
+func servedRequest(m *clusterstate.BackupState) *clusterstate.BackupRequest {
 	if m.Request == nil || m.Attempt == nil || m.Attempt.Request != m.Request.Digest {
 		return nil
 	}

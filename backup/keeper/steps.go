@@ -15,6 +15,8 @@ import (
 	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 const (
@@ -53,7 +55,7 @@ func (t *tender) open(ctx context.Context) (*Place, error) {
 
 // unusable is the reason of a destination that could not be tried: one that can't be reached may be fine.
 func unusable(err error) string {
-	if errors.Is(err, statefile.ErrUnavailable) || errors.Is(err, statefile.ErrUnacknowledged) {
+	if errors.Is(err, objectstore.ErrUnavailable) || errors.Is(err, objectstore.ErrUnacknowledged) {
 		return "Failed"
 	}
 	return "DestinationUnusable"
@@ -100,7 +102,7 @@ func (t *tender) look(ctx context.Context, order order) error {
 	}
 	t.saw(t.time(), c, err)
 	if err != nil {
-		return t.write(ctx, func(_ *statefile.State, m *statefile.BackupState) {
+		return t.write(ctx, func(_ *clusterstate.State, m *clusterstate.BackupState) {
 			if movedFrom(t.document().Spec.Destination, m.Destination) {
 				hideSnapshots(m)
 			}
@@ -112,14 +114,14 @@ func (t *tender) look(ctx context.Context, order order) error {
 	if t.keepFiles(ctx, place, c); ctx.Err() != nil {
 		return ctx.Err()
 	}
-	return t.write(ctx, func(s *statefile.State, m *statefile.BackupState) {
+	return t.write(ctx, func(s *clusterstate.State, m *clusterstate.BackupState) {
 		remember(m, place.Location(), c, order.Retention, t.guards(s))
 	})
 }
 
 // ignore ends a request that comes while the backup is suspended.
 func (t *tender) ignore(ctx context.Context) error {
-	return t.write(ctx, func(s *statefile.State, m *statefile.BackupState) {
+	return t.write(ctx, func(s *clusterstate.State, m *clusterstate.BackupState) {
 		if m.Request != nil {
 			m.Request.Done, m.Request.Outcome = t.now(s), "ignored: the backup is suspended"
 		}
@@ -130,7 +132,7 @@ func (t *tender) ignore(ctx context.Context) error {
 func (t *tender) finish(ctx context.Context) error {
 	m := t.memory()
 	if m.Drilling != "" {
-		return t.write(ctx, func(_ *statefile.State, m *statefile.BackupState) {
+		return t.write(ctx, func(_ *clusterstate.State, m *clusterstate.BackupState) {
 			m.Drilling, m.DrillProblem = "", "Ichor stopped before the drill finished"
 		})
 	}
@@ -175,7 +177,7 @@ func (t *tender) finish(ctx context.Context) error {
 }
 
 // settle records what became of an attempt that had come as far as storing.
-func (t *tender) settle(ctx context.Context, a *statefile.BackupAttempt, stored bool) error {
+func (t *tender) settle(ctx context.Context, a *clusterstate.BackupAttempt, stored bool) error {
 	switch {
 	case stored:
 		return t.succeed(ctx, described(a.Snapshot), "")
@@ -187,12 +189,12 @@ func (t *tender) settle(ctx context.Context, a *statefile.BackupAttempt, stored 
 
 // retake repeats an attempt that stored nothing because its process stopped. It does so once,
 // because the snapshot itself may be what stops the process.
-func (t *tender) retake(ctx context.Context, a *statefile.BackupAttempt) error {
+func (t *tender) retake(ctx context.Context, a *clusterstate.BackupAttempt) error {
 	if a.Retake {
 		return t.fail(ctx, Verdict{"Failed", "Ichor stopped twice before it had stored the snapshot; unless you stopped it, check its memory and the space in its spool"})
 	}
 	t.retaking = true
-	return t.write(ctx, func(_ *statefile.State, m *statefile.BackupState) { retake(m) })
+	return t.write(ctx, func(_ *clusterstate.State, m *clusterstate.BackupState) { retake(m) })
 }
 
 // fail records that the attempt under way came to nothing. The first failure of a row is an audit event.
@@ -201,13 +203,13 @@ func (t *tender) fail(ctx context.Context, why Verdict) error {
 	if t.memory().LastError == "" {
 		events = append(events, statefile.Event{Action: "BackupFailed", Message: t.name + ": " + why.Message, Details: map[string]string{"backup": t.name}})
 	}
-	return t.write(ctx, func(s *statefile.State, m *statefile.BackupState) { failed(m, why, t.now(s)) }, events...)
+	return t.write(ctx, func(s *clusterstate.State, m *clusterstate.BackupState) { failed(m, why, t.now(s)) }, events...)
 }
 
 // succeed records that the attempt's snapshot is stored and listed.
 func (t *tender) succeed(ctx context.Context, snapshot backup.Snapshot, took string) error {
 	t.seen.Looked, t.prunedFor = time.Time{}, nil // what is there now is looked at next
-	return t.write(ctx, func(s *statefile.State, m *statefile.BackupState) {
+	return t.write(ctx, func(s *clusterstate.State, m *clusterstate.BackupState) {
 		succeeded(m, snapshot, t.now(s))
 		if took != "" {
 			m.LastDuration = took
@@ -226,10 +228,10 @@ func (t *tender) attempt(ctx context.Context, requested bool) (again bool, err e
 	}
 	before := t.memory()
 	var began time.Time
-	err = t.write(ctx, func(s *statefile.State, m *statefile.BackupState) {
+	err = t.write(ctx, func(s *clusterstate.State, m *clusterstate.BackupState) {
 		began = t.now(s)
 		m.LastAttempt, m.AfterRestore = began, restoredAt(s)
-		m.Attempt = &statefile.BackupAttempt{At: began, Writer: s.Writer, Retake: t.retaking}
+		m.Attempt = &clusterstate.BackupAttempt{At: began, Writer: s.Writer, Retake: t.retaking}
 		if requested && m.Request != nil {
 			m.Attempt.Request, m.Request.Started = m.Request.Digest, began
 		}
@@ -252,7 +254,7 @@ func (t *tender) attempt(ctx context.Context, requested bool) (again bool, err e
 	}
 	defer func() { _ = place.Close() }()
 	if c.Marker {
-		return true, t.write(ctx, func(_ *statefile.State, m *statefile.BackupState) {
+		return true, t.write(ctx, func(_ *clusterstate.State, m *clusterstate.BackupState) {
 			m.Attempt, m.LastAttempt, m.AfterRestore = nil, before.LastAttempt, before.AfterRestore
 			if m.Request != nil && requested {
 				m.Request.Started = time.Time{}
@@ -273,7 +275,7 @@ func (t *tender) takeAndStore(ctx context.Context, place *Place, c backup.Conten
 	}
 	defer func() { _ = taken.Close() }()
 	snapshot := taken.entry
-	err = t.write(ctx, func(s *statefile.State, m *statefile.BackupState) {
+	err = t.write(ctx, func(s *clusterstate.State, m *clusterstate.BackupState) {
 		if m.Attempt != nil {
 			m.Attempt.Snapshot, m.Attempt.Destination = stored(snapshot), place.Location()
 		}
@@ -290,7 +292,7 @@ func (t *tender) takeAndStore(ctx context.Context, place *Place, c backup.Conten
 		}
 		// Whether it is there is asked next.
 		why := t.verdict(ofStore(err))
-		return t.write(ctx, func(_ *statefile.State, m *statefile.BackupState) {
+		return t.write(ctx, func(_ *clusterstate.State, m *clusterstate.BackupState) {
 			if m.Attempt != nil {
 				m.Attempt.Reason, m.Attempt.Problem = why.Reason, why.Message
 			}
@@ -360,7 +362,7 @@ func (t *tender) unpin(ctx context.Context, place *Place) error {
 			"error", t.keeper.options.Scrubber.Text(err.Error()))
 		return nil
 	}
-	return t.write(ctx, func(s *statefile.State, _ *statefile.BackupState) {
+	return t.write(ctx, func(s *clusterstate.State, _ *clusterstate.BackupState) {
 		if r := s.LastRestore; r != nil && r.Pinned == last.Pinned {
 			r.Backup, r.Pinned = "", ""
 		}
@@ -387,7 +389,7 @@ func (t *tender) prune(ctx context.Context, order order) error {
 			return nil
 		}
 		pruned, err = place.Prune(ctx, order.Retention, t.guard(), func(doomed []string) error {
-			return t.write(ctx, func(_ *statefile.State, m *statefile.BackupState) { deleting(m, doomed, true) })
+			return t.write(ctx, func(_ *clusterstate.State, m *clusterstate.BackupState) { deleting(m, doomed, true) })
 		})
 	}
 	if ctx.Err() != nil {
@@ -407,13 +409,13 @@ func (t *tender) prune(ctx context.Context, order order) error {
 		t.seen.Looked, t.freed = time.Time{}, true // what is left is looked at next
 	}
 	text := t.verdict(&problem{err: errors.New(strings.Join(problems, "; "))}).Message
-	return t.write(ctx, func(s *statefile.State, m *statefile.BackupState) {
+	return t.write(ctx, func(s *clusterstate.State, m *clusterstate.BackupState) {
 		m.LastPrune, m.PruneProblem = t.now(s), text
-		m.Snapshots = slices.DeleteFunc(m.Snapshots, func(s statefile.BackupSnapshot) bool { return slices.Contains(pruned.Deleted, s.Name) })
+		m.Snapshots = slices.DeleteFunc(m.Snapshots, func(s clusterstate.BackupSnapshot) bool { return slices.Contains(pruned.Deleted, s.Name) })
 	}, events...)
 }
 
-func deleting(m *statefile.BackupState, names []string, yes bool) {
+func deleting(m *clusterstate.BackupState, names []string, yes bool) {
 	for n := range m.Snapshots {
 		if slices.Contains(names, m.Snapshots[n].Name) {
 			m.Snapshots[n].Deleting = yes
@@ -435,7 +437,7 @@ func (t *tender) drill(ctx context.Context, limit time.Duration) (again bool, er
 	}
 	t.saw(t.time(), c, err)
 	if err != nil {
-		return true, t.write(ctx, func(s *statefile.State, m *statefile.BackupState) {
+		return true, t.write(ctx, func(s *clusterstate.State, m *clusterstate.BackupState) {
 			m.LastDrillAttempt, m.DrillProblem = t.now(s), t.seen.Problem.Message
 		})
 	}
@@ -446,11 +448,11 @@ func (t *tender) drill(ctx context.Context, limit time.Duration) (again bool, er
 	t.keepFiles(ctx, place, c)
 	snapshot, err := c.Find("")
 	if err != nil {
-		return true, t.write(ctx, func(s *statefile.State, m *statefile.BackupState) {
+		return true, t.write(ctx, func(s *clusterstate.State, m *clusterstate.BackupState) {
 			m.LastDrillAttempt, m.DrillProblem = t.now(s), t.verdict(ofStore(err)).Message
 		})
 	}
-	err = t.write(ctx, func(s *statefile.State, m *statefile.BackupState) {
+	err = t.write(ctx, func(s *clusterstate.State, m *clusterstate.BackupState) {
 		m.LastDrillAttempt, m.Drilling = t.now(s), snapshot.Name
 	})
 	if err != nil {
@@ -481,7 +483,7 @@ func (t *tender) restore(ctx context.Context, place *Place, snapshot backup.Snap
 		events = append(events, statefile.Event{Action: "BackupDrilled", Message: fmt.Sprintf("%s: %s %s", t.name, snapshot.Name, word(result.Passed)),
 			Details: map[string]string{"backup": t.name, "snapshot": snapshot.Name}})
 	}
-	return t.write(ctx, func(_ *statefile.State, m *statefile.BackupState) {
+	return t.write(ctx, func(_ *clusterstate.State, m *clusterstate.BackupState) {
 		m.Drilling, m.DrillProblem = "", trouble
 		if result.At.IsZero() {
 			return

@@ -11,7 +11,7 @@ import (
 	"ichor.maesh.dev/backup/survivor"
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // reasonSurvivorUnusable is the reason of an attempt that found no database worth restoring.
@@ -112,11 +112,11 @@ func (t *tender) refuseAsDefault(copied *survivor.Copy, c backup.Contents) *prob
 }
 
 // request returns the request that the attempt in progress serves, or the zero value.
-func (t *tender) request() statefile.BackupRequest {
+func (t *tender) request() clusterstate.BackupRequest {
 	if r := servedRequest(new(t.memory())); r != nil {
 		return *r
 	}
-	return statefile.BackupRequest{}
+	return clusterstate.BackupRequest{}
 }
 
 // describe returns the index entry of the attempt's snapshot.
@@ -128,7 +128,7 @@ func (t *tender) describe(place *Place, taken *backup.Taken) backup.Snapshot {
 	}
 	snapshot := place.Describe(taken, talosVersion, kubernetesVersion)
 	snapshot.CAs = want.CAs
-	snapshot.PreUpgrade = strings.HasPrefix(request.Digest, statefile.UpgradeSnapshotPrefix)
+	snapshot.PreUpgrade = strings.HasPrefix(request.Digest, clusterstate.UpgradeSnapshotPrefix)
 	snapshot.PreRestore = taken.Blamed || t.precedesRestore()
 	snapshot.Requested = t.isRequested()
 	return snapshot
@@ -137,7 +137,7 @@ func (t *tender) describe(place *Place, taken *backup.Taken) backup.Snapshot {
 // isRequested reports whether the attempt in progress serves a person's backup operation.
 func (t *tender) isRequested() bool {
 	state, request := t.known(), t.request()
-	return state != nil && slices.ContainsFunc(state.Operations, func(op *statefile.OperationState) bool {
+	return state != nil && slices.ContainsFunc(state.Operations, func(op *clusterstate.OperationState) bool {
 		return op.Digest == request.Digest && op.Kind == string(schema.OperationEtcdBackup)
 	})
 }
@@ -145,13 +145,13 @@ func (t *tender) isRequested() bool {
 // precedesRestore reports whether the attempt in progress stores the data that a restore replaces.
 func (t *tender) precedesRestore() bool {
 	state, request := t.known(), t.request()
-	return state != nil && slices.ContainsFunc(state.Operations, func(op *statefile.OperationState) bool {
+	return state != nil && slices.ContainsFunc(state.Operations, func(op *clusterstate.OperationState) bool {
 		return op.Digest == request.Digest && op.Kind == string(schema.OperationEtcdRestore) && !op.Marked
 	})
 }
 
 // versions are what the control plane runs that a snapshot came from.
-func versions(s *statefile.State, member string) (talos, kubernetes string) {
+func versions(s *clusterstate.State, member string) (talos, kubernetes string) {
 	if s == nil {
 		return "", ""
 	}

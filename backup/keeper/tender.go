@@ -15,6 +15,7 @@ import (
 	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 const (
@@ -39,7 +40,7 @@ type tender struct {
 	mu     sync.Mutex
 	object *schema.TalosEtcdBackup
 
-	labels atomic.Pointer[[]statefile.SnapshotLabel]
+	labels atomic.Pointer[[]clusterstate.SnapshotLabel]
 
 	// The rest belongs to the loop.
 	seen     Seen
@@ -168,7 +169,7 @@ func (t *tender) complain(ctx context.Context, err error) {
 	}
 }
 
-func (t *tender) until(next time.Time, state *statefile.State) time.Duration {
+func (t *tender) until(next time.Time, state *clusterstate.State) time.Duration {
 	if next.IsZero() {
 		return idle
 	}
@@ -179,7 +180,7 @@ func (t *tender) until(next time.Time, state *statefile.State) time.Duration {
 	return max(min(next.Sub(t.now(state)), idle), least)
 }
 
-func (t *tender) facts(state *statefile.State, order order) facts {
+func (t *tender) facts(state *clusterstate.State, order order) facts {
 	f := facts{Order: order, Held: t.keeper.wanted().Hold.Reason != "", Now: t.now(state), Looked: t.seen.Looked,
 		LookFailed: t.seen.Problem.Reason != "", Marker: t.seen.Marker, FinishAt: t.finishAt,
 		Restored: restoredAt(state), Reconfigured: t.watched.reconfigured, Freed: t.freed, Replaced: t.replaced,
@@ -194,7 +195,7 @@ func (t *tender) facts(state *statefile.State, order order) facts {
 }
 
 // do does one step; again says that the next may follow at once.
-func (t *tender) do(ctx context.Context, d decision, order order, state *statefile.State) (again bool, err error) {
+func (t *tender) do(ctx context.Context, d decision, order order, state *clusterstate.State) (again bool, err error) {
 	switch d.Step {
 	case stepFinish:
 		return true, t.finish(ctx)
@@ -213,14 +214,14 @@ func (t *tender) do(ctx context.Context, d decision, order order, state *statefi
 }
 
 // write changes what the state remembers of this backup, and the verdict with it. Nothing is sent when nothing changes.
-func (t *tender) write(ctx context.Context, change func(*statefile.State, *statefile.BackupState), events ...statefile.Event) error {
-	err := t.keeper.options.State.Swap(ctx, func(s *statefile.State) error {
+func (t *tender) write(ctx context.Context, change func(*clusterstate.State, *clusterstate.BackupState), events ...statefile.Event) error {
+	err := t.keeper.options.State.Swap(ctx, func(s *clusterstate.State) error {
 		m := s.Backups[t.name]
 		if m == nil {
 			if s.Backups == nil {
-				s.Backups = map[string]*statefile.BackupState{}
+				s.Backups = map[string]*clusterstate.BackupState{}
 			}
-			m = &statefile.BackupState{}
+			m = &clusterstate.BackupState{}
 			s.Backups[t.name] = m
 		}
 		if change != nil {
@@ -236,10 +237,10 @@ func (t *tender) write(ctx context.Context, change func(*statefile.State, *state
 	return err
 }
 
-func (t *tender) judge(s *statefile.State, m *statefile.BackupState) statefile.Condition {
+func (t *tender) judge(s *clusterstate.State, m *clusterstate.BackupState) clusterstate.Condition {
 	order, err := readOrder(t.document())
 	if err != nil {
-		return statefile.Condition{Type: "Ready", Reason: "Failed", Message: err.Error(), Since: m.Ready.Since}
+		return clusterstate.Condition{Type: "Ready", Reason: "Failed", Message: err.Error(), Since: m.Ready.Since}
 	}
 	seen := t.seen
 	if !same(t.looked, t.document()) {
@@ -261,16 +262,16 @@ func (t *tender) tell() {
 	}
 }
 
-func (t *tender) known() *statefile.State {
+func (t *tender) known() *clusterstate.State {
 	s, _ := t.keeper.options.State.Known()
 	return s
 }
 
-func (t *tender) memory() statefile.BackupState {
+func (t *tender) memory() clusterstate.BackupState {
 	if s := t.known(); s != nil && s.Backups[t.name] != nil {
 		return *s.Backups[t.name]
 	}
-	return statefile.BackupState{}
+	return clusterstate.BackupState{}
 }
 
 func (t *tender) clock() clock.WithTickerAndDelayedExecution { return t.keeper.options.Clock }
@@ -284,7 +285,7 @@ func (t *tender) time() time.Time {
 }
 
 // now is never behind the latest time in the state.
-func (t *tender) now(s *statefile.State) time.Time { return s.Time(stamp(t.clock().Now())) }
+func (t *tender) now(s *clusterstate.State) time.Time { return s.Time(stamp(t.clock().Now())) }
 
 // stamp is a time in the form in which the state keeps it.
 func stamp(at time.Time) time.Time { return at.UTC().Round(0).Truncate(time.Millisecond) }
@@ -310,14 +311,14 @@ func (t *tender) guard() backup.Guard {
 }
 
 // guards is what retention may not reach, by a state and by what restores name.
-func (t *tender) guards(s *statefile.State) backup.Guard {
+func (t *tender) guards(s *clusterstate.State) backup.Guard {
 	g := guard(s)
 	g.Named = t.keeper.wanted().Named[t.name]
 	return g
 }
 
 // guard is what retention may not reach, by a state.
-func guard(s *statefile.State) backup.Guard {
+func guard(s *clusterstate.State) backup.Guard {
 	var past time.Time
 	if b := s.Bootstrap; b != nil {
 		if past = b.Done; past.IsZero() {

@@ -15,7 +15,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/setup"
 	"ichor.maesh.dev/recovery"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 // startRetry is the time between the attempts at a step of the agent's start.
@@ -30,7 +30,7 @@ type agentStart struct {
 
 	// The hooks set these.
 	page   *page
-	store  statefile.Store
+	store  objectstore.Store
 	source *gitsource.Source
 }
 
@@ -69,7 +69,7 @@ func (s *agentStart) settings() setup.Settings {
 	if f.once {
 		return settings
 	}
-	f.web.config.Requests = &statefile.Requests{}
+	f.web.config.Requests = &objectstore.Requests{}
 	settings.Backend.Requests = f.web.config.Requests
 	settings.RetryAfter = time.Duration(float64(startRetry) / max(f.timeScale, 1))
 	settings.Hooks.BeforeWaiting = s.serve
@@ -87,12 +87,12 @@ func (s *agentStart) serve(ctx context.Context) error {
 	return err
 }
 
-func (s *agentStart) pinBranch(ctx context.Context, store statefile.Store, git *gitsource.Config) error {
+func (s *agentStart) pinBranch(ctx context.Context, store objectstore.Store, git *gitsource.Config) error {
 	return watched.PinBranch(ctx, git, slices.Contains(s.app.configured, "repo"), store, s.log)
 }
 
 // check refuses a mistake in the node proxies or the signers, and keeps what the status page reads.
-func (s *agentStart) check(ctx context.Context, store statefile.Store, source *gitsource.Source) error {
+func (s *agentStart) check(ctx context.Context, store objectstore.Store, source *gitsource.Source) error {
 	s.store = store
 	s.source = source
 	if err := access.CheckProxyClusters(ctx, store, source, s.flags.git.Paths); err != nil {

@@ -16,7 +16,7 @@ import (
 	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/reconcile"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/web"
 )
 
@@ -114,7 +114,7 @@ func (p *page) waiting(err error) {
 	}
 }
 
-func (p *page) attach(agent *reconcile.Agent, store statefile.Store, source *gitsource.Source) {
+func (p *page) attach(agent *reconcile.Agent, store objectstore.Store, source *gitsource.Source) {
 	if p.server != nil {
 		p.server.Attach(agent, store, source.Stats)
 	}

@@ -11,7 +11,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/userconfig"
 	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/problem/remedy"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 // applyFlags are the command line of apply.
@@ -80,7 +80,7 @@ func (a *app) prepareState(state *stateFlags) error {
 			a.typed["state"] = []string{state.url}
 		}
 	}
-	if where, _ := statefile.ParseStoreURL(state.url); where.Folder != "" {
+	if where, _ := objectstore.ParseStoreURL(state.url); where.Folder != "" {
 		return os.MkdirAll(where.Folder, 0o700)
 	}
 	return nil

@@ -20,6 +20,7 @@ import (
 	"ichor.maesh.dev/reconcile/plan"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 func (a *app) console() foreground.Console {
@@ -52,7 +53,7 @@ func (h applyHost) PrintStatus(c status.ClusterStatus) { h.app.printOutcome(c) }
 
 func (h applyHost) NextCommand(line string) string { return h.app.nextCommand(line) }
 
-func (h applyHost) OpenState(ctx context.Context, scrubber *scrub.Scrubber) (statefile.Store, error) {
+func (h applyHost) OpenState(ctx context.Context, scrubber *scrub.Scrubber) (objectstore.Store, error) {
 	return h.flags.agent.state.open(ctx, scrubber)
 }
 
@@ -133,7 +134,7 @@ func (h applyHost) planUnchanged(ctx context.Context, f *planFlags) (*plan.Repor
 }
 
 // submissions reads what a live plan needs to forecast a cluster's operations.
-func (f *planFlags) submissions(ctx context.Context, store statefile.Store, cluster string, now time.Time) (found plan.Submissions, err error) {
+func (f *planFlags) submissions(ctx context.Context, store objectstore.Store, cluster string, now time.Time) (found plan.Submissions, err error) {
 	found.Signers, err = f.signers.load()
 	if err != nil {
 		return found, err

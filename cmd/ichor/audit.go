@@ -15,6 +15,7 @@ import (
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 func (a *app) auditCommand() *cobra.Command {
@@ -115,7 +116,7 @@ func (a *app) verifyAudits(ctx context.Context, f *auditFlags, clusters []string
 	return nil
 }
 
-func (f *auditFlags) verify(ctx context.Context, store statefile.Store, name string, sealers sealerMaker, read auditReader) (*clusterAudit, error) {
+func (f *auditFlags) verify(ctx context.Context, store objectstore.Store, name string, sealers sealerMaker, read auditReader) (*clusterAudit, error) {
 	var sealer *statefile.Sealer
 	if !f.unsealed {
 		var err error
@@ -138,14 +139,14 @@ func (f *auditFlags) verify(ctx context.Context, store statefile.Store, name str
 }
 
 // auditReader verifies a log, and decides which of its events the report keeps.
-type auditReader func(context.Context, statefile.Store, *statefile.Sealer, string) (*statefile.AuditReport, error)
+type auditReader func(context.Context, objectstore.Store, *statefile.Sealer, string) (*statefile.AuditReport, error)
 
 // auditReader keeps the events only for JSON, in which they follow their count. As text, each is printed when it is read.
 func (a *app) auditReader(f *auditFlags) auditReader {
 	if f.events && f.output == "json" {
 		return statefile.VerifyAudit
 	}
-	return func(ctx context.Context, store statefile.Store, sealer *statefile.Sealer, name string) (*statefile.AuditReport, error) {
+	return func(ctx context.Context, store objectstore.Store, sealer *statefile.Sealer, name string) (*statefile.AuditReport, error) {
 		return statefile.WalkAudit(ctx, store, sealer, name, func(event statefile.Event) {
 			if f.events {
 				fmt.Fprintf(a.out, "%6d  %s  %s  %s  %s\n", event.Sequence, event.At.UTC().Format(time.RFC3339), a.clean(event.Action),

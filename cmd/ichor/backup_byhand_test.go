@@ -12,7 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/test/support/s3gateway"
 	"ichor.maesh.dev/test/support/tier"
 )
@@ -32,7 +32,7 @@ func TestAStoredObjectOpensByHandAsTheDocumentationSays(t *testing.T) {
 	tier.Program(t, "age")
 	tier.Need(t, "python3")
 	tier.Need(t, "script")
-	s := newSite(t, startServer(t, s3gateway.Options{}), "prod").fill(statefile.S3Config{})
+	s := newSite(t, startServer(t, s3gateway.Options{}), "prod").fill(objectstore.S3Config{})
 	s.write("passphrase.py", example(t, "passphrase.py"))
 	run := func(stdin, name string, arguments ...string) string {
 		command := exec.Command(name, arguments...)

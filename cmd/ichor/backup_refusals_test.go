@@ -27,7 +27,7 @@ import (
 	clocktesting "k8s.io/utils/clock/testing"
 
 	"ichor.maesh.dev/backup"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/support/keptport"
 	"ichor.maesh.dev/test/support/s3gateway"
@@ -84,10 +84,10 @@ func (s *site) keys(access, secret, token string) {
 }
 
 // fill stores two snapshots.
-func (s *site) fill(config statefile.S3Config) *site {
+func (s *site) fill(config objectstore.S3Config) *site {
 	s.t.Helper()
 	config.Endpoint, config.Bucket, config.Prefix = s.server.Endpoint, "backups", s.prefix
-	config.Credentials = &statefile.S3Credentials{AccessKeyID: canaryAccess, SecretAccessKey: canarySecret}
+	config.Credentials = &objectstore.S3Credentials{AccessKeyID: canaryAccess, SecretAccessKey: canarySecret}
 	for n, name := range []string{s.older, s.newer} {
 		at, _ := backup.ParseName(name)
 		require.NoError(s.t, storeSnapshot(config, s.bundle, at, s.t.TempDir(), 100*(n+1), 1000))
@@ -200,7 +200,7 @@ func TestWhatIsNoGoodInTheBucketIsRefusedWithTheReason(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s := newSite(t, server, strings.ReplaceAll(name, " ", "-")).fill(statefile.S3Config{})
+			s := newSite(t, server, strings.ReplaceAll(name, " ", "-")).fill(objectstore.S3Config{})
 			c.change(t, s)
 			for command, want := range c.want {
 				s.refused(exitNo, want, strings.Fields(strings.ReplaceAll(command, "NEWER", s.newer))...)
@@ -238,7 +238,7 @@ func (s *site) heavier(t *testing.T) {
 }
 
 func TestWithoutAUsableIndexANamedSnapshotIsUsedWithAWarning(t *testing.T) {
-	s := newSite(t, startServer(t, s3gateway.Options{}), "prod").fill(statefile.S3Config{})
+	s := newSite(t, startServer(t, s3gateway.Options{}), "prod").fill(objectstore.S3Config{})
 	require.NoError(t, flipBit(filepath.Join(s.objects, "etcd-index.json"), 400))
 	code, stdout, stderr := s.run("get", s.newer, "--decrypt")
 	require.Equal(t, exitOK, code, stderr)
@@ -254,7 +254,7 @@ func TestWithoutAUsableIndexANamedSnapshotIsUsedWithAWarning(t *testing.T) {
 
 // Any bit of an object: each command says that the object isn't the one that was stored; opened as a file it says what it sees.
 func TestAFlippedBitAnywhereIsRefused(t *testing.T) {
-	s := newSite(t, startServer(t, s3gateway.Options{}), "prod").fill(statefile.S3Config{})
+	s := newSite(t, startServer(t, s3gateway.Options{}), "prod").fill(objectstore.S3Config{})
 	path := filepath.Join(s.objects, s.newer)
 	info, err := os.Stat(path)
 	require.NoError(t, err)
@@ -297,7 +297,7 @@ func say(w http.ResponseWriter, status int, code, more string) bool {
 }
 
 func TestWhatTheStoreRefusesIsSaidWithTheWayOut(t *testing.T) {
-	shared := newSite(t, startServer(t, s3gateway.Options{}), "prod").fill(statefile.S3Config{})
+	shared := newSite(t, startServer(t, s3gateway.Options{}), "prod").fill(objectstore.S3Config{})
 	always := func(status int, code, more string) func(*site) {
 		return func(s *site) {
 			s.middlebox(func(w http.ResponseWriter, _ *http.Request) bool { return say(w, status, code, more) })
@@ -364,14 +364,14 @@ func TestThePrivateAuthorityOfAServerIsGivenOrAskedFor(t *testing.T) {
 	authority := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
 	require.NoError(t, os.WriteFile(certificate, authority, 0o600))
 	require.NoError(t, os.WriteFile(keyFile, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: encoded}), 0o600))
-	s := newSite(t, startServer(t, s3gateway.Options{CertFile: certificate, KeyFile: keyFile}), "prod").fill(statefile.S3Config{CA: authority})
+	s := newSite(t, startServer(t, s3gateway.Options{CertFile: certificate, KeyFile: keyFile}), "prod").fill(objectstore.S3Config{CA: authority})
 	s.refused(exitCannot, "its certificate is not trusted; specify its CA", "list")
 	code, _, stderr := s.run("list", "--s3-ca", certificate)
 	require.Equal(t, exitOK, code, stderr)
 }
 
 func TestCtrlCLeavesNothing(t *testing.T) {
-	s := newSite(t, startServer(t, s3gateway.Options{}), "prod").fill(statefile.S3Config{})
+	s := newSite(t, startServer(t, s3gateway.Options{}), "prod").fill(objectstore.S3Config{})
 	for _, command := range []string{"get", "drill", "verify"} {
 		ctx, cancel := context.WithCancel(t.Context())
 		s.middlebox(func(_ http.ResponseWriter, r *http.Request) bool {

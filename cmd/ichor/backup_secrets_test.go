@@ -14,7 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/support/s3gateway"
 )
@@ -30,7 +30,7 @@ func formsOf(secret string) []string {
 }
 
 func TestNoWritingOfASecretThatAStoreRepeatsIsPrinted(t *testing.T) {
-	s := newSite(t, startServer(t, s3gateway.Options{}), "prod").fill(statefile.S3Config{})
+	s := newSite(t, startServer(t, s3gateway.Options{}), "prod").fill(objectstore.S3Config{})
 	s.keys(canaryAccess, canarySecret, canaryToken)
 	material, err := secretbundle.Load(s.bundle)
 	require.NoError(t, err)

@@ -17,7 +17,7 @@ import (
 	testclock "k8s.io/utils/clock/testing"
 
 	"ichor.maesh.dev/backup"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/support/etcdfile"
 	"ichor.maesh.dev/test/support/s3gateway"
@@ -54,13 +54,13 @@ func snapshot(ts *testscript.TestScript, neg bool, args []string) {
 	keys, err := strconv.Atoi(args[3])
 	ts.Check(err)
 	name, prefix, _ := strings.Cut(args[0], "/")
-	ts.Check(storeSnapshot(statefile.S3Config{Endpoint: ts.Getenv("S3"), Bucket: name, Prefix: prefix,
-		Credentials: &statefile.S3Credentials{AccessKeyID: canaryAccess, SecretAccessKey: canarySecret}},
+	ts.Check(storeSnapshot(objectstore.S3Config{Endpoint: ts.Getenv("S3"), Bucket: name, Prefix: prefix,
+		Credentials: &objectstore.S3Credentials{AccessKeyID: canaryAccess, SecretAccessKey: canarySecret}},
 		[]byte(ts.ReadFile(args[1])), at, ts.MkAbs(".work"), keys, 100))
 }
 
 // storeSnapshot takes a snapshot of a made-up etcd and stores it.
-func storeSnapshot(config statefile.S3Config, bundleText []byte, at time.Time, work string, keys, valueSize int) error {
+func storeSnapshot(config objectstore.S3Config, bundleText []byte, at time.Time, work string, keys, valueSize int) error {
 	bundle, err := secretbundle.Load(bundleText)
 	if err != nil {
 		return err

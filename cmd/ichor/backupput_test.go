@@ -15,7 +15,7 @@ import (
 	"golang.org/x/crypto/nacl/secretbox"
 
 	"ichor.maesh.dev/backup"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/s3gateway"
@@ -44,7 +44,7 @@ func snapshotWithSecret(provider string, key []byte) []byte {
 
 func TestBackupPut(t *testing.T) {
 	server := startServer(t, s3gateway.Options{})
-	s := newSite(t, server, "prod").fill(statefile.S3Config{})
+	s := newSite(t, server, "prod").fill(objectstore.S3Config{})
 	bundle, err := secretbundle.Load(s.bundle)
 	require.NoError(t, err)
 	own, foreign := snapshotWithSecret("secretbox", encryptionKey(t, bundle)), snapshotWithSecret("secretbox", make([]byte, 32))

@@ -27,7 +27,7 @@ import (
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile/setup"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/secretbundle"
 )
@@ -139,7 +139,9 @@ func (a *app) checkEnvironment(f *checkFlags) (env preflight.Environment, err er
 		Paths: settings.git.Paths, Cluster: f.cluster, SingleAgent: settings.single,
 		Personal: settings.git.URL == "", HasIdentity: len(settings.state.identities) > 0, HasBackupRoot: settings.backupRoot != "",
 		Timeout: f.timeout, Clock: a.clock, Scrubber: scrubber, SigningKey: publicKeyOf(cmp.Or(f.key, a.defaultSSHKey())),
-		OpenState: func(ctx context.Context) (statefile.Store, error) { return backend.Open(ctx, scrubber, setup.ForProbe) },
+		OpenState: func(ctx context.Context) (objectstore.Store, error) {
+			return backend.Open(ctx, scrubber, setup.ForProbe)
+		},
 		Backups: func(stateLocation string) keeper.Opener {
 			places.StateLocation = stateLocation
 			return &places

@@ -11,7 +11,7 @@ import (
 	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile/report/status"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 // How a command ends. A script can tell "the answer is no" from "there is no answer".
@@ -63,7 +63,7 @@ func interruption(ctx context.Context, err error) error {
 	text := diag.Of(err).Cause()
 	plain := strings.NewReplacer(context.Canceled.Error(), "interrupted", context.Cause(ctx).Error(), "interrupted").Replace(text)
 	// A request that was cut short says nothing about its server.
-	plain = strings.ReplaceAll(plain, statefile.ErrUnavailable.Error()+": interrupted", "interrupted")
+	plain = strings.ReplaceAll(plain, objectstore.ErrUnavailable.Error()+": interrupted", "interrupted")
 	if plain == text {
 		return err
 	}

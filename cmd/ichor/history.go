@@ -10,7 +10,7 @@ import (
 
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/reconcile/report/status"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // historyRow is one line of 'ichor history'.
@@ -32,9 +32,9 @@ type historyRow struct {
 	// LandedAt is when the change took effect. It is zero for an operation.
 	LandedAt time.Time `json:"landedAt,omitzero"`
 	// Changes is nil if they are not known.
-	Changes *statefile.Changes `json:"changes,omitempty"`
+	Changes *clusterstate.Changes `json:"changes,omitempty"`
 	// Hold is nil unless the workloads have held the commit.
-	Hold *statefile.Hold `json:"hold,omitempty"`
+	Hold *clusterstate.Hold `json:"hold,omitempty"`
 
 	// verdict and title replace Outcome and Summary in the table, unless they are empty.
 	verdict, title string
@@ -98,7 +98,7 @@ func historyRows(status *status.Status) []historyRow {
 	return rows
 }
 
-func rowOfEntry(e statefile.HistoryEntry) historyRow {
+func rowOfEntry(e clusterstate.HistoryEntry) historyRow {
 	row := historyRow{
 		Type: "commit", Name: e.Hash, Summary: e.Subject, Author: e.Author,
 		Outcome: string(e.Result), Reason: e.Reason, Message: e.Message, verdict: e.Verdict(),

@@ -8,20 +8,20 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/cmd/ichor/internal/screen"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 func TestHistory(t *testing.T) {
 	b := newStateBench(t)
 	at := time.Date(2026, 11, 30, 12, 0, 0, 0, time.UTC)
-	commit := statefile.Commit{Hash: strings.Repeat("ab", 20), Subject: "Talos \x1b[31m1.14", Author: "Test"}
+	commit := clusterstate.Commit{Hash: strings.Repeat("ab", 20), Subject: "Talos \x1b[31m1.14", Author: "Test"}
 	agent := b.agent()
-	require.NoError(t, agent.Create(t.Context(), &statefile.State{Cluster: statefile.ClusterIdentity{Name: "prod"}, Operations: []*statefile.OperationState{{Name: "reboot-w-1", Kind: "node", Action: "reboot",
-		Target: "w-1", Phase: statefile.OperationCompleted, Signer: "ops (SHA256:x)", StartedAt: at.Add(time.Hour), FinishedAt: at.Add(62 * time.Minute)}}}))
-	require.NoError(t, agent.StoreJournal(t.Context(), statefile.Journal{Entries: []statefile.HistoryEntry{
-		{Commit: commit, CommitOutcome: statefile.CommitOutcome{Result: statefile.ResultFailure, Reason: "RolledBack"}, StartedAt: at, FinishedAt: at.Add(90 * time.Second),
-			Changes: &statefile.Changes{Machines: "w-1"}},
-		{Commit: commit, CommitOutcome: statefile.CommitOutcome{Result: statefile.ResultPending}, Upgrade: "Talos v1.14.1", StartedAt: at},
+	require.NoError(t, agent.Create(t.Context(), &clusterstate.State{Cluster: clusterstate.ClusterIdentity{Name: "prod"}, Operations: []*clusterstate.OperationState{{Name: "reboot-w-1", Kind: "node", Action: "reboot",
+		Target: "w-1", Phase: clusterstate.OperationCompleted, Signer: "ops (SHA256:x)", StartedAt: at.Add(time.Hour), FinishedAt: at.Add(62 * time.Minute)}}}))
+	require.NoError(t, agent.StoreJournal(t.Context(), clusterstate.Journal{Entries: []clusterstate.HistoryEntry{
+		{Commit: commit, CommitOutcome: clusterstate.CommitOutcome{Result: clusterstate.ResultFailure, Reason: "RolledBack"}, StartedAt: at, FinishedAt: at.Add(90 * time.Second),
+			Changes: &clusterstate.Changes{Machines: "w-1"}},
+		{Commit: commit, CommitOutcome: clusterstate.CommitOutcome{Result: clusterstate.ResultPending}, Upgrade: "Talos v1.14.1", StartedAt: at},
 	}}))
 	code, out, errText := b.run("history", "--state", "file://"+b.state)
 	require.Equal(t, exitOK, code, errText)
@@ -43,13 +43,13 @@ func TestHistory(t *testing.T) {
 
 func TestHistory_CommitThatWasPassedOver(t *testing.T) {
 	b := newStateBench(t)
-	commit, applied := statefile.Commit{Hash: strings.Repeat("ab", 20), Subject: "Tune"}, strings.Repeat("cd", 20)
+	commit, applied := clusterstate.Commit{Hash: strings.Repeat("ab", 20), Subject: "Tune"}, strings.Repeat("cd", 20)
 	agent := b.agent()
-	require.NoError(t, agent.Create(t.Context(), &statefile.State{Cluster: statefile.ClusterIdentity{Name: "prod"},
-		Revision: statefile.RevisionState{Observed: applied, Applied: applied}}))
-	require.NoError(t, agent.StoreJournal(t.Context(), statefile.Journal{Entries: []statefile.HistoryEntry{
-		{Commit: commit, CommitOutcome: statefile.CommitOutcome{Result: statefile.ResultSuperseded, Reason: statefile.ReasonNotChecked}},
-		{Commit: statefile.Commit{Hash: applied}, CommitOutcome: statefile.CommitOutcome{Result: statefile.ResultSuccess}, Files: "1"},
+	require.NoError(t, agent.Create(t.Context(), &clusterstate.State{Cluster: clusterstate.ClusterIdentity{Name: "prod"},
+		Revision: clusterstate.RevisionState{Observed: applied, Applied: applied}}))
+	require.NoError(t, agent.StoreJournal(t.Context(), clusterstate.Journal{Entries: []clusterstate.HistoryEntry{
+		{Commit: commit, CommitOutcome: clusterstate.CommitOutcome{Result: clusterstate.ResultSuperseded, Reason: clusterstate.ReasonNotChecked}},
+		{Commit: clusterstate.Commit{Hash: applied}, CommitOutcome: clusterstate.CommitOutcome{Result: clusterstate.ResultSuccess}, Files: "1"},
 	}}))
 	_, out, _ := b.run("history", "--state", "file://"+b.state)
 	require.Regexp(t, `abababababab +superseded \(NotChecked\) +- +- +- +Tune`, out)

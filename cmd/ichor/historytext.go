@@ -11,7 +11,7 @@ import (
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/internal/text/printable"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // maxAuthor bounds the column AUTHOR on a terminal, which always has it.
@@ -124,7 +124,7 @@ func (row historyRow) shortName() string {
 // shownReason returns what the outcome does not say, or "".
 func (row historyRow) shownReason() string {
 	switch {
-	case row.Reason != "" && row.Reason != statefile.ReasonReverted:
+	case row.Reason != "" && row.Reason != clusterstate.ReasonReverted:
 		return row.Reason
 	case row.Hold != nil:
 		return "held"
@@ -156,7 +156,7 @@ func (row historyRow) notes() (notes []string) {
 	if row.Hold != nil {
 		notes = append(notes, row.Hold.String())
 	}
-	if row.Type == "commit" && row.Outcome == string(statefile.ResultSuccess) && row.Message != "" {
+	if row.Type == "commit" && row.Outcome == string(clusterstate.ResultSuccess) && row.Message != "" {
 		notes = append(notes, row.Message)
 	}
 	return notes

@@ -19,7 +19,7 @@ import (
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/problem/remedy"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 func (a *app) importBackupCommand() *cobra.Command {
@@ -169,7 +169,7 @@ func (a *app) printRecovered(found *snapshots.Files, out, undo string) {
 
 func takeOverCommands(found *snapshots.Files, state string) []string {
 	takeOver := "ichor cluster adopt " + found.Cluster + " --follow"
-	if where, _ := statefile.ParseStoreURL(state); where.Bucket != "" || found.Observes {
+	if where, _ := objectstore.ParseStoreURL(state); where.Bucket != "" || found.Observes {
 		takeOver = "ichor apply " + found.Cluster + " --allow-rewind" // The state may have survived, and name a lost commit.
 	}
 	return []string{"ichor restore --recover-cluster --cluster " + found.Cluster + "    # only if the cluster is lost", takeOver}

@@ -13,6 +13,7 @@ import (
 	"ichor.maesh.dev/backup/clustercopy"
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/snapshots"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 // copyFiles stores a cluster's files as an agent would: "copyfiles FLEET CLUSTER IDENTITY ROOT COMMIT [succeeded]".
@@ -41,7 +42,7 @@ func copyFiles(ts *testscript.TestScript, _ bool, args []string) {
 		ts.Check(destination.StoreFilesAt(ctx, clustercopy.SuccessfulKey, files, source.Identities))
 	}
 	index := fmt.Appendf(nil, `{"schemaVersion":1,"clusterID":%q,"snapshots":[{"name":%q}]}`, source.Owner.ClusterID, backup.ObjectName(files.Committed))
-	index, err = statefile.EncodeRecord(source.Owner.Sealer, cluster+"/etcd-index.json", 1, statefile.NewNonce(), index)
+	index, err = statefile.EncodeRecord(source.Owner.Sealer, cluster+"/etcd-index.json", 1, objectstore.NewNonce(), index)
 	ts.Check(err)
 	ts.Check(os.WriteFile(root+"/"+cluster+"/etcd-index.json", index, 0o600))
 }

@@ -15,14 +15,14 @@ import (
 	"ichor.maesh.dev/internal/file/boundedfile"
 	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/secret/sealed"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 // initBackupFlags describe the backup that init writes.
 type initBackupFlags struct {
 	url, schedule, endpoint, region, credentials string
 	// where is the parsed url. Its Folder is the backup root.
-	where statefile.StoreURL
+	where objectstore.StoreURL
 }
 
 func (f *initBackupFlags) add(flags *pflag.FlagSet) {
@@ -55,7 +55,7 @@ func (a *app) addBackup(f *initFlags, keys *initKeys, files map[string][]byte) (
 	document := scaffold.Backup{Cluster: f.cluster, Schedule: b.schedule, Endpoint: cmp.Or(b.endpoint, state.endpoint),
 		Region: cmp.Or(b.region, state.region), Bucket: b.where.Bucket, Prefix: cmp.Or(b.where.Prefix, f.cluster)}
 	if root := b.where.Folder; root != "" {
-		if where, _ := statefile.ParseStoreURL(state.url); where.Folder != "" && (localpath.Within(root, where.Folder) || localpath.Within(where.Folder, root)) {
+		if where, _ := objectstore.ParseStoreURL(state.url); where.Folder != "" && (localpath.Within(root, where.Folder) || localpath.Within(where.Folder, root)) {
 			return failure.New(fmt.Errorf("the backup directory %s overlaps the state %s", root, where.Folder), "pass a separate directory with --backup-to")
 		}
 		document.Directory = f.cluster
@@ -89,7 +89,7 @@ func backupCredentials(file, caFile string) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("--backup-credentials: %w", err)
 	}
-	keys, err := statefile.ParseS3Credentials(data)
+	keys, err := objectstore.ParseS3Credentials(data)
 	if err != nil {
 		return nil, fmt.Errorf("--backup-credentials: %w", err)
 	}

@@ -15,7 +15,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/userconfig"
 	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/schema/teamfile"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 // passBackupTo is the remedy wherever the backup has no default destination.
@@ -26,7 +26,7 @@ func (a *app) chooseBackup(ctx context.Context, f *initFlags, dir string) error 
 	if f.backup.url != "" {
 		return nil
 	}
-	state, _ := statefile.ParseStoreURL(f.setup.state.url) // prepareSetup reports an invalid one.
+	state, _ := objectstore.ParseStoreURL(f.setup.state.url) // prepareSetup reports an invalid one.
 	// A shared state means an agent on another host, which cannot use a directory of this one.
 	if state.Bucket != "" || localpath.Exists(filepath.Join(localpath.RepositoryAround(dir), teamfile.Name)) {
 		return a.askBackup(ctx, &f.backup)

@@ -24,7 +24,7 @@ import (
 	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/problem/remedy"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 // initSetup is the part of init and import that commits the files and saves the user's defaults.
@@ -137,7 +137,7 @@ func (a *app) initDefaults(ctx context.Context, f *initFlags, dir string, keys *
 		remote = local // There is no remote, or none that an agent can fetch from.
 	}
 	s.state.url = cmp.Or(s.state.url, userconfig.DefaultState(a.getenv))
-	if _, err := statefile.ParseStoreURL(s.state.url); err != nil {
+	if _, err := objectstore.ParseStoreURL(s.state.url); err != nil {
 		return nil, failure.New(errors.New("--save-config needs a valid --state"), "use s3://BUCKET/PREFIX or file:///PATH")
 	}
 	if s.config.Differs("state", s.state.url) || s.config.Differs("agent.repo", remote) && s.config.Differs("agent.repo", local) {
@@ -220,7 +220,7 @@ func (s *initSetup) write() error {
 	if err := s.config.Save(); err != nil {
 		return err
 	}
-	if where, _ := statefile.ParseStoreURL(s.state.url); where.Folder != "" {
+	if where, _ := objectstore.ParseStoreURL(s.state.url); where.Folder != "" {
 		if err := os.MkdirAll(where.Folder, 0o700); err != nil {
 			return err
 		}

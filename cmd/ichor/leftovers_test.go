@@ -18,7 +18,7 @@ import (
 	"k8s.io/utils/clock"
 
 	"ichor.maesh.dev/internal/file/wholefile"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // ends fails the test where something hangs.
@@ -54,9 +54,9 @@ func TestAFileIsNeverSealedOverItself(t *testing.T) {
 
 func TestTheStatusOfAnUncheckedStateActsOnNoTerminal(t *testing.T) {
 	b := newStateBench(t)
-	require.NoError(t, b.agent().Create(t.Context(), &statefile.State{Cluster: statefile.ClusterIdentity{Name: "prod"}, Revision: statefile.RevisionState{
+	require.NoError(t, b.agent().Create(t.Context(), &clusterstate.State{Cluster: clusterstate.ClusterIdentity{Name: "prod"}, Revision: clusterstate.RevisionState{
 		Applied: "\x1b[31mred", Observed: "\x1b[2Jgone",
-		Refused: &statefile.RefusedRevision{Commit: "\x1b]0;title\a", Findings: []string{"no"}}}}))
+		Refused: &clusterstate.RefusedRevision{Commit: "\x1b]0;title\a", Findings: []string{"no"}}}}))
 	_, out, errText := b.run("status", "--state", "file://"+b.state)
 	require.Contains(t, out, "the cluster stays on red\n", errText)
 	require.NotContains(t, out, "\x1b")

@@ -21,6 +21,8 @@ import (
 	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 // opLookFlags say where operations are looked for.
@@ -69,7 +71,7 @@ Either source is enough.`,
 // opLook is what was found of operations.
 type opLook struct {
 	workspace *submit.Workspace
-	store     statefile.Store
+	store     objectstore.Store
 	scrubber  *scrub.Scrubber
 	clusters  []status.ClusterStatus
 	inbox     []*schema.TalosOperation
@@ -135,7 +137,7 @@ func (l *opLook) readState(ctx context.Context, f *opLookFlags, wanted inboxFilt
 	status, err := status.StatusReader{Store: l.store, Sealer: l.sealer(&f.state)}.Read(ctx, names)
 	if err == nil {
 		l.clusters = status.Clusters
-	} else if f.cluster == "" || !errors.Is(err, statefile.ErrNotFound) {
+	} else if f.cluster == "" || !errors.Is(err, objectstore.ErrNotFound) {
 		return failure.New(l.scrubber.Error(err), "")
 	}
 	if fleet := l.fleet(); fleet != nil && f.cluster == "" { // A cluster can have an inbox before it has a state.
@@ -207,7 +209,7 @@ func (a *app) opList(ctx context.Context, f *opListFlags) error {
 	table := a.table("SINCE", "KIND", "TARGET")
 	fmt.Fprintln(table, "CLUSTER\tOPERATION\tKIND\tTARGET\tPHASE\tSTEP\tSINCE")
 	for _, e := range entries {
-		kind, phase, step, since := e.Kind, e.Phase, statefile.StepName(e.Step), e.FirstSeen
+		kind, phase, step, since := e.Kind, e.Phase, clusterstate.StepName(e.Step), e.FirstSeen
 		if e.Action != "" {
 			kind += "/" + e.Action
 		}

@@ -18,6 +18,8 @@ import (
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 // opShowFlags are the command line of 'ichor operation get'.
@@ -97,7 +99,7 @@ func (a *app) opShow(ctx context.Context, f *opShowFlags, name string) error {
 }
 
 // recordFollowedRefusal takes a refused operation out of the status, unless someone else has signed it.
-func (a *app) recordFollowedRefusal(ctx context.Context, store statefile.Store, look runop.Look, digest string) {
+func (a *app) recordFollowedRefusal(ctx context.Context, store objectstore.Store, look runop.Look, digest string) {
 	current, err := look(ctx)
 	if err != nil {
 		return
@@ -112,7 +114,7 @@ func (a *app) recordFollowedRefusal(ctx context.Context, store statefile.Store, 
 // find gives the operation of a name: the accepted one where several files bore it.
 func (l *opLook) find(a *app, f *opLookFlags, name string) (runop.Entry, error) {
 	found := xslices.Filter(l.entries(a, f, true), func(entry runop.Entry) bool { return entry.Name == name })
-	if accepted := slices.DeleteFunc(slices.Clone(found), func(e runop.Entry) bool { return !e.Seen || e.Phase == string(statefile.OperationRefused) }); len(accepted) > 0 {
+	if accepted := slices.DeleteFunc(slices.Clone(found), func(e runop.Entry) bool { return !e.Seen || e.Phase == string(clusterstate.OperationRefused) }); len(accepted) > 0 {
 		found = accepted
 	}
 	switch len(found) {
@@ -150,7 +152,7 @@ func (a *app) printOperation(d runop.Detail) {
 	line("reason", d.Reason)
 	if d.Seen {
 		line("status", runop.Sentence(d.OperationStatus))
-		if d.Phase == string(statefile.OperationRefused) {
+		if d.Phase == string(clusterstate.OperationRefused) {
 			line("fix", refusalRemedy(operation.Reason(d.FailureReason)))
 		}
 	} else if expires, err := time.Parse(time.RFC3339, d.ExpiresAt); err == nil && operation.Forgotten(expires, a.clock.Now()) {
@@ -187,7 +189,7 @@ func (a *app) printCourse(d runop.Detail) {
 	if len(d.Steps) > 0 {
 		fmt.Fprintln(a.out, "steps:")
 		for _, step := range d.Steps {
-			fmt.Fprintf(a.out, "  %s  %s\n", a.clean(step.At), a.clean(statefile.StepName(step.Name)))
+			fmt.Fprintf(a.out, "  %s  %s\n", a.clean(step.At), a.clean(clusterstate.StepName(step.Name)))
 		}
 	}
 	if len(d.Events) > 0 {

@@ -19,7 +19,8 @@ import (
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/plan"
 	"ichor.maesh.dev/reconcile/setup"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/validate"
@@ -237,7 +238,7 @@ func (f *planFlags) look(ctx context.Context, a *app, scrubber *scrub.Scrubber) 
 	if err != nil {
 		return nil, nil, err
 	}
-	look.Mark = statefile.LocationHash(store)
+	look.Mark = objectstore.LocationHash(store)
 	if f.run != nil {
 		look.Foreground = &f.run.Foreground
 	}
@@ -246,13 +247,13 @@ func (f *planFlags) look(ctx context.Context, a *app, scrubber *scrub.Scrubber) 
 			return f.submissions(ctx, store, cluster, a.clock.Now())
 		}
 	}
-	look.State = func(ctx context.Context, cluster string, bundle *secretbundle.Bundle) (*statefile.State, error) {
+	look.State = func(ctx context.Context, cluster string, bundle *secretbundle.Bundle) (*clusterstate.State, error) {
 		sealer, err := setup.Sealer(bundle)
 		if err != nil {
 			return nil, err
 		}
 		state, err := access.LoadState(ctx, store, cluster, sealer)
-		if errors.Is(err, statefile.ErrNotFound) {
+		if errors.Is(err, objectstore.ErrNotFound) {
 			return nil, nil
 		}
 		return state, err

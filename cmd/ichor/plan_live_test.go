@@ -21,7 +21,7 @@ import (
 
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/reconcile/plan"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/support/fleettest"
@@ -329,7 +329,7 @@ func planMark(t *testing.T, b *planBench) string {
 	store, err := (&stateFlags{url: "file://" + b.state}).open(context.Background(), nil)
 	require.NoError(t, err)
 	defer store.Close()
-	return statefile.LocationHash(store)
+	return objectstore.LocationHash(store)
 }
 
 func (b *planBench) seal(name, text string) {

@@ -22,6 +22,8 @@ import (
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 // appliedTimeout keeps an unreachable state from holding up a plan.
@@ -182,7 +184,7 @@ func (f *planFlags) appliedCommits(ctx context.Context, c *change.Change) (commi
 	for _, cluster := range f.selected(c) {
 		name := cluster.Metadata.Name
 		status, err := reader.Read(ctx, []string{name})
-		if errors.Is(err, statefile.ErrNotFound) {
+		if errors.Is(err, objectstore.ErrNotFound) {
 			continue
 		} else if err != nil {
 			return nil, scrubber.Error(err)
@@ -205,9 +207,9 @@ func whyUnfinished(c *status.ClusterStatus) string {
 	switch {
 	case c.Sync.Held != nil:
 		text = fmt.Sprintf("commit %.12s is held", c.Sync.Held.Hash)
-	case outcome.Result == statefile.ResultFailure:
+	case outcome.Result == clusterstate.ResultFailure:
 		text = fmt.Sprintf("commit %.12s has failed (%s)", applied, outcome.Reason)
-	case outcome.Result == statefile.ResultSuccess, succeededBefore, c.Observing:
+	case outcome.Result == clusterstate.ResultSuccess, succeededBefore, c.Observing:
 		return ""
 	default:
 		text = fmt.Sprintf("commit %.12s has not succeeded yet", applied)

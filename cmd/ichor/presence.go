@@ -13,17 +13,19 @@ import (
 	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/reconcile/setup"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/secretbundle"
 )
 
 // stateObserver updates a stored state from the machines.
-type stateObserver = func(context.Context, *statefile.State) (*statefile.State, *statefile.Details, error)
+type stateObserver = func(context.Context, *clusterstate.State) (*clusterstate.State, *clusterstate.Details, error)
 
 // observer reads the applied commit from a checkout, and only reads from the machines. It is safe for concurrent use.
-func (a *app) observer(store statefile.Store, state *stateFlags, open checkoutOpener, scrubber *scrub.Scrubber) stateObserver {
+func (a *app) observer(store objectstore.Store, state *stateFlags, open checkoutOpener, scrubber *scrub.Scrubber) stateObserver {
 	configure := sync.OnceValues(func() (reconcile.Config, error) { return a.observerConfig(state, scrubber) })
-	return func(ctx context.Context, stored *statefile.State) (*statefile.State, *statefile.Details, error) {
+	return func(ctx context.Context, stored *clusterstate.State) (*clusterstate.State, *clusterstate.Details, error) {
 		config, err := configure()
 		if err != nil {
 			return nil, nil, err
@@ -32,7 +34,7 @@ func (a *app) observer(store statefile.Store, state *stateFlags, open checkoutOp
 		if err != nil {
 			return nil, nil, fmt.Errorf("%w; set --fleet to one", err)
 		}
-		config.Mark = statefile.LocationHash(store)
+		config.Mark = objectstore.LocationHash(store)
 		config.OpenState = func(cluster string, bundle *secretbundle.Bundle) (gate.StateStore, error) {
 			sealer, err := setup.Sealer(bundle)
 			if err != nil {

@@ -23,6 +23,8 @@ import (
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/render"
 	"ichor.maesh.dev/talos/secretbundle"
@@ -84,8 +86,8 @@ func (b *restoreBench) bucket(at time.Time, keys int) {
 	}
 	text, err := b.bundle.Marshal()
 	require.NoError(b.t, err)
-	require.NoError(b.t, storeSnapshot(statefile.S3Config{Endpoint: b.s3, Bucket: "backups", Prefix: "prod",
-		Credentials: &statefile.S3Credentials{AccessKeyID: canaryAccess, SecretAccessKey: canarySecret}}, text, at, b.t.TempDir(), keys, 100))
+	require.NoError(b.t, storeSnapshot(objectstore.S3Config{Endpoint: b.s3, Bucket: "backups", Prefix: "prod",
+		Credentials: &objectstore.S3Credentials{AccessKeyID: canaryAccess, SecretAccessKey: canarySecret}}, text, at, b.t.TempDir(), keys, 100))
 }
 
 // runUntil runs a command until done says so, and gives its exit code and what it said. A nil done lets it run to its end.
@@ -153,9 +155,9 @@ func (b *restoreBench) etcd(name string) (map[string]string, int64, int) {
 	return all, answer.Header.Revision, len(members.Members)
 }
 
-func (b *restoreBench) lock() *statefile.Lock {
+func (b *restoreBench) lock() *clusterstate.Lock {
 	b.t.Helper()
-	store, err := statefile.OpenFolder(b.state, statefile.FolderOptions{})
+	store, err := objectstore.OpenFolder(b.state, objectstore.FolderOptions{})
 	require.NoError(b.t, err)
 	defer func() { _ = store.Close() }()
 	handle, err := statefile.OpenCluster(store, statefile.Options{Name: "prod"})

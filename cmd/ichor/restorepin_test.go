@@ -12,6 +12,8 @@ import (
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/support/fleettest"
 )
@@ -20,8 +22,8 @@ import (
 func (b *restoreBench) place() (*backup.Opened, backup.Owner) {
 	b.t.Helper()
 	owner := ownerOf(b.t, b.bundle)
-	destination, err := backup.OpenDestination(b.t.Context(), statefile.S3Config{Endpoint: b.s3, Bucket: "backups", Prefix: "prod",
-		Credentials: &statefile.S3Credentials{AccessKeyID: canaryAccess, SecretAccessKey: canarySecret}}, owner)
+	destination, err := backup.OpenDestination(b.t.Context(), objectstore.S3Config{Endpoint: b.s3, Bucket: "backups", Prefix: "prod",
+		Credentials: &objectstore.S3Credentials{AccessKeyID: canaryAccess, SecretAccessKey: canarySecret}}, owner)
 	require.NoError(b.t, err)
 	b.t.Cleanup(func() { _ = destination.Close() })
 	return destination, owner
@@ -36,12 +38,12 @@ func ownerOf(t *testing.T, bundle *secretbundle.Bundle) backup.Owner {
 }
 
 // withState works on the state as an agent would, and gives what stands there.
-func (b *restoreBench) withState(owner backup.Owner, work func(*statefile.Cluster)) *statefile.State {
+func (b *restoreBench) withState(owner backup.Owner, work func(*statefile.Cluster)) *clusterstate.State {
 	b.t.Helper()
-	store, err := statefile.OpenFolder(b.state, statefile.FolderOptions{})
+	store, err := objectstore.OpenFolder(b.state, objectstore.FolderOptions{})
 	require.NoError(b.t, err)
 	defer func() { _ = store.Close() }()
-	handle, err := statefile.OpenCluster(store, statefile.Options{Name: "prod", Sealer: owner.Sealer, WriterID: statefile.NewNonce()})
+	handle, err := statefile.OpenCluster(store, statefile.Options{Name: "prod", Sealer: owner.Sealer, WriterID: objectstore.NewNonce()})
 	require.NoError(b.t, err)
 	if work != nil {
 		work(handle)
@@ -58,7 +60,7 @@ func requireCopy(t *testing.T, d *backup.Opened, there bool, pinned, digest stri
 	if there {
 		require.NoError(t, err)
 	} else {
-		require.ErrorIs(t, err, statefile.ErrNotFound)
+		require.ErrorIs(t, err, objectstore.ErrNotFound)
 	}
 }
 
@@ -82,7 +84,7 @@ func TestLong_ARecoveryOutlivesItsSnapshot(t *testing.T) {
 
 	node := b.farm.Node("cp-1")
 	live := recovery.Marker{SchemaVersion: 1, Kind: "recover-cluster", Phase: recovery.PhaseRecovering, ID: recovery.NewID(), Operation: "0123456789abcdef",
-		Cluster: recovery.Cluster{Name: "prod", ID: owner.ClusterID}, Driver: statefile.Writer{ID: "agent", Epoch: 3}, Began: time.Now().Add(-2 * time.Hour).UTC(),
+		Cluster: recovery.Cluster{Name: "prod", ID: owner.ClusterID}, Driver: clusterstate.Writer{ID: "agent", Epoch: 3}, Began: time.Now().Add(-2 * time.Hour).UTC(),
 		Snapshot: recovery.Snapshot{Name: first.Name, SHA256: first.SHA256, Revision: 51, Keys: 50}, Target: "cp-1", Wipe: []string{"cp-1"}, Pinned: agents,
 		Machines: []recovery.Machine{{Name: "cp-1", Endpoint: node.Address(), UUID: node.UUID()}}}
 	content, err := json.Marshal(live)
@@ -92,8 +94,8 @@ func TestLong_ARecoveryOutlivesItsSnapshot(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, marker.Swap(ctx, content))
 	b.withState(owner, func(c *statefile.Cluster) {
-		require.NoError(t, c.Create(ctx, &statefile.State{SchemaVersion: statefile.SchemaVersion, Lock: &statefile.Lock{Holder: "operation:0123456789abcdef"},
-			Cluster: statefile.ClusterIdentity{Name: "prod", ID: owner.ClusterID, BundleFingerprint: b.bundle.Fingerprint(), CAs: b.bundle.CAs()}}))
+		require.NoError(t, c.Create(ctx, &clusterstate.State{SchemaVersion: clusterstate.SchemaVersion, Lock: &clusterstate.Lock{Holder: "operation:0123456789abcdef"},
+			Cluster: clusterstate.ClusterIdentity{Name: "prod", ID: owner.ClusterID, BundleFingerprint: b.bundle.Fingerprint(), CAs: b.bundle.CAs()}}))
 	})
 
 	fresh := pageCommands(t)[1]

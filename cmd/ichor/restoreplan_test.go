@@ -22,6 +22,8 @@ import (
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/gittest"
 )
@@ -82,14 +84,14 @@ func TestRecoverCluster_Plan(t *testing.T) {
 		require.NoError(t, err)
 		second := strings.NewReplacer("metadata: {name: prod}", "metadata: {name: second}", "prefix: prod", "prefix: second").Replace(string(text))
 		require.NoError(t, os.WriteFile(filepath.Join(b.fleet, "clusters/prod/second.yaml"), []byte(second), 0o600))
-		other, err := backup.OpenDestination(t.Context(), statefile.S3Config{Endpoint: b.s3, Bucket: "backups", Prefix: "second"}, owner)
+		other, err := backup.OpenDestination(t.Context(), objectstore.S3Config{Endpoint: b.s3, Bucket: "backups", Prefix: "second"}, owner)
 		require.NoError(t, err)
 		defer func() { _ = other.Close() }()
 		mark(t, other.Marker(), recovery.Marker{Phase: recovery.PhaseDone, Snapshot: recovery.Snapshot{Raised: 1000001183}})
 		require.Contains(t, declined(), "raised to 2000001183")
 	})
 	t.Run("above an unfinished restore from a file", func(t *testing.T) {
-		folder, err := statefile.OpenFolder(work, statefile.FolderOptions{})
+		folder, err := objectstore.OpenFolder(work, objectstore.FolderOptions{})
 		require.NoError(t, err)
 		mark(t, backup.NewMarker(folder, owner.Sealer), recovery.Marker{Phase: recovery.PhaseJoining, Snapshot: recovery.Snapshot{Raised: 2000000000}})
 		require.NoError(t, folder.Close())
@@ -98,7 +100,7 @@ func TestRecoverCluster_Plan(t *testing.T) {
 	t.Run("above a recovery that only took the lock", func(t *testing.T) {
 		b.withState(owner, func(c *statefile.Cluster) {
 			fence := &recovery.StateFence{State: c, ID: recovery.NewID(), Revision: 3000000000}
-			require.NoError(t, fence.Take(t.Context(), statefile.ClusterIdentity{Name: "prod"}, time.Now()))
+			require.NoError(t, fence.Take(t.Context(), clusterstate.ClusterIdentity{Name: "prod"}, time.Now()))
 		})
 		require.Contains(t, declined(), "raised to 4000000000")
 	})
@@ -107,7 +109,7 @@ func TestRecoverCluster_Plan(t *testing.T) {
 		require.Contains(t, declined("--min-revision", "7", "--revision-bump=false"), "cannot be combined")
 	})
 	t.Run("a pre-upgrade snapshot is labelled", func(t *testing.T) {
-		other, err := backup.OpenDestination(t.Context(), statefile.S3Config{Endpoint: b.s3, Bucket: "backups", Prefix: "second"}, owner)
+		other, err := backup.OpenDestination(t.Context(), objectstore.S3Config{Endpoint: b.s3, Bucket: "backups", Prefix: "second"}, owner)
 		require.NoError(t, err)
 		defer func() { _ = other.Close() }()
 		spool, err := backup.OpenSpool(t.TempDir())

@@ -14,7 +14,7 @@ import (
 	"ichor.maesh.dev/internal/network/nodeproxy"
 	"ichor.maesh.dev/reconcile/setup"
 	"ichor.maesh.dev/recovery"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 func (a *app) recoverCluster(cmd *cobra.Command, f *restoreFlags) error {
@@ -104,7 +104,7 @@ func (f *restoreFlags) complete(a *app, cmd *cobra.Command) (err error) {
 		}
 	}
 	if f.state.identities = f.IdentityFiles; f.state.url != "" {
-		o.OpenState = func(ctx context.Context) (statefile.Store, error) { return f.state.open(ctx, f.source.Scrubber) }
+		o.OpenState = func(ctx context.Context) (objectstore.Store, error) { return f.state.open(ctx, f.source.Scrubber) }
 	}
 	o.Clock, o.Timing = a.clock, recovery.DefaultTiming().Scaled(f.timeScale)
 	o.Progress = func(line string) { fmt.Fprintln(a.err, a.clock.Now().UTC().Format("15:04:05"), line) }

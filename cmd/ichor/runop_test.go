@@ -28,6 +28,8 @@ import (
 	"ichor.maesh.dev/reconcile/setup"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/support/gittest"
 	"ichor.maesh.dev/test/support/tier"
@@ -39,7 +41,7 @@ type opBench struct {
 	server                           *gittest.Repository
 	fleet, state, identity, key, sig string
 	environment                      map[string]string
-	store                            statefile.Store
+	store                            objectstore.Store
 	cluster                          *statefile.Cluster
 }
 
@@ -62,13 +64,13 @@ func newOpBench(t *testing.T) *opBench {
 
 	sealer, err := setup.Sealer(bundle)
 	require.NoError(t, err)
-	b.store, err = statefile.OpenFolder(b.state, statefile.FolderOptions{})
+	b.store, err = objectstore.OpenFolder(b.state, objectstore.FolderOptions{})
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = b.store.Close() })
 	b.cluster, err = statefile.OpenCluster(b.store, statefile.Options{Name: "prod", Sealer: sealer, WriterID: "agent"})
 	require.NoError(t, err)
-	require.NoError(t, b.cluster.Create(t.Context(), &statefile.State{Cluster: statefile.ClusterIdentity{Name: "prod", ID: schemaID(bundle)},
-		Machines: map[string]*statefile.MachineState{"cp-1": {Managed: true, UUID: opUUID("1")}, "w-1": {Managed: true, UUID: opUUID("2")},
+	require.NoError(t, b.cluster.Create(t.Context(), &clusterstate.State{Cluster: clusterstate.ClusterIdentity{Name: "prod", ID: schemaID(bundle)},
+		Machines: map[string]*clusterstate.MachineState{"cp-1": {Managed: true, UUID: opUUID("1")}, "w-1": {Managed: true, UUID: opUUID("2")},
 			"w-9": {Managed: true, UUID: opUUID("9"), Role: "worker"}}}))
 	return b
 }
@@ -131,23 +133,23 @@ func (b *opBench) withState(args ...string) []string {
 }
 
 // change changes the state as an agent does, with events.
-func (b *opBench) change(change func(*statefile.State), events ...statefile.Event) {
+func (b *opBench) change(change func(*clusterstate.State), events ...statefile.Event) {
 	b.t.Helper()
-	require.NoError(b.t, b.cluster.Swap(b.t.Context(), func(s *statefile.State) error { change(s); return nil }, events...))
+	require.NoError(b.t, b.cluster.Swap(b.t.Context(), func(s *clusterstate.State) error { change(s); return nil }, events...))
 }
 
 // accepted puts an operation into the state as an agent that took it in.
-func (b *opBench) accepted(name string, change ...func(*statefile.OperationState)) *statefile.OperationState {
+func (b *opBench) accepted(name string, change ...func(*clusterstate.OperationState)) *clusterstate.OperationState {
 	b.t.Helper()
 	at := time.Now().UTC().Truncate(time.Second)
-	op := &statefile.OperationState{Name: name, Digest: strings.Repeat("ab", 32), Kind: "node", Action: "reboot", Target: "w-1", Source: "git",
-		File: "operations/" + name + ".yaml", Signer: "alice@example.com (SHA256:x, line 1 of the allowed signers)", Phase: statefile.OperationPaused, Pause: 2,
-		Step: "evacuate", Steps: []statefile.OperationStep{{Name: "evacuate", At: at}}, FailureReason: "shop/cart can't be evicted: \x1b[31mthe budget allows 0 disruptions",
+	op := &clusterstate.OperationState{Name: name, Digest: strings.Repeat("ab", 32), Kind: "node", Action: "reboot", Target: "w-1", Source: "git",
+		File: "operations/" + name + ".yaml", Signer: "alice@example.com (SHA256:x, line 1 of the allowed signers)", Phase: clusterstate.OperationPaused, Pause: 2,
+		Step: "evacuate", Steps: []clusterstate.OperationStep{{Name: "evacuate", At: at}}, FailureReason: "shop/cart can't be evicted: \x1b[31mthe budget allows 0 disruptions",
 		FirstSeen: at, AcceptedAt: at, ExpiresAt: at.Add(time.Hour)}
 	for _, c := range change {
 		c(op)
 	}
-	b.change(func(s *statefile.State) { s.Operations = append(s.Operations, op) },
+	b.change(func(s *clusterstate.State) { s.Operations = append(s.Operations, op) },
 		statefile.Event{Action: "OperationAccepted", Operation: op.Digest, Message: "git " + op.File},
 		statefile.Event{Action: "Intent", Machine: "w-1", Operation: op.Digest, Details: map[string]string{"call": "reboot", "attempt": "1"}},
 		statefile.Event{Action: "OperationAccepted", Operation: strings.Repeat("cd", 32), Message: "another's"})
@@ -249,41 +251,41 @@ func (w *cueWriter) Write(p []byte) (int, error) {
 }
 
 func TestFollowingEndsWithTheOperationsOwnAnswer(t *testing.T) {
-	for phase, want := range map[statefile.OperationPhase]int{statefile.OperationCompleted: exitOK, statefile.OperationPaused: exitNo, statefile.OperationRefused: exitNo,
-		statefile.OperationCancelled: exitNo, statefile.OperationShutDown: exitOK} {
+	for phase, want := range map[clusterstate.OperationPhase]int{clusterstate.OperationCompleted: exitOK, clusterstate.OperationPaused: exitNo, clusterstate.OperationRefused: exitNo,
+		clusterstate.OperationCancelled: exitNo, clusterstate.OperationShutDown: exitOK} {
 		t.Run(string(phase), func(t *testing.T) {
 			b := newOpBench(t)
-			turn := func(change func(*statefile.OperationState)) func() {
-				return func() { b.change(func(s *statefile.State) { change(s.Operations[0]) }) }
+			turn := func(change func(*clusterstate.OperationState)) func() {
+				return func() { b.change(func(s *clusterstate.State) { change(s.Operations[0]) }) }
 			}
 			watch := &cueWriter{cues: map[string]func(){
 				"Pushed ": func() {
 					name := time.Now().UTC().Format("20060102") + "-reboot-w-1"
 					data := b.server.Git("show", "main:operations/"+name+".yaml") + "\n"
-					b.accepted(name, func(op *statefile.OperationState) {
-						op.Digest, op.Phase, op.Message, op.FailureReason, op.Pause = operation.Digest([]byte(data)), statefile.OperationRunning, "2 pods are left", "", 0
+					b.accepted(name, func(op *clusterstate.OperationState) {
+						op.Digest, op.Phase, op.Message, op.FailureReason, op.Pause = operation.Digest([]byte(data)), clusterstate.OperationRunning, "2 pods are left", "", 0
 					})
 				},
-				"2 pods are left": turn(func(op *statefile.OperationState) {
+				"2 pods are left": turn(func(op *clusterstate.OperationState) {
 					op.Step, op.Message = "reboot", "it goes down"
-					op.Steps = append(op.Steps, statefile.OperationStep{Name: "reboot", At: time.Date(2026, 11, 30, 10, 0, 0, 0, time.UTC)})
+					op.Steps = append(op.Steps, clusterstate.OperationStep{Name: "reboot", At: time.Date(2026, 11, 30, 10, 0, 0, 0, time.UTC)})
 				}),
-				"it goes down": turn(func(op *statefile.OperationState) { op.Phase, op.Message, op.Pause = phase, "that is all", 1 }),
+				"it goes down": turn(func(op *clusterstate.OperationState) { op.Phase, op.Message, op.Pause = phase, "that is all", 1 }),
 			}}
 			code, out, errText := b.runFor(t.Context(), hurried{}, watch, b.withState("run-op", "node", "reboot", "w-1", "--key", b.key, "--yes", "--follow")...)
 			require.Equal(t, want, code, errText)
 			require.Contains(t, out, "Running (drain): 2 pods are left\n")
 			require.Contains(t, out, "2026-11-30T10:00:00Z  Running (reboot): it goes down\n")
 			require.Contains(t, out, string(phase))
-			require.Equal(t, phase == statefile.OperationPaused, strings.Contains(errText, "ichor operation resume "), errText)
+			require.Equal(t, phase == clusterstate.OperationPaused, strings.Contains(errText, "ichor operation resume "), errText)
 		})
 	}
 }
 
 func TestWhoStopsFollowingDoesNotStopTheOperation(t *testing.T) {
 	b := newOpBench(t)
-	op := b.accepted("20261130-reboot-w-1", func(op *statefile.OperationState) {
-		op.Phase, op.Message = statefile.OperationRunning, "2 pods are left"
+	op := b.accepted("20261130-reboot-w-1", func(op *clusterstate.OperationState) {
+		op.Phase, op.Message = clusterstate.OperationRunning, "2 pods are left"
 	})
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()

@@ -14,7 +14,7 @@ import (
 	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/reconcile"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 // runOpRun is the terminal interface to package submit for one operation.
@@ -24,8 +24,8 @@ type runOpRun struct {
 	f         *runOpFlags
 	scrubber  *scrub.Scrubber
 	workspace *submit.Workspace
-	store     statefile.Store // nil without --state
-	file      *snapshots.File // nil without --file
+	store     objectstore.Store // nil without --state
+	file      *snapshots.File   // nil without --file
 	route     submit.Route
 	executor  executor
 	// own and planned are nil if another process runs the operation.
@@ -119,7 +119,7 @@ func (r *runOpRun) prepare(ctx context.Context) (err error) {
 		r.store, stateErr = f.state.open(ctx, r.scrubber)
 	}
 	if f.destination() == submit.Inbox && !f.dryRun && !f.print {
-		defer statefile.ProbeEarly(ctx, r.store)()
+		defer objectstore.ProbeEarly(ctx, r.store)()
 	}
 	r.route, err = submit.ChooseRoute(ctx, r.clock, r.getenv, r.store,
 		submit.RouteRequest{Request: f.request, Workspace: f.workspace.WorkspaceOptions, Destination: f.destination(), Branch: f.branch})
@@ -136,7 +136,7 @@ func (r *runOpRun) prepare(ctx context.Context) (err error) {
 		Warn: func(message string) { fmt.Fprintln(r.err, message) },
 	}
 	if f.state.url != "" {
-		sources.State = func(context.Context) (statefile.Store, error) { return r.store, stateErr }
+		sources.State = func(context.Context) (objectstore.Store, error) { return r.store, stateErr }
 	}
 	if !f.workspace.Offline {
 		sources.OpenKubernetes = reconcile.OpenKubernetes(r.clock.Now)

@@ -6,13 +6,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/reconcile"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 func TestRunOp_BlockedAfterForcePush(t *testing.T) {
 	b := newOpBench(t)
-	b.change(func(s *statefile.State) {
-		s.Revision = statefile.RevisionState{Observed: "0ld", Refused: &statefile.RefusedRevision{Commit: "f0rced", Findings: []string{reconcile.ForcePushed}}}
+	b.change(func(s *clusterstate.State) {
+		s.Revision = clusterstate.RevisionState{Observed: "0ld", Refused: &clusterstate.RefusedRevision{Commit: "f0rced", Findings: []string{reconcile.ForcePushed}}}
 	})
 	tip := b.server.Tip("main")
 	reboot := b.withState("run-op", "node", "reboot", "w-1", "--yes", "--key", b.key)
@@ -24,7 +24,7 @@ func TestRunOp_BlockedAfterForcePush(t *testing.T) {
 	require.Zero(t, code, errText)
 
 	// An agent that lost the applied revision reads no inbox either.
-	b.change(func(s *statefile.State) { s.Revision.Observed = "f0rced" })
+	b.change(func(s *clusterstate.State) { s.Revision.Observed = "f0rced" })
 	code, out, _ = b.run(append(reboot, "--via-state")...)
 	require.Equal(t, exitNo, code)
 	require.Contains(t, out, "--allow-rewind")

@@ -13,7 +13,7 @@ import (
 	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/reconcile/setup"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/bundles"
 	"ichor.maesh.dev/talos/secretbundle"
 )
@@ -99,7 +99,7 @@ func (a *app) finishRotation(ctx context.Context, f *rotateFlags, files *bundles
 }
 
 // rotationState returns nil without --state.
-func (a *app) rotationState(ctx context.Context, f *rotateFlags, files *bundles.Files) (*statefile.State, error) {
+func (a *app) rotationState(ctx context.Context, f *rotateFlags, files *bundles.Files) (*clusterstate.State, error) {
 	if f.state.url == "" {
 		return nil, nil
 	}

@@ -18,6 +18,8 @@ import (
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/reconcile/setup"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 func (a *app) stateCommand() *cobra.Command {
@@ -77,7 +79,7 @@ func (a *app) acceptState(ctx context.Context, f *stateAcceptFlags, name string)
 			"a checkout")
 	}
 	open := func(cache string) (*statefile.Cluster, error) {
-		return statefile.OpenCluster(store, statefile.Options{Name: name, Sealer: sealer, WriterID: statefile.NewNonce(), CacheDir: cache, Clock: a.clock})
+		return statefile.OpenCluster(store, statefile.Options{Name: name, Sealer: sealer, WriterID: objectstore.NewNonce(), CacheDir: cache, Clock: a.clock})
 	}
 	// Without the cache nothing is refused for its age, so this shows what would be accepted.
 	plain, err := open("")
@@ -85,7 +87,7 @@ func (a *app) acceptState(ctx context.Context, f *stateAcceptFlags, name string)
 		return failure.New(scrubber.Error(err), "")
 	}
 	state, err := plain.Load(ctx)
-	if errors.Is(err, statefile.ErrNotFound) {
+	if errors.Is(err, objectstore.ErrNotFound) {
 		return failure.Refuse(fmt.Errorf("%s has no state to accept", name), "the agent creates a new state and "+
 			"adopts the running cluster")
 	}
@@ -111,7 +113,7 @@ func (a *app) acceptState(ctx context.Context, f *stateAcceptFlags, name string)
 }
 
 // showOldState says on standard error what the state is that would be gone on from.
-func (a *app) showOldState(name string, state *statefile.State, generation uint64) {
+func (a *app) showOldState(name string, state *clusterstate.State, generation uint64) {
 	fmt.Fprintf(a.err, "State of %s: generation %d, last written %s, revision %s applied, %s, audit event %d\n", a.clean(name), generation,
 		state.Latest.UTC().Format(time.RFC3339), shortCommit(state.Revision.Applied), plural.Count(len(state.Machines), "machine"), state.Audit.Sequence)
 	for _, intent := range state.Intents() {

@@ -16,6 +16,8 @@ import (
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/reconcile/setup"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 const prodCluster = `apiVersion: ichor.maesh.dev/v1alpha1
@@ -37,7 +39,7 @@ type stateBench struct {
 	fleet, state, identity, cache string
 	in                            io.Reader
 	interactive                   bool
-	store                         statefile.Store
+	store                         objectstore.Store
 	sealer                        *statefile.Sealer
 }
 
@@ -64,7 +66,7 @@ func newStateBench(t *testing.T) *stateBench {
 	require.NoError(t, err)
 	b.sealer, err = setup.Sealer(bundle)
 	require.NoError(t, err)
-	b.store, err = statefile.OpenFolder(b.state, statefile.FolderOptions{Agent: true})
+	b.store, err = objectstore.OpenFolder(b.state, objectstore.FolderOptions{Agent: true})
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = b.store.Close() })
 	return b
@@ -93,7 +95,7 @@ func (b *stateBench) on(args ...string) []string {
 // agent opens the state as an agent does, with the cache folder that agents of this machine have.
 func (b *stateBench) agent() *statefile.Cluster {
 	b.t.Helper()
-	cluster, err := statefile.OpenCluster(b.store, statefile.Options{Name: "prod", Sealer: b.sealer, WriterID: statefile.NewNonce(),
+	cluster, err := statefile.OpenCluster(b.store, statefile.Options{Name: "prod", Sealer: b.sealer, WriterID: objectstore.NewNonce(),
 		CacheDir: filepath.Join(b.cache, "state")})
 	require.NoError(b.t, err)
 	return cluster
@@ -103,11 +105,11 @@ func (b *stateBench) agent() *statefile.Cluster {
 func (b *stateBench) rolledBack() *statefile.Cluster {
 	b.t.Helper()
 	agent := b.agent()
-	require.NoError(b.t, agent.Create(b.t.Context(), &statefile.State{}))
+	require.NoError(b.t, agent.Create(b.t.Context(), &clusterstate.State{}))
 	file := filepath.Join(b.state, "prod", "state.json")
 	early, err := os.ReadFile(file)
 	require.NoError(b.t, err)
-	require.NoError(b.t, agent.Swap(b.t.Context(), func(*statefile.State) error { return nil }, statefile.Event{Action: "Test", Machine: "cp-1", Message: "\x1b[31mred"}))
+	require.NoError(b.t, agent.Swap(b.t.Context(), func(*clusterstate.State) error { return nil }, statefile.Event{Action: "Test", Machine: "cp-1", Message: "\x1b[31mred"}))
 	require.NoError(b.t, os.WriteFile(file, early, 0o600))
 	_, err = agent.Load(b.t.Context())
 	var rolledBack *statefile.StateRolledBackError
@@ -176,9 +178,9 @@ func TestAuditVerifySaysWhatIsMissing(t *testing.T) {
 	require.Equal(t, exitNo, code)
 	require.Contains(t, errText, "contains no cluster")
 	agent := b.agent()
-	require.NoError(t, agent.Create(t.Context(), &statefile.State{}))
+	require.NoError(t, agent.Create(t.Context(), &clusterstate.State{}))
 	for range 3 {
-		require.NoError(t, agent.Swap(t.Context(), func(*statefile.State) error { return nil }, statefile.Event{Action: "Test"}))
+		require.NoError(t, agent.Swap(t.Context(), func(*clusterstate.State) error { return nil }, statefile.Event{Action: "Test"}))
 	}
 	require.NoError(t, os.Remove(filepath.Join(b.state, "prod", "audit", "0000000002.json")))
 

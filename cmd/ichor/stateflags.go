@@ -9,7 +9,7 @@ import (
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/setup"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 // stateFlags say where the state is and how to get in.
@@ -61,6 +61,6 @@ func (f *stateFlags) backend() setup.Backend {
 }
 
 // open opens the store for a command that is no agent. The keys become known to the scrubber.
-func (f *stateFlags) open(ctx context.Context, scrubber *scrub.Scrubber) (statefile.Store, error) {
+func (f *stateFlags) open(ctx context.Context, scrubber *scrub.Scrubber) (objectstore.Store, error) {
 	return f.backend().Open(ctx, scrubber, setup.ForCommand)
 }

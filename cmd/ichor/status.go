@@ -16,7 +16,7 @@ import (
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/reconcile/report/status"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 // statusFlags are the command line of status.
@@ -39,12 +39,12 @@ type statusFlags struct {
 	// head, if set, describes the checkout, so that the clusters are compared with it.
 	head func(dir string, checkout *access.Checkout) localhead.Options
 	// observer, if set, is asked about the clusters that have no agent.
-	observer func(statefile.Store, *stateFlags, checkoutOpener, *scrub.Scrubber) stateObserver
+	observer func(objectstore.Store, *stateFlags, checkoutOpener, *scrub.Scrubber) stateObserver
 }
 
 func (a *app) statusCommand() *cobra.Command {
 	f := &statusFlags{}
-	f.observer = func(store statefile.Store, state *stateFlags, open checkoutOpener, scrubber *scrub.Scrubber) stateObserver {
+	f.observer = func(store objectstore.Store, state *stateFlags, open checkoutOpener, scrubber *scrub.Scrubber) stateObserver {
 		return a.observer(store, state, open, scrubber)
 	}
 	cmd := &cobra.Command{

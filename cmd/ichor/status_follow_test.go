@@ -12,7 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"k8s.io/utils/clock"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 // manualTicks is a clock whose ticker fires when the test sends to it.
@@ -30,7 +31,7 @@ func (b *stateBench) heartbeat(at time.Time) {
 	lease := fmt.Sprintf(`{"schemaVersion":1,"shard":0,"holder":"a","token":1,"generation":1,"nonce":"n","renewedAt":%q}`, at.Format(time.RFC3339))
 	progress := `{"schemaVersion":1,"token":1,"clusters":{"prod":{"current":true}}}`
 	for key, data := range map[string]string{"leases/0.json": lease, "leases/0.progress.json": progress} {
-		_, err := b.store.Put(b.t.Context(), key, []byte(data), statefile.IfAbsent())
+		_, err := b.store.Put(b.t.Context(), key, []byte(data), objectstore.IfAbsent())
 		require.NoError(b.t, err)
 	}
 }
@@ -39,8 +40,8 @@ func TestStatus_FollowPrintsEachStepOnce(t *testing.T) {
 	b := newStateBench(t)
 	agent := b.agent()
 	steps := []string{"Talos: 2 of 5 upgraded; draining w-1", "Talos: 3 of 5 upgraded; draining w-2"}
-	require.NoError(t, agent.Create(t.Context(), &statefile.State{Cluster: statefile.ClusterIdentity{Name: "prod"},
-		Ready: statefile.Condition{Reason: "Upgrading", Message: steps[0]}}))
+	require.NoError(t, agent.Create(t.Context(), &clusterstate.State{Cluster: clusterstate.ClusterIdentity{Name: "prod"},
+		Ready: clusterstate.Condition{Reason: "Upgrading", Message: steps[0]}}))
 	b.heartbeat(time.Now())
 
 	var out, stderr bytes.Buffer
@@ -63,7 +64,7 @@ func TestStatus_FollowPrintsEachStepOnce(t *testing.T) {
 		}
 	}
 	readTwice()
-	require.NoError(t, agent.Swap(t.Context(), func(s *statefile.State) error { s.Ready.Message = steps[1]; return nil }))
+	require.NoError(t, agent.Swap(t.Context(), func(s *clusterstate.State) error { s.Ready.Message = steps[1]; return nil }))
 	readTwice()
 	stop()
 
@@ -73,7 +74,7 @@ func TestStatus_FollowPrintsEachStepOnce(t *testing.T) {
 
 func TestStatus_WaitReportsStoppedAgentAndInterruption(t *testing.T) {
 	b := newStateBench(t)
-	require.NoError(t, b.agent().Create(t.Context(), &statefile.State{Cluster: statefile.ClusterIdentity{Name: "prod"}, Ready: statefile.Condition{Reason: "Upgrading"}}))
+	require.NoError(t, b.agent().Create(t.Context(), &clusterstate.State{Cluster: clusterstate.ClusterIdentity{Name: "prod"}, Ready: clusterstate.Condition{Reason: "Upgrading"}}))
 	b.heartbeat(time.Now().Add(-2 * time.Minute))
 
 	var out, stderr bytes.Buffer
@@ -97,7 +98,7 @@ func TestStatus_WaitReportsStoppedAgentAndInterruption(t *testing.T) {
 
 func TestStatus_WaitSaysHowToEndAPause(t *testing.T) {
 	b := newStateBench(t)
-	paused := &statefile.State{Cluster: statefile.ClusterIdentity{Name: "prod"}, Ready: statefile.Condition{Reason: "Paused"}}
+	paused := &clusterstate.State{Cluster: clusterstate.ClusterIdentity{Name: "prod"}, Ready: clusterstate.Condition{Reason: "Paused"}}
 	paused.Revision.Observed = "4f2d0b8"
 	paused.Revision.Applied = "4f2d0b8"
 	require.NoError(t, b.agent().Create(t.Context(), paused))

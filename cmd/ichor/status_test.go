@@ -16,16 +16,16 @@ import (
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/reconcile/setup"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 func TestStatus_Text(t *testing.T) {
 	b := newStateBench(t)
-	state := &statefile.State{Cluster: statefile.ClusterIdentity{Name: "prod"}, Ready: statefile.Condition{Status: true, Reason: "Ready"},
-		Machines: map[string]*statefile.MachineState{}, Backups: map[string]*statefile.BackupState{"hourly": {}}}
+	state := &clusterstate.State{Cluster: clusterstate.ClusterIdentity{Name: "prod"}, Ready: clusterstate.Condition{Status: true, Reason: "Ready"},
+		Machines: map[string]*clusterstate.MachineState{}, Backups: map[string]*clusterstate.BackupState{"hourly": {}}}
 	for _, name := range []string{"w-1", "w-10"} {
-		state.Machines[name] = &statefile.MachineState{Ready: statefile.Condition{Reason: "Waiting", Message: "w-1 goes first"},
-			Conditions: []statefile.Condition{{Type: "UpgradePending", Status: true, Message: name + " runs v1.13.5"}, {Type: "NotInEffect", Message: "over"}}}
+		state.Machines[name] = &clusterstate.MachineState{Ready: clusterstate.Condition{Reason: "Waiting", Message: "w-1 goes first"},
+			Conditions: []clusterstate.Condition{{Type: "UpgradePending", Status: true, Message: name + " runs v1.13.5"}, {Type: "NotInEffect", Message: "over"}}}
 	}
 	require.NoError(t, b.agent().Create(t.Context(), state))
 	b.heartbeat(time.Now().Add(-2 * time.Hour))
@@ -69,7 +69,7 @@ func TestStateCredentials_AreReloaded(t *testing.T) {
 
 func TestStatus_RetiredClusterCountsOnlyIfNamed(t *testing.T) {
 	b := newStateBench(t)
-	retired := &statefile.State{Cluster: statefile.ClusterIdentity{Name: "prod"}, Ready: statefile.Condition{Reason: "NoCluster"}}
+	retired := &clusterstate.State{Cluster: clusterstate.ClusterIdentity{Name: "prod"}, Ready: clusterstate.Condition{Reason: "NoCluster"}}
 	require.NoError(t, b.agent().Create(t.Context(), retired))
 	status := func(args ...string) int {
 		a := &app{terminal: &terminal{out: io.Discard, err: io.Discard}, clock: clock.RealClock{}, getenv: func(string) string { return "" }}

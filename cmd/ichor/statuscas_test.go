@@ -9,11 +9,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/reconcile/report/status"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 func TestStatus_CAExpiry(t *testing.T) {
-	status := status.StatusOf(&statefile.State{Cluster: statefile.ClusterIdentity{ID: "id"}, Authorities: statefile.Authorities{
+	status := status.StatusOf(&clusterstate.State{Cluster: clusterstate.ClusterIdentity{ID: "id"}, Authorities: clusterstate.Authorities{
 		"etcd": {SHA256: "e", NotAfter: time.Date(2036, 1, 2, 3, 4, 5, 0, time.UTC)},
 		"os":   {SHA256: "o", NotAfter: time.Date(2027, 5, 6, 0, 0, 0, 0, time.UTC)},
 	}}, nil)

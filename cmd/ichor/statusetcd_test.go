@@ -9,12 +9,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/reconcile/report/status"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 func TestStatus_EtcdSizes(t *testing.T) {
-	current := status.StatusOf(&statefile.State{}, nil)
-	current.Etcd = &statefile.EtcdSummary{Members: []statefile.EtcdMemberSummary{
+	current := status.StatusOf(&clusterstate.State{}, nil)
+	current.Etcd = &clusterstate.EtcdSummary{Members: []clusterstate.EtcdMemberSummary{
 		{Machine: "cp-1", Leader: true, DBSize: 64 << 20, DBSizeInUse: 16 << 20, Quota: 2 << 30}, {Machine: "cp-2"},
 	}}
 	current.Machines = []status.MachineStatus{{Name: "cp-1"}, {Name: "cp-2"}}
@@ -32,11 +32,11 @@ func TestStatus_EtcdSizes(t *testing.T) {
 
 func TestStatus_ShowsOnlyTablesThatMayExplainAProblem(t *testing.T) {
 	tables := func(why string, volumeReady bool) []string {
-		current := status.StatusOf(&statefile.State{}, nil)
-		current.Etcd = &statefile.EtcdSummary{Members: []statefile.EtcdMemberSummary{{Machine: "cp-1", DBSize: 64 << 20}}}
+		current := status.StatusOf(&clusterstate.State{}, nil)
+		current.Etcd = &clusterstate.EtcdSummary{Members: []clusterstate.EtcdMemberSummary{{Machine: "cp-1", DBSize: 64 << 20}}}
 		current.Backups = []status.BackupStatus{{Name: "hourly", Ready: true, LastSuccess: "2026-01-01T00:00:00Z"}}
 		current.Machines = []status.MachineStatus{{Name: "cp-1", Role: "controlplane"},
-			{Name: "w-1", Role: "worker", Volumes: []statefile.VolumeSummary{{ID: "u-data", Ready: volumeReady}}}}
+			{Name: "w-1", Role: "worker", Volumes: []clusterstate.VolumeSummary{{ID: "u-data", Ready: volumeReady}}}}
 		current.Problems = []status.Problem{{Reason: why, Machines: []string{"cp-1"}}}
 		var out strings.Builder
 		(&app{terminal: &terminal{out: &out}}).printCluster(current)

@@ -12,7 +12,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/screen"
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/support/holdfixture"
 )
 
@@ -64,11 +64,11 @@ func TestHistory_KeepsHoldsAndNotes(t *testing.T) {
 	b := newStateBench(t)
 	at := time.Date(2026, 11, 30, 12, 0, 0, 0, time.UTC)
 	agent := b.agent()
-	require.NoError(t, agent.Create(t.Context(), &statefile.State{Cluster: statefile.ClusterIdentity{Name: "prod"}}))
-	hold := &statefile.Hold{Cause: "shop/db is failing", StartedAt: at, EndedAt: at.Add(5 * time.Minute), Accepted: true}
-	require.NoError(t, agent.StoreJournal(t.Context(), statefile.Journal{Entries: []statefile.HistoryEntry{
-		{Commit: holdfixture.Good, CommitOutcome: statefile.CommitOutcome{Result: statefile.ResultSuccess, Message: "on w-1, no image was pulled"}, StartedAt: at},
-		{Commit: holdfixture.Held, CommitOutcome: statefile.CommitOutcome{Result: statefile.ResultSuperseded}, StartedAt: at, Hold: hold},
+	require.NoError(t, agent.Create(t.Context(), &clusterstate.State{Cluster: clusterstate.ClusterIdentity{Name: "prod"}}))
+	hold := &clusterstate.Hold{Cause: "shop/db is failing", StartedAt: at, EndedAt: at.Add(5 * time.Minute), Accepted: true}
+	require.NoError(t, agent.StoreJournal(t.Context(), clusterstate.Journal{Entries: []clusterstate.HistoryEntry{
+		{Commit: holdfixture.Good, CommitOutcome: clusterstate.CommitOutcome{Result: clusterstate.ResultSuccess, Message: "on w-1, no image was pulled"}, StartedAt: at},
+		{Commit: holdfixture.Held, CommitOutcome: clusterstate.CommitOutcome{Result: clusterstate.ResultSuperseded}, StartedAt: at, Hold: hold},
 	}}))
 	_, out, _ := b.run("history", "--state", "file://"+b.state)
 	require.Contains(t, out, "superseded (held)")

@@ -16,6 +16,7 @@ import (
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 // statusSource reads the status of some clusters repeatedly. It opens the store and the checkout, and
@@ -30,7 +31,7 @@ type statusSource struct {
 	checkout *access.Checkout
 	head     localhead.Options
 	// store and queue are nil until the store could be opened.
-	store   statefile.Store
+	store   objectstore.Store
 	queue   *submit.Queue
 	sealers map[string]*statefile.Sealer
 }
@@ -90,7 +91,7 @@ func (s *statusSource) read(ctx context.Context, now func() time.Time) (*status.
 func (s *statusSource) readClusters(ctx context.Context, reader status.StatusReader, head *localhead.Head) (*status.Status, error) {
 	if len(s.clusters) > 0 {
 		status, err := reader.Read(ctx, s.clusters)
-		if errors.Is(err, statefile.ErrNotFound) {
+		if errors.Is(err, objectstore.ErrNotFound) {
 			if unknown := checkClusterNames(ctx, s.store, s.clusters); unknown != nil {
 				return nil, unknown
 			}
@@ -133,7 +134,7 @@ func (s *statusSource) emptyStateHint() string {
 }
 
 // checkClusterNames returns an error for the first name that the state is known to lack.
-func checkClusterNames(ctx context.Context, store statefile.Store, names []string) error {
+func checkClusterNames(ctx context.Context, store objectstore.Store, names []string) error {
 	known, err := statefile.Clusters(ctx, store)
 	n := slices.IndexFunc(names, func(name string) bool { return !slices.Contains(known, name) })
 	if err != nil || n < 0 {
@@ -152,4 +153,4 @@ func (e unknownClusterError) Error() string {
 	return fmt.Sprintf("the state contains no cluster %q; it has %s", e.name, cmp.Or(plural.List(e.known, 10), "none"))
 }
 
-func (unknownClusterError) Unwrap() error { return statefile.ErrNotFound }
+func (unknownClusterError) Unwrap() error { return objectstore.ErrNotFound }

@@ -11,13 +11,13 @@ import (
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/report/status"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 // readOrObserve reads the status or, if the store does not respond, observes the machines instead.
 func (a *app) readOrObserve(ctx context.Context, source *statusSource) (*status.Status, error) {
 	status, unread := source.read(ctx, a.clock.Now)
-	if !errors.Is(unread, statefile.ErrUnavailable) || ctx.Err() != nil {
+	if !errors.Is(unread, objectstore.ErrUnavailable) || ctx.Err() != nil {
 		return status, unread
 	}
 	status, err := a.observeWithoutState(ctx, source, unread)

@@ -12,7 +12,7 @@ import (
 	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/reconcile/report/status"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // printCluster prints a cluster's verdict, its problems, and a line for each machine. Without
@@ -57,7 +57,7 @@ func (a *app) printCluster(c status.ClusterStatus) {
 }
 
 func hasUnreadyVolume(m status.MachineStatus) bool {
-	return slices.ContainsFunc(m.Volumes, func(v statefile.VolumeSummary) bool { return !v.Ready })
+	return slices.ContainsFunc(m.Volumes, func(v clusterstate.VolumeSummary) bool { return !v.Ready })
 }
 
 // mayConcernEtcd reports whether the members' sizes or their leader may explain a problem.
@@ -84,7 +84,7 @@ func (a *app) settledOperation(op status.OperationStatus) bool {
 	if err != nil || op.WayOut != "" {
 		return false
 	}
-	if op.Phase != string(statefile.OperationRefused) {
+	if op.Phase != string(clusterstate.OperationRefused) {
 		return true
 	}
 	return op.Reported || a.clock.Since(ended) > 24*time.Hour
@@ -144,8 +144,8 @@ func (a *app) printSummary(c status.ClusterStatus) {
 }
 
 // printEtcdStatus prints a line for each member whose size is known.
-func (a *app) printEtcdStatus(etcd *statefile.EtcdSummary) {
-	if etcd == nil || !slices.ContainsFunc(etcd.Members, func(m statefile.EtcdMemberSummary) bool { return m.DBSize > 0 }) {
+func (a *app) printEtcdStatus(etcd *clusterstate.EtcdSummary) {
+	if etcd == nil || !slices.ContainsFunc(etcd.Members, func(m clusterstate.EtcdMemberSummary) bool { return m.DBSize > 0 }) {
 		return
 	}
 	size := func(bytes int64) string {
@@ -200,7 +200,7 @@ func (a *app) printHealthAndSync(c status.ClusterStatus) {
 	}
 }
 
-func describeFreeze(f *statefile.Freeze) string {
+func describeFreeze(f *clusterstate.Freeze) string {
 	text := "no change starts until " + f.Until.UTC().Format(time.RFC3339)
 	if f.Reason == "" {
 		return text
@@ -208,14 +208,14 @@ func describeFreeze(f *statefile.Freeze) string {
 	return text + " (" + f.Reason + ")"
 }
 
-func describeResult(o statefile.CommitOutcome) string {
+func describeResult(o clusterstate.CommitOutcome) string {
 	if o.Reason == "" {
 		return string(o.Result)
 	}
 	return fmt.Sprintf("%s (%s)", o.Result, o.Reason)
 }
 
-func describeCommit(c statefile.Commit) string {
+func describeCommit(c clusterstate.Commit) string {
 	if c.Subject == "" {
 		return shortCommit(c.Hash)
 	}
@@ -278,8 +278,8 @@ func (a *app) printOperationStatus(c status.ClusterStatus, said map[string]bool)
 	table := a.table("STARTED", "TYPE")
 	fmt.Fprintln(table, "  OPERATION\tTYPE\tTARGET\tPHASE\tSTEP\tSTARTED")
 	for _, op := range shown {
-		phase, step := op.Phase, statefile.StepName(op.Step)
-		if statefile.OperationPhase(op.Phase).Over() {
+		phase, step := op.Phase, clusterstate.StepName(op.Step)
+		if clusterstate.OperationPhase(op.Phase).Over() {
 			step = ""
 		}
 		if op.Phase == "Refused" && op.FailureReason != "" {
@@ -293,7 +293,7 @@ func (a *app) printOperationStatus(c status.ClusterStatus, said map[string]bool)
 		if op.Message != "" && !said[op.Message] && !explainedElsewhere(c, op) {
 			fmt.Fprintf(a.out, "  %s: %s\n", a.clean(op.Name), a.clean(op.Message))
 		}
-		if op.Phase == string(statefile.OperationRefused) {
+		if op.Phase == string(clusterstate.OperationRefused) {
 			a.printer(a.out, "    ").Remedies(c.Renderer("").Complete(reason.Refusal.Of(op.FailureReason).Remedies))
 		}
 		if op.WayOut != "" {
@@ -343,6 +343,6 @@ func shortCommit(commit string) string {
 
 // explainedElsewhere reports whether an operation's message adds nothing to its row and the problems.
 func explainedElsewhere(c status.ClusterStatus, op status.OperationStatus) bool {
-	return op.Phase == string(statefile.OperationCompleted) ||
+	return op.Phase == string(clusterstate.OperationCompleted) ||
 		slices.ContainsFunc(c.Problems, func(p status.Problem) bool { return p.Kind == "operation" && p.Subject.Name == op.Name })
 }

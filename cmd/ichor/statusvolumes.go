@@ -8,13 +8,13 @@ import (
 	"ichor.maesh.dev/internal/text/bytesize"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/reconcile/report/status"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // printVolumeStatus prints the declared volumes. Machines on which one looks the same share a line.
 func (a *app) printVolumeStatus(machines []status.MachineStatus) {
-	var volumes []statefile.VolumeSummary
-	on := map[statefile.VolumeSummary][]string{}
+	var volumes []clusterstate.VolumeSummary
+	on := map[clusterstate.VolumeSummary][]string{}
 	for _, m := range machines {
 		for _, v := range m.Volumes {
 			v.Message = "" // The machine's condition has it.
@@ -27,7 +27,7 @@ func (a *app) printVolumeStatus(machines []status.MachineStatus) {
 	if len(volumes) == 0 {
 		return
 	}
-	slices.SortStableFunc(volumes, func(a, b statefile.VolumeSummary) int { return cmp.Compare(a.ID, b.ID) })
+	slices.SortStableFunc(volumes, func(a, b clusterstate.VolumeSummary) int { return cmp.Compare(a.ID, b.ID) })
 	fmt.Fprintln(a.out)
 	table := a.table()
 	fmt.Fprintln(table, "  VOLUME\tPHASE\tDISK\tSIZE\tMACHINES")

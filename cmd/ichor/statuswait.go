@@ -14,12 +14,12 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/operate/progress"
 	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/reconcile/report/status"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 // waitForStatus polls until the goal is reached or has failed, or the time is up. It prints the last status.
 func (a *app) waitForStatus(ctx context.Context, f *statusFlags, clusters []string) error {
-	if _, err := statefile.ParseStoreURL(f.state.url); err != nil {
+	if _, err := objectstore.ParseStoreURL(f.state.url); err != nil {
 		return a.showStatus(ctx, f, clusters) // Waiting cannot correct a flag.
 	}
 	source := f.source(clusters)

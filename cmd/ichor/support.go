@@ -26,6 +26,7 @@ import (
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 type supportFlags struct {
@@ -213,7 +214,7 @@ func writeEncrypted(w io.Writer, recipients []sealed.Recipient, write func(io.Wr
 	return errors.Join(write(encrypted), encrypted.Close())
 }
 
-func readRecentAudit(ctx context.Context, store statefile.Store, sealer *statefile.Sealer, name string) (*statefile.AuditReport, error) {
+func readRecentAudit(ctx context.Context, store objectstore.Store, sealer *statefile.Sealer, name string) (*statefile.AuditReport, error) {
 	return statefile.VerifyRecentAudit(ctx, store, sealer, name, supportEvents)
 }
 

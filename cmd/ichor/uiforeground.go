@@ -11,14 +11,15 @@ import (
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 // uiForeground lets the web UI observe and act on the clusters that have no agent.
 type uiForeground struct {
 	app      *app
 	flags    *uiFlags
-	store    statefile.Store
+	store    objectstore.Store
 	scrubber *scrub.Scrubber
 	checkout checkoutOpener
 }
@@ -28,7 +29,7 @@ func (u uiForeground) Route(ctx context.Context, request runop.Request, destinat
 		submit.RouteRequest{Request: request, Workspace: u.flags.workspace.WorkspaceOptions, Destination: destination, Branch: u.flags.branch})
 }
 
-func (u uiForeground) Observe(ctx context.Context, stored *statefile.State) (*statefile.State, *statefile.Details, error) {
+func (u uiForeground) Observe(ctx context.Context, stored *clusterstate.State) (*clusterstate.State, *clusterstate.Details, error) {
 	return u.app.observer(u.store, &u.flags.state, u.checkout, u.scrubber)(ctx, stored)
 }
 

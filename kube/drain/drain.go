@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/kube"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // blockedTimeout gives an operator time to remove a pod that can never be evicted.
@@ -50,12 +50,12 @@ func Remaining(last *kube.Drain) string {
 }
 
 // Over reports whether a drain has finished, was abandoned or was skipped.
-func Over(e *statefile.Evacuation) bool {
+func Over(e *clusterstate.Evacuation) bool {
 	return e != nil && (e.Drained || e.Undrained != "" || e.Skipped != "")
 }
 
 // CordonPending reports whether a drain may have left a cordon.
-func CordonPending(e *statefile.Evacuation) bool { return e != nil && e.Cordoned && !e.Lifted }
+func CordonPending(e *clusterstate.Evacuation) bool { return e != nil && e.Cordoned && !e.Lifted }
 
 // MayUncordon reports whether owner set the node's cordon. Any other cordon must stay.
 func MayUncordon(node kube.Node, owner string) bool { return node.CordonedBy == owner }

@@ -13,7 +13,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/effect"
 	"ichor.maesh.dev/reconcile/engine/trial"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/machineconfig/meaning"
 	"ichor.maesh.dev/talos/machineconfig/transition"
@@ -71,12 +71,12 @@ func endpointOf(provider config.Provider) string {
 }
 
 // undoesUnfinished is undoesChange until that change has succeeded. After that, the cluster depends on the new config.
-func undoesUnfinished(s *statefile.State, name string, view core.ConfigView) bool {
+func undoesUnfinished(s *clusterstate.State, name string, view core.ConfigView) bool {
 	record := s.Machines[name]
 	if record == nil {
 		return false
 	}
-	keepsCNI := slices.ContainsFunc(record.Deferred, func(change statefile.DeferredChange) bool { return change.Field == effect.CNI })
+	keepsCNI := slices.ContainsFunc(record.Deferred, func(change clusterstate.DeferredChange) bool { return change.Field == effect.CNI })
 	notInEffect := keepsCNI && record.PreviousSettings == view.WantedSettings
 	rollout := core.FlightOf(s, name).Rollout
 	inProgress := rollout != nil && rollout.From == view.Wanted

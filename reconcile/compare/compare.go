@@ -22,7 +22,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/nodeaddress"
 	"ichor.maesh.dev/reconcile/engine/upgrade"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/machineconfig/canonical"
 	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
@@ -71,7 +71,7 @@ type Comparer struct {
 	// versionIsConfig renders the Kubernetes version in Git, instead of the one that a machine runs.
 	versionIsConfig bool
 	// state has the etcd and CoreDNS images that are held.
-	state *statefile.State
+	state *clusterstate.State
 }
 
 type renderKey struct {
@@ -108,7 +108,7 @@ type viewKey struct {
 // New returns a Comparer for a cluster. The mark is the state annotation of its managed
 // machines.
 func New(fleet *schema.Fleet, cluster *schema.TalosCluster, bundle *secretbundle.Bundle, identities *sealed.Identities, mark string) *Comparer {
-	return &Comparer{fleet: fleet, cluster: cluster, bundle: bundle, identities: identities, mark: mark, state: &statefile.State{},
+	return &Comparer{fleet: fleet, cluster: cluster, bundle: bundle, identities: identities, mark: mark, state: &clusterstate.State{},
 		rendered: map[renderKey]renderResult{}, digests: map[[sha256.Size]byte]string{}, views: map[viewKey]core.ConfigView{},
 		settings: map[string]string{}, otherDisks: map[diskKey]string{}}
 }
@@ -164,7 +164,7 @@ func (c *Comparer) FollowMembers(observed map[string]talos.Observation) {
 
 // FollowState lets the etcd and CoreDNS images move to the versions in Git, unless the state holds
 // them. s may be nil. It must not be called concurrently with other methods.
-func (c *Comparer) FollowState(s *statefile.State) { c.state = s }
+func (c *Comparer) FollowState(s *clusterstate.State) { c.state = s }
 
 // AllowLargePatches sets [talos.RenderOptions.LargePatches]. Call it before the other methods.
 func (c *Comparer) AllowLargePatches() { c.largePatches = true }
@@ -318,7 +318,7 @@ func (c *Comparer) View(m *schema.TalosMachine, o talos.Observation) core.Config
 		known.Misfit = known.Unsafe != ""
 	}
 	if known.Keys.Change && known.Unsafe == "" {
-		var change *statefile.DiskKeys
+		var change *clusterstate.DiskKeys
 		if c.state != nil && c.state.Machines[m.Metadata.Name] != nil {
 			change = core.FollowKeys(c.state.Machines[m.Metadata.Name].Keys, core.Seen{Observation: o, Config: known})
 		}

@@ -11,7 +11,7 @@ import (
 
 	"ichor.maesh.dev/reconcile/engine/ops"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/render"
 	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/support/decidetest"
@@ -130,7 +130,7 @@ func TestTheMarkOfAnotherIchorIsReadOnEveryMachine(t *testing.T) {
 			require.Contains(t, why.String(), "to check whether another Ichor instance manages it")
 			o.Active = rendered.Config
 			s.In.Seen["cp-3"] = comparer.seen(in, o)
-			refusal := ops.CheckTarget(s.Decision, &statefile.OperationState{Phase: statefile.OperationPending}, s.Spec)
+			refusal := ops.CheckTarget(s.Decision, &clusterstate.OperationState{Phase: clusterstate.OperationPending}, s.Spec)
 			require.NotNil(t, refusal)
 			require.Equal(t, ops.RefusedTargetNotManaged, refusal.Reason)
 		})

@@ -11,7 +11,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/nodeaddress"
 	"ichor.maesh.dev/reconcile/engine/trial"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/machineconfig/addressing"
 	"ichor.maesh.dev/talos/machineconfig/ingress"
 	"ichor.maesh.dev/talos/machineconfig/transition"
@@ -19,7 +19,7 @@ import (
 
 // addFirewalls evaluates each machine's active and desired firewall against the addresses that the others use.
 func (c *Comparer) addFirewalls(in *core.Input) {
-	state := cmp.Or(c.state, &statefile.State{})
+	state := cmp.Or(c.state, &clusterstate.State{})
 	sources := c.firewallSources(in, state)
 	cluster := ingress.NewCluster(sources)
 	shutOut := cluster.ShutOut()
@@ -55,12 +55,12 @@ func closesEtcd(closed []ingress.Closure) bool {
 }
 
 // firewallSources returns the machines of the cluster, or none if no config has a firewall.
-func (c *Comparer) firewallSources(in *core.Input, state *statefile.State) []ingress.Machine {
+func (c *Comparer) firewallSources(in *core.Input, state *clusterstate.State) []ingress.Machine {
 	filters, endpointsAreOwn := false, true
 	sources := make([]ingress.Machine, 0, len(in.Cluster.Machines))
 	for _, m := range in.Cluster.Machines {
 		name := m.Metadata.Name
-		record := cmp.Or(state.Machines[name], &statefile.MachineState{})
+		record := cmp.Or(state.Machines[name], &clusterstate.MachineState{})
 		belongs := m.Spec.Approved || record.Managed // A machine keeps running if it loses its approval.
 		if !belongs || record.Removed {
 			continue
@@ -87,7 +87,7 @@ func (c *Comparer) firewallSources(in *core.Input, state *statefile.State) []ing
 		if len(sources[n].Addresses) == 0 {
 			c.addDeclared(in, &sources[n], endpointsAreOwn)
 			sources[n].Addresses = addressing.MayBeOn(sources[n].Addresses, shared)
-			sources[n].Returning = core.FlightOf(state, sources[n].Name) != statefile.Flight{}
+			sources[n].Returning = core.FlightOf(state, sources[n].Name) != clusterstate.Flight{}
 		}
 		c.withholdEncrypted(in, &sources[n])
 	}
@@ -137,7 +137,7 @@ func (c *Comparer) desiredHost(m *schema.TalosMachine, seen core.Seen) *ingress.
 }
 
 // refuseFirewall describes the needed ports that the desired config would close, or returns "".
-func (c *Comparer) refuseFirewall(m ingress.Machine, state *statefile.State, seen core.Seen, cluster *ingress.Cluster) string {
+func (c *Comparer) refuseFirewall(m ingress.Machine, state *clusterstate.State, seen core.Seen, cluster *ingress.Cluster) string {
 	view := seen.Config
 	if view.Unsafe != view.Networks.Refusal {
 		return "" // It is refused already.
@@ -150,7 +150,7 @@ func (c *Comparer) refuseFirewall(m ingress.Machine, state *statefile.State, see
 	if closed := ingress.Needed(cluster.Closes(m.Name, active, desired)); len(closed) > 0 {
 		return fmt.Sprintf("its firewall %s; %s", ingress.Describe(closed), override)
 	}
-	record := cmp.Or(state.Machines[m.Name], &statefile.MachineState{})
+	record := cmp.Or(state.Machines[m.Name], &clusterstate.MachineState{})
 	bootsUntried := view.NeedsReboot || core.ChangesContents(record, seen)
 	if bootsUntried && ingress.MayLockOut(active, desired) {
 		return "it changes who may connect to port 50000 and needs a reboot, so Talos could not roll it back if it locks Ichor out; " +
@@ -161,7 +161,7 @@ func (c *Comparer) refuseFirewall(m ingress.Machine, state *statefile.State, see
 
 // undoesChange reports whether the desired config is the one from before a machine's last change. A
 // revert must get through, even if that change has opened a port.
-func undoesChange(s *statefile.State, name string, view core.ConfigView) bool {
+func undoesChange(s *clusterstate.State, name string, view core.ConfigView) bool {
 	if record := s.Machines[name]; record != nil && record.PreviousSettings == view.WantedSettings {
 		return true
 	}

@@ -13,7 +13,7 @@ import (
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/engine/core"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/machineconfig/diskkeys"
 )
@@ -53,7 +53,7 @@ func keptKeys(active, desired []diskkeys.Key) []diskkeys.Key {
 }
 
 // locksOut returns why the desired config could leave a volume without a key that opens it, or diag.None.
-func locksOut(name string, record *statefile.DiskKeys, o talos.Observation, desired config.Provider) diag.Message {
+func locksOut(name string, record *clusterstate.DiskKeys, o talos.Observation, desired config.Provider) diag.Message {
 	active, wanted := diskkeys.Of(o.Active), diskkeys.Of(desired)
 	for _, id := range slices.Sorted(maps.Keys(active)) {
 		kept := keptKeys(active[id], wanted[id])
@@ -85,7 +85,7 @@ func locksOut(name string, record *statefile.DiskKeys, o talos.Observation, desi
 
 // triedOnState reports whether Talos had an active key when it opened STATE. Without a record of the
 // previous boot, its status tells only the slot that it used and the kinds of key.
-func triedOnState(key diskkeys.Key, opened talos.OpenedVolume, record *statefile.DiskKeys) bool {
+func triedOnState(key diskkeys.Key, opened talos.OpenedVolume, record *clusterstate.DiskKeys) bool {
 	if record != nil && record.Opened != "" {
 		return slices.Contains(strings.Fields(record.Opened), key.ID)
 	}

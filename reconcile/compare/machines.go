@@ -9,7 +9,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/upgrade"
 	"ichor.maesh.dev/reconcile/forecast"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/render"
 )
@@ -19,7 +19,7 @@ import (
 // searched for the config to which a rollback returns.
 //
 // It must not be called concurrently with other methods.
-func (c *Comparer) Compare(cluster core.Cluster, state *statefile.State, observed map[string]talos.Observation, fleets iter.Seq[*schema.Fleet]) map[string]core.Seen {
+func (c *Comparer) Compare(cluster core.Cluster, state *clusterstate.State, observed map[string]talos.Observation, fleets iter.Seq[*schema.Fleet]) map[string]core.Seen {
 	c.FollowMembers(observed)
 	c.FollowState(state)
 	c.versionIsConfig = upgrade.VersionIsConfig(c.cluster, state, observed)
@@ -183,7 +183,7 @@ func (c *Comparer) addReverts(in *core.Input) {
 }
 
 // configBeforeChange returns the digest of what a machine ran before a change that has failed or is staged, or "".
-func configBeforeChange(s *statefile.State, name string) string {
+func configBeforeChange(s *clusterstate.State, name string) string {
 	switch f, memory := core.FlightOf(s, name), s.Machines[name]; {
 	case f.Rollback != nil:
 		return f.Rollback.To

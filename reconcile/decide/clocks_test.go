@@ -14,6 +14,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/test/support/decidetest"
 )
@@ -33,7 +34,7 @@ func (c *aClock) Now() statefile.Instant {
 }
 
 // aged gives an input the time of a clock, and what its process knows of a state.
-func aged(in *core.Input, c *aClock, known *core.KnownMoments, s *statefile.State) *core.Input {
+func aged(in *core.Input, c *aClock, known *core.KnownMoments, s *clusterstate.State) *core.Input {
 	in.Now, in.State = c.wall, s
 	in.SetAges(known.Update(s, c.Now()))
 	return in
@@ -47,33 +48,33 @@ func TestAClockThatIsSetForwardHasNothingDoneTooEarly(t *testing.T) {
 	for name, test := range map[string]struct {
 		wait time.Duration
 		// over says whether what is waited for is believed to be over.
-		over func(in *core.Input, s *statefile.State, etcd core.EtcdView) bool
+		over func(in *core.Input, s *clusterstate.State, etcd core.EtcdView) bool
 		// begin puts the beginning into the state.
-		begin func(s *statefile.State, at time.Time)
+		begin func(s *clusterstate.State, at time.Time)
 		spoil func(s *ops.Situation)
 	}{
 		"a machine that was shut down isn't believed off": {
 			wait:  timing.Silent,
-			begin: func(s *statefile.State, at time.Time) { s.Operations[0].SilentSince = at },
+			begin: func(s *clusterstate.State, at time.Time) { s.Operations[0].SilentSince = at },
 			spoil: func(s *ops.Situation) { decidetest.SilenceMachine(*s, "cp-3"); kubernetes(s.In) },
-			over: func(in *core.Input, s *statefile.State, _ core.EtcdView) bool {
+			over: func(in *core.Input, s *clusterstate.State, _ core.EtcdView) bool {
 				off, _ := ops.GoneSilent(in, s.Operations[0], "cp-3", timing.Silent)
 				return off
 			},
 		},
 		"a machine that wipes itself isn't believed off": {
 			wait:  timing.Wiped,
-			begin: func(s *statefile.State, at time.Time) { s.Operations[0].SilentSince = at },
+			begin: func(s *clusterstate.State, at time.Time) { s.Operations[0].SilentSince = at },
 			spoil: func(s *ops.Situation) { decidetest.SilenceMachine(*s, "cp-3"); kubernetes(s.In) },
-			over: func(in *core.Input, s *statefile.State, _ core.EtcdView) bool {
+			over: func(in *core.Input, s *clusterstate.State, _ core.EtcdView) bool {
 				off, _ := ops.GoneSilent(in, s.Operations[0], "cp-3", timing.Wiped)
 				return off
 			},
 		},
 		"a learner isn't taken out of etcd": {
 			wait: timing.LearnerGrace,
-			begin: func(s *statefile.State, at time.Time) {
-				s.Joins = map[string]*statefile.JoinState{"3": {Machine: "cp-3", FirstSeen: at}}
+			begin: func(s *clusterstate.State, at time.Time) {
+				s.Joins = map[string]*clusterstate.JoinState{"3": {Machine: "cp-3", FirstSeen: at}}
 			},
 			spoil: func(s *ops.Situation) {
 				for _, name := range []string{"cp-1", "cp-2", "cp-3"} {
@@ -83,47 +84,47 @@ func TestAClockThatIsSetForwardHasNothingDoneTooEarly(t *testing.T) {
 					})
 				}
 			},
-			over: func(in *core.Input, s *statefile.State, etcd core.EtcdView) bool {
+			over: func(in *core.Input, s *clusterstate.State, etcd core.EtcdView) bool {
 				return converge.RepairMembers(in, s, etcd, map[string]core.Verdict{}, func(string) bool { return true }) != nil
 			},
 		},
 		"a bootstrap whose service has failed isn't asked for again": {
 			wait: timing.BootstrapQuiet,
-			begin: func(s *statefile.State, at time.Time) {
-				s.Bootstrap = &statefile.BootstrapRecord{Machine: "cp-3"}
-				s.Intent = &statefile.Intent{Action: string(core.ActBootstrap), Machine: "cp-3", BootID: "boot", At: at, Nonce: "n", Writer: s.Writer, Outcome: statefile.OutcomeOK}
+			begin: func(s *clusterstate.State, at time.Time) {
+				s.Bootstrap = &clusterstate.BootstrapRecord{Machine: "cp-3"}
+				s.Intent = &clusterstate.Intent{Action: string(core.ActBootstrap), Machine: "cp-3", BootID: "boot", At: at, Nonce: "n", Writer: s.Writer, Outcome: clusterstate.OutcomeOK}
 			},
 			spoil: func(s *ops.Situation) {
 				for _, name := range []string{"cp-1", "cp-2", "cp-3"} {
 					decidetest.ChangeSeen(*s, name, func(seen *core.Seen) { seen.Etcd = talos.EtcdObservation{Data: fact.No, Service: "Failed"} })
 				}
 			},
-			over: func(in *core.Input, s *statefile.State, etcd core.EtcdView) bool {
+			over: func(in *core.Input, s *clusterstate.State, etcd core.EtcdView) bool {
 				result, _ := decide.Resolve(in, s, etcd, *s.Intent)
 				return result != steps.ResolveWait
 			},
 		},
 		"a machine that was asked to wipe itself isn't asked again": {
 			wait: timing.Return / 2,
-			begin: func(s *statefile.State, at time.Time) {
-				s.Intent = &statefile.Intent{Action: string(core.ActResetMachine), Machine: "cp-3", BootID: "boot", At: at, Nonce: "n", Writer: s.Writer, Outcome: statefile.OutcomeOK,
+			begin: func(s *clusterstate.State, at time.Time) {
+				s.Intent = &clusterstate.Intent{Action: string(core.ActResetMachine), Machine: "cp-3", BootID: "boot", At: at, Nonce: "n", Writer: s.Writer, Outcome: clusterstate.OutcomeOK,
 					Operation: "d1"}
 			},
-			over: func(in *core.Input, s *statefile.State, etcd core.EtcdView) bool {
+			over: func(in *core.Input, s *clusterstate.State, etcd core.EtcdView) bool {
 				result, _ := decide.Resolve(in, s, etcd, *s.Intent)
 				return result != steps.ResolveWait
 			},
 		},
 		"etcd data that may be new after a mending isn't wiped again": {
 			wait: timing.MendCap,
-			begin: func(s *statefile.State, at time.Time) {
-				s.Joins = map[string]*statefile.JoinState{"9": {Machine: "cp-3", FirstSeen: at, Step: converge.StepReset, BootID: "before", ActAt: at, Acts: 2}}
-				s.Intent = &statefile.Intent{Action: string(core.ActReset), Machine: "cp-3", Member: "9", BootID: "before", At: at, Nonce: "n", Writer: s.Writer, Outcome: statefile.OutcomeOK}
+			begin: func(s *clusterstate.State, at time.Time) {
+				s.Joins = map[string]*clusterstate.JoinState{"9": {Machine: "cp-3", FirstSeen: at, Step: converge.StepReset, BootID: "before", ActAt: at, Acts: 2}}
+				s.Intent = &clusterstate.Intent{Action: string(core.ActReset), Machine: "cp-3", Member: "9", BootID: "before", At: at, Nonce: "n", Writer: s.Writer, Outcome: clusterstate.OutcomeOK}
 			},
 			spoil: func(s *ops.Situation) {
 				decidetest.ChangeSeen(*s, "cp-3", func(seen *core.Seen) { seen.Etcd.MemberID = 0 })
 			},
-			over: func(in *core.Input, s *statefile.State, etcd core.EtcdView) bool {
+			over: func(in *core.Input, s *clusterstate.State, etcd core.EtcdView) bool {
 				result, _ := decide.Resolve(in, s, etcd, *s.Intent)
 				return result != steps.ResolveWait
 			},
@@ -136,8 +137,8 @@ func TestAClockThatIsSetForwardHasNothingDoneTooEarly(t *testing.T) {
 					test.spoil(&s)
 				}
 				clock, known := &aClock{wall: s.In.Now}, &core.KnownMoments{}
-				state := &statefile.State{Writer: statefile.Writer{ID: "me", Epoch: 2}, Machines: s.Next.Machines,
-					Operations: []*statefile.OperationState{{Digest: "d1", Name: "op", Phase: statefile.OperationRunning}}}
+				state := &clusterstate.State{Writer: clusterstate.Writer{ID: "me", Epoch: 2}, Machines: s.Next.Machines,
+					Operations: []*clusterstate.OperationState{{Digest: "d1", Name: "op", Phase: clusterstate.OperationRunning}}}
 				if before {
 					test.begin(state, clock.wall)
 					if state.Intent != nil {
@@ -171,10 +172,10 @@ func TestAClockThatIsSetForwardHasNothingDoneTooEarly(t *testing.T) {
 func TestWhatPeopleAreToldOfLateIsLateByTheClockOfTheProcessThatSawItBegin(t *testing.T) {
 	clock, known := &aClock{wall: time.Date(2026, 11, 30, 3, 0, 0, 0, time.UTC)}, &core.KnownMoments{}
 	in := &core.Input{Timing: core.DefaultTiming()}
-	state := &statefile.State{Writer: statefile.Writer{Epoch: 1}}
+	state := &clusterstate.State{Writer: clusterstate.Writer{Epoch: 1}}
 	aged(in, clock, known, state)
-	op := &statefile.OperationState{Digest: "d1", Phase: statefile.OperationRunning, Step: "reboot", StepSince: clock.wall}
-	state.Operations = []*statefile.OperationState{op}
+	op := &clusterstate.OperationState{Digest: "d1", Phase: clusterstate.OperationRunning, Step: "reboot", StepSince: clock.wall}
+	state.Operations = []*clusterstate.OperationState{op}
 	s := func() ops.Situation { return ops.Situation{Decision: &steps.Decision{In: in, Next: state}, Op: op} }
 	aged(in, clock, known, state)
 	clock.set(time.Hour)
@@ -196,10 +197,10 @@ func TestWhoTakesOverLateLooksForAsLongAsASilenceTakes(t *testing.T) {
 			decidetest.SilenceMachine(s, "cp-3")
 			s.In.Kubernetes, s.In.WriterAge = &core.KubernetesView{}, new(time.Duration)
 			clock, known := &aClock{wall: s.In.Now}, &core.KnownMoments{}
-			state := &statefile.State{Writer: statefile.Writer{ID: "me", Epoch: 2}, Machines: s.Next.Machines,
-				Operations: []*statefile.OperationState{{Digest: "d1", Name: "op", Phase: statefile.OperationRunning, SilentSince: clock.wall}},
-				Intent: &statefile.Intent{Action: string(kind), Machine: "cp-3", BootID: "boot", At: clock.wall, Nonce: "n", Writer: statefile.Writer{Epoch: 1}, Operation: "d1",
-					Outcome: statefile.OutcomeOK, Facts: map[string]string{"then": "powers off"}}}
+			state := &clusterstate.State{Writer: clusterstate.Writer{ID: "me", Epoch: 2}, Machines: s.Next.Machines,
+				Operations: []*clusterstate.OperationState{{Digest: "d1", Name: "op", Phase: clusterstate.OperationRunning, SilentSince: clock.wall}},
+				Intent: &clusterstate.Intent{Action: string(kind), Machine: "cp-3", BootID: "boot", At: clock.wall, Nonce: "n", Writer: clusterstate.Writer{Epoch: 1}, Operation: "d1",
+					Outcome: clusterstate.OutcomeOK, Facts: map[string]string{"then": "powers off"}}}
 			clock.set(time.Hour)
 			at := func() steps.Resolution {
 				*s.In.WriterAge = clock.passed
@@ -244,8 +245,8 @@ func TestACallOfAWriterWithAnotherClockIsSettledInTime(t *testing.T) {
 			s := decidetest.Restorable()
 			in := s.In
 			in.WriterAge = &test.since
-			in.State = &statefile.State{Writer: statefile.Writer{ID: "me", Epoch: 2}, Machines: s.Next.Machines, Bootstrap: &statefile.BootstrapRecord{Machine: "cp-3"}}
-			intent := statefile.Intent{Action: string(test.action), Machine: "cp-3", BootID: "boot", Member: "3", At: in.Now.Add(test.clock), Writer: statefile.Writer{ID: "other", Epoch: 1}}
+			in.State = &clusterstate.State{Writer: clusterstate.Writer{ID: "me", Epoch: 2}, Machines: s.Next.Machines, Bootstrap: &clusterstate.BootstrapRecord{Machine: "cp-3"}}
+			intent := clusterstate.Intent{Action: string(test.action), Machine: "cp-3", BootID: "boot", Member: "3", At: in.Now.Add(test.clock), Writer: clusterstate.Writer{ID: "other", Epoch: 1}}
 			switch test.action {
 			case core.ActFirstConfig:
 				intent.BootID = "print"
@@ -256,7 +257,7 @@ func TestACallOfAWriterWithAnotherClockIsSettledInTime(t *testing.T) {
 				}
 			case core.ActReboot, core.ActResetMachine:
 				intent.Operation = "d1"
-				in.State.Operations = []*statefile.OperationState{{Digest: "d1", Name: "op", Phase: statefile.OperationRunning}}
+				in.State.Operations = []*clusterstate.OperationState{{Digest: "d1", Name: "op", Phase: clusterstate.OperationRunning}}
 			}
 			next := core.CloneState(in.State)
 			next.Intent = &intent
@@ -271,9 +272,9 @@ func TestACallThatOnlyALostEtcdCouldSettleSaysTheWayOut(t *testing.T) {
 	for _, operation := range []string{"", "d1"} {
 		s := decidetest.Restorable()
 		decidetest.SilenceMachine(s, "cp-1", "cp-2", "cp-3")
-		s.In.State.Operations = []*statefile.OperationState{{Digest: "d1", Name: "op", Phase: statefile.OperationRunning}}
+		s.In.State.Operations = []*clusterstate.OperationState{{Digest: "d1", Name: "op", Phase: clusterstate.OperationRunning}}
 		next := core.CloneState(s.In.State)
-		next.Intent = &statefile.Intent{Action: string(core.ActRemoveMember), Machine: "cp-3", Member: "3", Operation: operation, At: s.In.Now}
+		next.Intent = &clusterstate.Intent{Action: string(core.ActRemoveMember), Machine: "cp-3", Member: "3", Operation: operation, At: s.In.Now}
 		_, say := decide.Resolve(s.In, next, s.Etcd, *next.Intent)
 		require.Contains(t, say.String(), "etcd has not returned a member list since")
 		require.NotContains(t, say.String(), "recover-cluster")
@@ -303,7 +304,7 @@ func TestAWindowIsOpenByBothClocks(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			in := decidetest.Restorable().In
 			in.Now, in.Cluster.Object.Spec.Rollout.Windows = test.now, []schema.Window{{Schedule: "0 2 * * *", Duration: schema.Duration(time.Hour)}}
-			open, next := in.WindowOpen(&statefile.State{Latest: test.latest})
+			open, next := in.WindowOpen(&clusterstate.State{Latest: test.latest})
 			require.Equal(t, test.open, open)
 			require.Contains(t, next.String(), test.says)
 		})

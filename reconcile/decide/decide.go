@@ -18,7 +18,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/upgrade"
 	"ichor.maesh.dev/reconcile/engine/virtualip"
 	"ichor.maesh.dev/reconcile/report/status"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/render"
 )
@@ -172,7 +172,7 @@ func recordObservations(d *steps.Decision) {
 		converge.TrackInstall(memory, seen)
 		keep(&memory.BootID, seen.BootID)
 		if memory.Unstarted.BootID != memory.BootID {
-			memory.Unstarted = statefile.UnstartedCall{} // Its repeat may have been cancelled.
+			memory.Unstarted = clusterstate.UnstartedCall{} // Its repeat may have been cancelled.
 		}
 		keep(&memory.Hostname, seen.Hostname)
 		if !seen.Installing() && !memory.Installs { // That is the version of the boot medium.
@@ -218,7 +218,7 @@ func agentOn(d *steps.Decision) string {
 
 // noteFirstJoin restarts the failure time of a new control plane that has just become an etcd member.
 // Until then, it only waited for the bootstrap or for its turn.
-func noteFirstJoin(d *steps.Decision, memory *statefile.MachineState) {
+func noteFirstJoin(d *steps.Decision, memory *clusterstate.MachineState) {
 	isNew := memory.ConfigSentTo != "" && memory.LastReconciled.IsZero()
 	if isNew && memory.MemberID == "" && memory.Unhealthy != nil {
 		memory.Unhealthy.Since = d.In.Timestamp()

@@ -11,7 +11,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/forecast"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/decidetest"
@@ -31,7 +31,7 @@ func TestThreeControlPlanesAndAWorkerComeUpFromNothing(t *testing.T) {
 	require.True(t, d.State.Ready.Status, "%+v\n%v", d.State.Ready, d.Log)
 	require.Equal(t, 1, len(m.Etcds))
 	require.Len(t, m.Etcds[0].Members, 3)
-	require.Equal(t, statefile.OriginNew, d.State.Origin)
+	require.Equal(t, clusterstate.OriginNew, d.State.Origin)
 	require.Equal(t, []string{
 		"first-config cp-1 where mode=maintenance", "first-config cp-2 where mode=maintenance", "first-config cp-3 where mode=maintenance",
 		"first-config w-1 where mode=maintenance", "bootstrap cp-1 where data=absent",
@@ -75,7 +75,7 @@ type reused struct {
 	first, second *model.Machine
 }
 
-func reuse(t *testing.T, address string, between bool, spoil func(first *model.Machine, memory *statefile.MachineState)) reused {
+func reuse(t *testing.T, address string, between bool, spoil func(first *model.Machine, memory *clusterstate.MachineState)) reused {
 	m := decidetest.NewScripted(3, 0)
 	for name, node := range m.Nodes {
 		node.Hostname = "talos-" + name
@@ -128,19 +128,19 @@ func (r reused) members() (names []string) {
 
 // TestTheNextMachineOfANameBringsNothingOfTheFirst: a machine goes from Git, and another one gets its name.
 func TestTheNextMachineOfANameBringsNothingOfTheFirst(t *testing.T) {
-	runsOn := func(*model.Machine, *statefile.MachineState) {}
+	runsOn := func(*model.Machine, *clusterstate.MachineState) {}
 	for _, between := range []bool{true, false} {
 		for name, test := range map[string]struct {
 			address string
-			spoil   func(first *model.Machine, memory *statefile.MachineState)
+			spoil   func(first *model.Machine, memory *clusterstate.MachineState)
 			// log is what is done, aside whether the first one is remembered.
 			log   []string
 			aside bool
 		}{
 			"the first one was not removed and is a healthy member": {"10.0.0.99", runsOn, []string{"first-config cp-3"}, true},
-			"the first one is dead, and the next one has its address": {"10.0.0.13", func(first *model.Machine, _ *statefile.MachineState) { first.Powered = false },
+			"the first one is dead, and the next one has its address": {"10.0.0.13", func(first *model.Machine, _ *clusterstate.MachineState) { first.Powered = false },
 				[]string{"first-config cp-3", "remove-member cp-3 via cp-1 member 102"}, true},
-			"the first one was removed": {"10.0.0.99", func(first *model.Machine, memory *statefile.MachineState) {
+			"the first one was removed": {"10.0.0.99", func(first *model.Machine, memory *clusterstate.MachineState) {
 				memory.Removed, memory.MemberID, first.Powered = true, "", false
 				first.Etcd.Remove(first.Member)
 			}, []string{"first-config cp-3"}, false},
@@ -169,7 +169,7 @@ func TestTheNextMachineOfANameBringsNothingOfTheFirst(t *testing.T) {
 
 // TestTheFirstMachineOfANameIsKnownAgainUnderItsOwn: what is remembered of it comes back with it.
 func TestTheFirstMachineOfANameIsKnownAgainUnderItsOwn(t *testing.T) {
-	r := reuse(t, "10.0.0.99", false, func(*model.Machine, *statefile.MachineState) {})
+	r := reuse(t, "10.0.0.99", false, func(*model.Machine, *clusterstate.MachineState) {})
 	r.follow(t, 5, false)
 	delete(r.Model.Nodes, "first")
 	r.Model.Nodes["cp-4"], r.first.Name = r.first, "cp-4"
@@ -184,7 +184,7 @@ func TestTheFirstMachineOfANameIsKnownAgainUnderItsOwn(t *testing.T) {
 // TestWhenTheNextMachineOfANameWasApprovedIsAskedAnew: the time of the first one's approval is not the next one's.
 func TestWhenTheNextMachineOfANameWasApprovedIsAskedAnew(t *testing.T) {
 	m := decidetest.NewScripted(3, 0)
-	state := &statefile.State{Machines: map[string]*statefile.MachineState{"cp-3": {UUID: "another", Managed: true, FirstApproved: m.Now.Add(-time.Hour)}}}
+	state := &clusterstate.State{Machines: map[string]*clusterstate.MachineState{"cp-3": {UUID: "another", Managed: true, FirstApproved: m.Now.Add(-time.Hour)}}}
 	c := m.Desired(3)
 	c.Machine("cp-3").Spec.ApprovalDecision = nil
 	forecast.Approve(state, c, m.Now)
@@ -197,7 +197,7 @@ func TestTheMachineThatTheAgentRunsOnIsRememberedWhileItIsAway(t *testing.T) {
 	s.In.NodeName = "cp-2"
 	require.Equal(t, "cp-2", decide.Decide(*s.In).Next.AgentOn)
 	in := *s.In
-	in.NodeName, in.State = "", &statefile.State{AgentOn: "cp-2"}
+	in.NodeName, in.State = "", &clusterstate.State{AgentOn: "cp-2"}
 	require.Empty(t, decide.Decide(in).Next.AgentOn, "it answers, and the agent that looks now runs elsewhere")
 	in.Seen = map[string]core.Seen{"cp-2": {Observation: talos.Observation{Problem: "connection refused"}}}
 	require.Equal(t, "cp-2", decide.Decide(in).Next.AgentOn)

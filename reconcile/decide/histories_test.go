@@ -15,7 +15,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/converge"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/decidetest"
@@ -148,7 +148,7 @@ func (s *search) pass() {
 		return
 	}
 	next := core.CloneState(d.State)
-	converge.RecordIntent(next, a, statefile.Intent{Action: string(a.Kind), Machine: a.Machine, UUID: a.UUID, BootID: a.Boot, Carrier: a.Via,
+	converge.RecordIntent(next, a, clusterstate.Intent{Action: string(a.Kind), Machine: a.Machine, UUID: a.UUID, BootID: a.Boot, Carrier: a.Via,
 		Member: decidetest.MemberHex(a.Member), Digest: a.Digest, Facts: a.Facts, Attempt: a.Attempt, Writer: next.Writer, At: core.Stamp(m.Now)})
 	d.State = next
 	s.note("%s", a)

@@ -7,7 +7,7 @@ import (
 	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/machineconfig/kernelsettings"
 )
@@ -20,7 +20,7 @@ func trackKernel(d *steps.Decision) {
 			continue
 		}
 		m, seen := d.In.Cluster.Machine(name), d.In.Seen[name]
-		open := core.FlightOf(d.Next, name) != (statefile.Flight{}) || steps.BeingChanged(d.Next, name) || memory.StagedDigest != "" ||
+		open := core.FlightOf(d.Next, name) != (clusterstate.Flight{}) || steps.BeingChanged(d.Next, name) || memory.StagedDigest != "" ||
 			seen.Active == nil || len(core.KernelProblems(d.In, memory.Kernel, seen)) > 0
 		if m == nil || !d.Excluded(m).None() || seen.Mode == talos.ModeMaintenance || !open {
 			memory.Kernel = nil
@@ -36,8 +36,8 @@ func trackKernel(d *steps.Decision) {
 }
 
 // kernelBaselineOf returns the state of a machine's settings.
-func kernelBaselineOf(seen core.Seen) *statefile.KernelBaseline {
-	b := &statefile.KernelBaseline{}
+func kernelBaselineOf(seen core.Seen) *clusterstate.KernelBaseline {
+	b := &clusterstate.KernelBaseline{}
 	for _, name := range slices.Sorted(maps.Keys(seen.Kernel)) {
 		if seen.Kernel[name] != fact.Yes {
 			b.Failed = append(b.Failed, core.StoredSetting(name))

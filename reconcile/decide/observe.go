@@ -14,7 +14,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/ops"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/machineconfig/noderestriction"
 )
@@ -32,10 +32,10 @@ func observe(d *steps.Decision) {
 	}
 	if d.Next.Origin == "" && converge.SettleOrigin(d) {
 		switch d.Next.Origin {
-		case statefile.OriginNew:
+		case clusterstate.OriginNew:
 			// Another tool may create the cluster before the mode ends, so it is not recorded as new.
 			d.Next.Origin = ""
-		case statefile.OriginLost:
+		case clusterstate.OriginLost:
 			// This may be a run's only pass. The next run would take new operations for older than the state.
 			ops.Admit(d)
 		}
@@ -60,7 +60,7 @@ func ContainerVerdict(in *core.Input) core.Verdict {
 }
 
 // trackDifference keeps conditionDiffers on a machine that is compared with Git in observe mode.
-func trackDifference(d *steps.Decision, m *schema.TalosMachine, memory *statefile.MachineState) {
+func trackDifference(d *steps.Decision, m *schema.TalosMachine, memory *clusterstate.MachineState) {
 	seen, _ := d.In.Observed(m.Metadata.Name)
 	view := seen.Config
 	if !d.In.Observes() || !m.Spec.Approved || memory.Removed || seen.Mode == talos.ModeMaintenance {

@@ -15,7 +15,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/ops"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/decidetest"
@@ -25,10 +25,10 @@ func TestAnOperationWhoseCallIsNeverBegunPausesAndItsMachineTakesPodsAgain(t *te
 	d := decidetest.UpWithKubernetes(t)
 	d.Operation(t, "reboot-w-1", "reboot", "w-1", map[string]string{})
 	op := d.Without(t, 15, "reboot-w-1", core.ActReboot)
-	require.Equal(t, statefile.OperationRunning, op.Phase, op.Message)
+	require.Equal(t, clusterstate.OperationRunning, op.Phase, op.Message)
 	require.Equal(t, ops.StepRebooted, op.Step)
 	op = d.Without(t, 20, "reboot-w-1", core.ActReboot)
-	require.Equal(t, statefile.OperationPaused, op.Phase, op.Message)
+	require.Equal(t, clusterstate.OperationPaused, op.Phase, op.Message)
 	require.Contains(t, op.FailureReason, "the reboot call for w-1 could not be sent for 20m")
 	require.Zero(t, op.Sent[string(core.ActReboot)])
 	require.Nil(t, d.State.Lock)
@@ -39,7 +39,7 @@ func TestARebootedMachineThatCannotBeUncordonedPausesItsOperation(t *testing.T) 
 	d := decidetest.UpWithKubernetes(t)
 	d.Operation(t, "reboot-w-1", "reboot", "w-1", map[string]string{})
 	op := d.Without(t, 40, "reboot-w-1", core.ActUncordon)
-	require.Equal(t, statefile.OperationPaused, op.Phase, op.Message)
+	require.Equal(t, clusterstate.OperationPaused, op.Phase, op.Message)
 	require.Contains(t, op.FailureReason, "kubectl uncordon w-1")
 	require.Equal(t, 1, op.Sent[string(core.ActReboot)])
 	require.True(t, d.Model.Nodes["w-1"].Node.Unschedulable)
@@ -51,7 +51,7 @@ func TestADrainOfANodeThatCannotBeCordonedEnds(t *testing.T) {
 	d := decidetest.UpWithKubernetes(t)
 	d.Operation(t, "reboot-w-1", "reboot", "w-1", map[string]string{})
 	op := d.Without(t, 20, "reboot-w-1", core.ActCordon)
-	require.Equal(t, statefile.OperationPaused, op.Phase, op.Message)
+	require.Equal(t, clusterstate.OperationPaused, op.Phase, op.Message)
 	require.Contains(t, op.FailureReason, "could not cordon w-1")
 }
 
@@ -67,7 +67,7 @@ func TestAMachineOfWhichNobodyKnowsWhetherItTakesPodsIsNotTheOneThatTakesThem(t 
 			d.Overlay = map[string]func(*core.Seen){"w-2": change}
 			d.Operation(t, "reboot-w-1", "reboot", "w-1", map[string]string{})
 			op := d.Without(t, 10, "reboot-w-1")
-			require.Equal(t, statefile.OperationPaused, op.Phase, op.Message)
+			require.Equal(t, clusterstate.OperationPaused, op.Phase, op.Message)
 			require.Contains(t, op.FailureReason, "no other Ready machine can take the pods")
 			require.False(t, d.Model.Nodes["w-1"].Node.Unschedulable)
 		})
@@ -76,7 +76,7 @@ func TestAMachineOfWhichNobodyKnowsWhetherItTakesPodsIsNotTheOneThatTakesThem(t 
 
 // upWithTooMany is a cluster of four control planes and a worker, whose count is put to three once an operation on cp-1 has begun, at the
 // moment at which the operation is so far.
-func upWithTooMany(t *testing.T, action string, far func(*decidetest.Drive, *statefile.OperationState) bool) *decidetest.Drive {
+func upWithTooMany(t *testing.T, action string, far func(*decidetest.Drive, *clusterstate.OperationState) bool) *decidetest.Drive {
 	t.Helper()
 	d := decidetest.NewDrive(decidetest.NewScripted(4, 1), 4)
 	for range 200 {
@@ -101,16 +101,16 @@ func upWithTooMany(t *testing.T, action string, far func(*decidetest.Drive, *sta
 
 func TestAnOperationThatDidNothingYetWaitsWithoutTheLockForTheRemovalThatEndsItsWait(t *testing.T) {
 	for _, action := range []string{"reboot", "shutdown"} {
-		for far, when := range map[string]func(*decidetest.Drive, *statefile.OperationState) bool{
-			"it just started":                     func(*decidetest.Drive, *statefile.OperationState) bool { return true },
-			"it is noted as the one that runs it": func(d *decidetest.Drive, op *statefile.OperationState) bool { return d.Begun[op.Digest] != "" },
+		for far, when := range map[string]func(*decidetest.Drive, *clusterstate.OperationState) bool{
+			"it just started":                     func(*decidetest.Drive, *clusterstate.OperationState) bool { return true },
+			"it is noted as the one that runs it": func(d *decidetest.Drive, op *clusterstate.OperationState) bool { return d.Begun[op.Digest] != "" },
 		} {
 			t.Run(action+", "+far, func(t *testing.T) {
 				d := upWithTooMany(t, action, when)
 				_, err := d.Pass()
 				require.NoError(t, err)
 				op := decidetest.OperationNamed(d.State, action)
-				require.Equal(t, statefile.OperationPending, op.Phase, op.Message)
+				require.Equal(t, clusterstate.OperationPending, op.Phase, op.Message)
 				require.Nil(t, d.State.Lock)
 				d.Operation(t, "remove", "remove", "cp-4", map[string]string{"confirm": "cp-4"})
 				for range 200 {
@@ -118,7 +118,7 @@ func TestAnOperationThatDidNothingYetWaitsWithoutTheLockForTheRemovalThatEndsIts
 					require.NoError(t, err)
 					d.Model.Advance(5 * time.Second)
 				}
-				require.Equal(t, statefile.OperationCompleted, decidetest.OperationNamed(d.State, "remove").Phase, decidetest.OperationNamed(d.State, "remove").Message)
+				require.Equal(t, clusterstate.OperationCompleted, decidetest.OperationNamed(d.State, "remove").Phase, decidetest.OperationNamed(d.State, "remove").Message)
 				require.False(t, d.Model.Nodes["cp-1"].Node.Unschedulable)
 			})
 		}
@@ -126,15 +126,15 @@ func TestAnOperationThatDidNothingYetWaitsWithoutTheLockForTheRemovalThatEndsIts
 }
 
 func TestAnOperationWhoseMachineIsBeingEmptiedPausesWhenEtcdKeepsTooManyMembers(t *testing.T) {
-	d := upWithTooMany(t, "reboot", func(_ *decidetest.Drive, op *statefile.OperationState) bool {
+	d := upWithTooMany(t, "reboot", func(_ *decidetest.Drive, op *clusterstate.OperationState) bool {
 		return op.Evacuation != nil && op.Evacuation.Cordoned
 	})
 	require.True(t, d.Model.Nodes["cp-1"].Node.Unschedulable)
 	_, err := d.Pass()
 	require.NoError(t, err)
-	require.Equal(t, statefile.OperationRunning, decidetest.OperationNamed(d.State, "reboot").Phase, "a moment is waited")
+	require.Equal(t, clusterstate.OperationRunning, decidetest.OperationNamed(d.State, "reboot").Phase, "a moment is waited")
 	op := d.Without(t, 10, "reboot")
-	require.Equal(t, statefile.OperationPaused, op.Phase, op.Message)
+	require.Equal(t, clusterstate.OperationPaused, op.Phase, op.Message)
 	require.Contains(t, op.FailureReason, "etcd has 4 members and count is 3")
 	require.Zero(t, op.Sent[string(core.ActReboot)])
 	require.Nil(t, d.State.Lock)
@@ -177,8 +177,8 @@ func TestARolledRebootThatCutsItsMachineOffStopsWithTheWayToItsConsole(t *testin
 	d.Overlay = map[string]func(*core.Seen){"w-1": func(seen *core.Seen) { *seen = core.Seen{Observation: talos.Observation{Problem: "no route"}} }}
 	in := d.Input()
 	next := core.CloneState(d.State)
-	next.Rollout = &statefile.RolloutState{Machine: "w-1", Phase: core.PhaseReboot}
-	intent := statefile.Intent{Action: string(core.ActReboot), Machine: "w-1", BootID: "boot-2", Digest: "new", Attempt: 1, Outcome: statefile.OutcomeOK, At: in.Now.Add(-in.Timing.Return)}
+	next.Rollout = &clusterstate.RolloutState{Machine: "w-1", Phase: core.PhaseReboot}
+	intent := clusterstate.Intent{Action: string(core.ActReboot), Machine: "w-1", BootID: "boot-2", Digest: "new", Attempt: 1, Outcome: clusterstate.OutcomeOK, At: in.Now.Add(-in.Timing.Return)}
 	converge.Resolver(intent)(&steps.Decision{In: &in, Next: next}, intent)
 	require.Contains(t, next.Rollout.Stopped, "check its console")
 	require.NotContains(t, next.Rollout.Stopped, "ichor node reboot", "no call reaches it")
@@ -195,7 +195,7 @@ func TestAnOperationThatWaitsWritesNothing(t *testing.T) {
 		"for a clock that was set back": {func(d *decidetest.Drive) { d.State.Latest = d.Model.Now.Add(3*time.Hour + 10*time.Minute) }, "more than 3h behind"},
 		"for one that is paused": {func(d *decidetest.Drive) {
 			d.Operations.S.DoOperation("file", []string{"first", "reboot", "w-2"}, map[string]string{"by": "alice"})
-			d.Operations.S.Forge("first", map[string]string{"phase": string(statefile.OperationPaused)})
+			d.Operations.S.Forge("first", map[string]string{"phase": string(clusterstate.OperationPaused)})
 			first := decidetest.OperationNamed(d.State, "first")
 			first.Kind, first.Action, d.State.Lock = "node", schema.ActionReboot, nil
 		}, "'ichor operation cancel first"},
@@ -219,7 +219,7 @@ func TestAnOperationThatWaitsWritesNothing(t *testing.T) {
 				d.Model.Advance(2 * time.Second)
 			}
 			if op := decidetest.OperationNamed(d.State, "one"); op != nil {
-				require.Equal(t, statefile.OperationPending, op.Phase, op.Message)
+				require.Equal(t, clusterstate.OperationPending, op.Phase, op.Message)
 				require.Contains(t, op.Message, c.says)
 			} else {
 				require.Contains(t, d.State.Ready.Message, c.says)
@@ -257,13 +257,13 @@ func TestARemovalThatEtcdRefusesForMinutesIsAskedForUntilItIsDone(t *testing.T) 
 	d := leaving(t)
 	heal := d.Model.Nodes["cp-1"].Inject(unhealthyEtcd)
 	op, writes := d.Passes(t, 9*time.Minute)
-	require.Equal(t, statefile.OperationRunning, op.Phase, op.Message)
+	require.Equal(t, clusterstate.OperationRunning, op.Phase, op.Message)
 	require.Contains(t, op.Message, "etcdserver: unhealthy cluster; retrying at ")
 	require.Equal(t, "etcdserver: unhealthy cluster", op.Answer)
 	require.Less(t, writes, 60, "not each of the 270 passes writes the state")
 	heal()
 	op, _ = d.Passes(t, 15*time.Minute)
-	require.Equal(t, statefile.OperationCompleted, op.Phase, op.Message)
+	require.Equal(t, clusterstate.OperationCompleted, op.Phase, op.Message)
 	require.Empty(t, op.Answer)
 }
 
@@ -271,15 +271,15 @@ func TestARemovalThatEtcdRefusesForTooLongPausesWithItsLastWord(t *testing.T) {
 	d := leaving(t)
 	d.Model.Nodes["cp-1"].Inject(unhealthyEtcd)
 	op, _ := d.Passes(t, 19*time.Minute)
-	require.Equal(t, statefile.OperationRunning, op.Phase, op.Message)
+	require.Equal(t, clusterstate.OperationRunning, op.Phase, op.Message)
 	op, _ = d.Passes(t, 3*time.Minute)
-	require.Equal(t, statefile.OperationPaused, op.Phase, op.Message)
+	require.Equal(t, clusterstate.OperationPaused, op.Phase, op.Message)
 	require.Regexp(t, `etcd did not remove member [0-9a-f]+ \(cp-4\) after 20m0s and 1[01] requests: etcdserver: unhealthy cluster; check etcd, then resume this operation`, op.FailureReason)
 	require.Zero(t, d.Model.Accepted["reset-machine cp-4"])
 
 	d.Resume(t, "remove-cp-4")
 	op, _ = d.Passes(t, 10*time.Minute)
-	require.Equal(t, statefile.OperationRunning, op.Phase, "a resume has all its time again: %s", op.Message)
+	require.Equal(t, clusterstate.OperationRunning, op.Phase, "a resume has all its time again: %s", op.Message)
 }
 
 func TestANodeThatCannotBeDeletedIsAskedForUntilItsTimeIsUp(t *testing.T) {
@@ -287,16 +287,16 @@ func TestANodeThatCannotBeDeletedIsAskedForUntilItsTimeIsUp(t *testing.T) {
 	const problem = "the server is currently unable to handle the request"
 	heal := d.Model.Nodes["cp-4"].Inject(model.Fault{Method: "DeleteNode", Kind: model.Fail, Text: problem})
 	op, _ := d.Passes(t, 8*time.Minute)
-	require.Equal(t, statefile.OperationRunning, op.Phase, op.Message)
+	require.Equal(t, clusterstate.OperationRunning, op.Phase, op.Message)
 	require.Equal(t, ops.StepDelete, op.Step)
 	op, _ = d.Passes(t, 12*time.Minute)
-	require.Equal(t, statefile.OperationPaused, op.Phase, op.Message)
+	require.Equal(t, clusterstate.OperationPaused, op.Phase, op.Message)
 	require.Contains(t, op.FailureReason, "could not delete the Node of cp-4 after 10m0s")
 	require.Contains(t, op.FailureReason, problem)
 	heal()
 	d.Resume(t, "remove-cp-4")
 	op, _ = d.Passes(t, 2*time.Minute)
-	require.Equal(t, statefile.OperationCompleted, op.Phase, op.Message)
+	require.Equal(t, clusterstate.OperationCompleted, op.Phase, op.Message)
 }
 
 // That no Node was found for a machine doesn't mean that it has none: where one may be its, nothing is taken down undrained, nor forgotten.
@@ -306,7 +306,7 @@ func TestAMachineWhoseNodeIsInDoubtIsNeitherTakenForEmptyNorForGone(t *testing.T
 		s.In.Kubernetes = &core.KubernetesView{}
 		core.MatchNodes(s.In.Kubernetes, s.In, nodes)
 	}
-	var kept *statefile.Evacuation
+	var kept *clusterstate.Evacuation
 	stranger := kube.Node{Name: "cp-1", UID: "u", SystemUUID: "uuid of no machine here", Addresses: []string{"10.9.9.9"}, Ready: fact.Yes}
 	look(stranger)
 	require.Contains(t, steps.Drain(s.In, "cp-1", "op-1", &kept).Stuck.String(), "cannot drain cp-1: Node cp-1 matches the name of cp-1")

@@ -8,7 +8,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/reconcile/engine/trial"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 )
 
@@ -17,8 +17,8 @@ import (
 func trackPaths(d *steps.Decision) {
 	for name, memory := range d.Next.Machines {
 		noteUntested(d, name)
-		if memory.Paths != (statefile.PathBaseline{}) && !needsPaths(d, name) {
-			memory.Paths = statefile.PathBaseline{}
+		if memory.Paths != (clusterstate.PathBaseline{}) && !needsPaths(d, name) {
+			memory.Paths = clusterstate.PathBaseline{}
 			memory.UntestedPaths = nil
 		}
 	}
@@ -30,9 +30,9 @@ func trackPaths(d *steps.Decision) {
 		config := cmp.Or(memory.Paths.Config, d.In.Seen[a.Machine].Config.Active)
 		working := core.WorkingPaths(d.In, d.Next, a, strings.Fields(memory.Paths.Working))
 		memory.UntestedPaths = core.UntestedPaths(d.In, a.Machine, working, memory.UntestedPaths)
-		memory.Paths = statefile.PathBaseline{}
+		memory.Paths = clusterstate.PathBaseline{}
 		if len(working)+len(memory.UntestedPaths) > 0 {
-			memory.Paths = statefile.PathBaseline{Config: config, Working: strings.Join(working, " ")}
+			memory.Paths = clusterstate.PathBaseline{Config: config, Working: strings.Join(working, " ")}
 		}
 	}
 }
@@ -42,7 +42,7 @@ func trackPaths(d *steps.Decision) {
 func noteUntested(d *steps.Decision, name string) {
 	memory := d.Next.Machines[name]
 	active := d.In.Seen[name].Config.Active
-	if memory.Paths == (statefile.PathBaseline{}) || active == "" {
+	if memory.Paths == (clusterstate.PathBaseline{}) || active == "" {
 		if d.In.Previous() != nil && d.In.State.Ready.Status {
 			core.DropCondition(memory, core.ConditionPathUntested)
 		}
@@ -79,7 +79,7 @@ func needsPaths(d *steps.Decision, name string) bool {
 	case seen.Config.Active == "":
 		return true
 	case seen.Config.Active == memory.Paths.Config:
-		return core.FlightOf(d.Next, name) != (statefile.Flight{}) || memory.StagedDigest != "" || core.Unhealthy(d.In, d.Next, name) != ""
+		return core.FlightOf(d.Next, name) != (clusterstate.Flight{}) || memory.StagedDigest != "" || core.Unhealthy(d.In, d.Next, name) != ""
 	case !d.Excluded(m).None():
 		return false
 	}

@@ -6,7 +6,7 @@ import (
 	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // observedReasons are the cluster's reasons that describe its machines, and not Ichor's work.
@@ -16,7 +16,7 @@ var observedReasons = []string{"Ready", "MachinesNotReady", "Transitioning", "Et
 // Report returns the state that a command which only reads shows, given the decision for the input.
 // Nobody stores or carries out that decision. If it would advance any work, the result therefore has
 // the stored work and its stored outcome, and only the observations are new.
-func Report(in core.Input, decided core.Plan) *statefile.State {
+func Report(in core.Input, decided core.Plan) *clusterstate.State {
 	calls := len(decided.Actions) + len(decided.Jobs)
 	if calls == 0 && core.SameState(workOf(in.State), workOf(decided.Next)) {
 		return decided.Next
@@ -36,13 +36,13 @@ func Report(in core.Input, decided core.Plan) *statefile.State {
 	return d.Next
 }
 
-func storedVerdict(c statefile.Condition) core.Verdict {
+func storedVerdict(c clusterstate.Condition) core.Verdict {
 	return core.Verdict{Reason: c.Reason, Message: c.Diagnose()}
 }
 
 // workOf returns the records of a state that only a decision changes.
-func workOf(s *statefile.State) *statefile.State {
-	return &statefile.State{
+func workOf(s *clusterstate.State) *clusterstate.State {
+	return &clusterstate.State{
 		Intent: s.Intent, Lock: s.Lock, Joins: s.Joins, Rollout: s.Rollout, Rollback: s.Rollback, Flights: s.Flights, Upgrade: s.Upgrade,
 		Trial: s.Trial, Cordons: s.Cordons, GateWaits: s.GateWaits, Operations: s.Operations, Rotation: s.Rotation, Manifests: s.Manifests,
 	}

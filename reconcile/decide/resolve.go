@@ -12,11 +12,11 @@ import (
 	"ichor.maesh.dev/reconcile/engine/ops"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/reconcile/engine/upgrade"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // settleIntent returns the outcome of a pending intent, or nil if that is not known yet.
-func settleIntent(d *steps.Decision, intent statefile.Intent) *core.ResolvedIntent {
+func settleIntent(d *steps.Decision, intent clusterstate.Intent) *core.ResolvedIntent {
 	d.Plan.Busy = true
 	result, say := Resolve(d.In, d.Next, d.Etcd, intent)
 	if result != steps.ResolveWait {
@@ -44,7 +44,7 @@ func settleIntent(d *steps.Decision, intent statefile.Intent) *core.ResolvedInte
 
 // yieldsToReturn reports whether a return ends the wait for the outcome of a reboot. A machine that responds may
 // still be acting on the call, and the repair of a join has no other record of its wait.
-func yieldsToReturn(d *steps.Decision, intent statefile.Intent) bool {
+func yieldsToReturn(d *steps.Decision, intent clusterstate.Intent) bool {
 	_, responds := d.In.Observed(intent.Machine)
 	if intent.Action != string(core.ActReboot) || responds || activity.Join.HasLock(d.Next) {
 		return false
@@ -71,7 +71,7 @@ func yieldToRepair(d *steps.Decision) {
 	}
 }
 
-func interrupt(d *steps.Decision, repair *statefile.OperationState) {
+func interrupt(d *steps.Decision, repair *clusterstate.OperationState) {
 	why := fmt.Sprintf("operation %s ended the wait for %s", repair.Name, repair.Target)
 	ops.Supersede(d, repair)
 	upgrade.Interrupt(d, repair.Target, why)
@@ -84,7 +84,7 @@ func interrupt(d *steps.Decision, repair *statefile.OperationState) {
 
 // Resolve determines the outcome of a pending intent and applies it to next. The message
 // describes the outcome or what is still awaited.
-func Resolve(in *core.Input, next *statefile.State, etcd core.EtcdView, intent statefile.Intent) (steps.Resolution, diag.Message) {
+func Resolve(in *core.Input, next *clusterstate.State, etcd core.EtcdView, intent clusterstate.Intent) (steps.Resolution, diag.Message) {
 	what := fmt.Sprintf("%s on %s (started %s, %s)", intent.Action, intent.Machine, intent.At.Format(time.RFC3339),
 		cmp.Or(string(intent.Outcome), "no outcome recorded"))
 	if intent.Writer.Epoch != next.Writer.Epoch && in.TimeAsWriter(next) < in.Timing.WriterQuiet {

@@ -6,7 +6,7 @@ import (
 
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/reconcile/report/status"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // With spec.rollout.after, a change to a file that two clusters use goes to one of them first. That cluster
@@ -31,12 +31,12 @@ func trackSharedWait(d *steps.Decision) {
 	})
 	d.Next.SharedWait = nil
 	if len(files) > 0 {
-		d.Next.SharedWait = &statefile.SharedWait{Base: p.Base, Files: files}
+		d.Next.SharedWait = &clusterstate.SharedWait{Base: p.Base, Files: files}
 	}
 }
 
 // hasSucceeded reports whether a commit has succeeded with a file's content, or without the file if digest is "".
-func hasSucceeded(record *statefile.SucceededFiles, file, digest string) bool {
+func hasSucceeded(record *clusterstate.SucceededFiles, file, digest string) bool {
 	if record == nil {
 		return false
 	}
@@ -61,8 +61,8 @@ func trackSucceededFiles(d *steps.Decision) {
 }
 
 // withSuccess returns the record after a success with the given files. was may be nil.
-func withSuccess(was *statefile.SucceededFiles, files map[string]string) *statefile.SucceededFiles {
-	record := &statefile.SucceededFiles{}
+func withSuccess(was *clusterstate.SucceededFiles, files map[string]string) *clusterstate.SucceededFiles {
+	record := &clusterstate.SucceededFiles{}
 	if len(files) > 0 {
 		record.Digests = map[string][]string{}
 	}

@@ -21,7 +21,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/reconcile/engine/trial"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/exclusion"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/health"
@@ -219,7 +219,7 @@ func rollingOut(d *steps.Decision) (changing bool) {
 
 // whyNoChangeStarts returns the freeze or the other cluster that a change waits for, or "" while one is under way.
 func whyNoChangeStarts(d *steps.Decision) string {
-	underWay := slices.ContainsFunc(d.Next.AllFlights(), func(f statefile.Flight) bool { return f.Machine() != "" })
+	underWay := slices.ContainsFunc(d.Next.AllFlights(), func(f clusterstate.Flight) bool { return f.Machine() != "" })
 	if underWay || !d.Plan.Waits.Declared {
 		return ""
 	}
@@ -352,7 +352,7 @@ func configStatus(d *steps.Decision, m *schema.TalosMachine, seen core.Seen) cor
 }
 
 // setReady sets a condition. Since changes only with the reason, to avoid needless state writes.
-func setReady(d *steps.Decision, c *statefile.Condition, status bool, v core.Verdict) {
+func setReady(d *steps.Decision, c *clusterstate.Condition, status bool, v core.Verdict) {
 	if c.Status != status && v.Reason != c.Reason || c.Reason != v.Reason || c.Since.IsZero() {
 		c.Since = d.In.Timestamp()
 	}

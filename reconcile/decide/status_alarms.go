@@ -10,7 +10,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 const conditionEtcdNearQuota = "EtcdNearQuota"
@@ -81,8 +81,8 @@ func quotaConditions(seen core.Seen) (near diag.Message, over string) {
 }
 
 // repairingEtcd returns a running operation that is the remedy of an etcd alarm, or nil.
-func repairingEtcd(s *statefile.State) *statefile.OperationState {
-	return core.FindOperation(s, func(op *statefile.OperationState) bool {
-		return op.Phase == statefile.OperationRunning && (op.Action == schema.ActionEtcdDefrag || op.Action == schema.ActionEtcdDisarm || op.Action == schema.ActionEtcdRejoin)
+func repairingEtcd(s *clusterstate.State) *clusterstate.OperationState {
+	return core.FindOperation(s, func(op *clusterstate.OperationState) bool {
+		return op.Phase == clusterstate.OperationRunning && (op.Action == schema.ActionEtcdDefrag || op.Action == schema.ActionEtcdDisarm || op.Action == schema.ActionEtcdRejoin)
 	})
 }

@@ -14,7 +14,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/reconcile/engine/upgrade"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/machineconfig/installation"
 )
@@ -35,7 +35,7 @@ const (
 )
 
 // updateConditions refreshes them. Without the facts, the last known conditions remain.
-func updateConditions(d *steps.Decision, m *schema.TalosMachine, memory *statefile.MachineState) {
+func updateConditions(d *steps.Decision, m *schema.TalosMachine, memory *clusterstate.MachineState) {
 	set := func(condition string, message diag.Message) {
 		if message == diag.None {
 			core.DropCondition(memory, condition)
@@ -165,18 +165,18 @@ func acknowledgeable(message diag.Message) diag.Message {
 
 // trackDeferred records the changes that Talos accepts but does not act on, and returns the fields
 // of those that the machine has accepted. Once it has, no difference from Git reveals them.
-func trackDeferred(d *steps.Decision, memory *statefile.MachineState, seen core.Seen) (applied []string) {
+func trackDeferred(d *steps.Decision, memory *clusterstate.MachineState, seen core.Seen) (applied []string) {
 	pending := strings.Fields(seen.Config.Deferred)
 	if len(pending)+len(memory.Deferred) == 0 || seen.Active == nil || !memory.Managed {
 		return nil
 	}
-	records := slices.DeleteFunc(slices.Clone(memory.Deferred), func(r statefile.DeferredChange) bool {
+	records := slices.DeleteFunc(slices.Clone(memory.Deferred), func(r clusterstate.DeferredChange) bool {
 		now := circumstances(d, r.Field, seen)
 		return r.While != "" && now != "" && now != r.While
 	})
 	for _, field := range pending {
-		if !slices.ContainsFunc(records, func(r statefile.DeferredChange) bool { return r.Field == field }) {
-			records = append(records, statefile.DeferredChange{Field: field, InEffect: effect.Hash(seen.Active, field)})
+		if !slices.ContainsFunc(records, func(r clusterstate.DeferredChange) bool { return r.Field == field }) {
+			records = append(records, clusterstate.DeferredChange{Field: field, InEffect: effect.Hash(seen.Active, field)})
 		}
 	}
 	memory.Deferred = nil
@@ -211,7 +211,7 @@ func circumstances(d *steps.Decision, field string, seen core.Seen) string {
 }
 
 // outstanding lists the conditions under which a Ready machine does not run all that Git declares.
-func outstanding(memory *statefile.MachineState) (kinds []string) {
+func outstanding(memory *clusterstate.MachineState) (kinds []string) {
 	for _, kind := range []string{core.ConditionUpgradePending, conditionAhead, conditionNotInEffect} {
 		if core.FindCondition(memory, kind) != nil {
 			kinds = append(kinds, kind)

@@ -13,7 +13,7 @@ import (
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // conditionCordoned marks a machine that keeps a cordon of Ichor although no work advances on it.
@@ -21,15 +21,15 @@ const conditionCordoned = "Cordoned"
 
 // heldCordon is a cordon of Ichor. why is what keeps it, or "" while its work advances.
 type heldCordon struct {
-	drain *statefile.Evacuation
+	drain *clusterstate.Evacuation
 	why   string
 }
 
 // heldCordons returns the cordons that a state records, by machine. A machine that was shut down
 // on request is meant to have one.
-func heldCordons(s *statefile.State) map[string]heldCordon {
+func heldCordons(s *clusterstate.State) map[string]heldCordon {
 	held := map[string]heldCordon{}
-	add := func(name string, e *statefile.Evacuation, stalled bool, why string) {
+	add := func(name string, e *clusterstate.Evacuation, stalled bool, why string) {
 		if !stalled {
 			why = ""
 		}
@@ -41,8 +41,8 @@ func heldCordons(s *statefile.State) map[string]heldCordon {
 		add(left.Machine, &s.Cordons[n].Evacuation, true, "Ichor could not remove the cordon yet")
 	}
 	for _, op := range s.Operations {
-		if op.Phase != statefile.OperationShutDown {
-			add(op.Target, op.Evacuation, op.Phase != statefile.OperationRunning, fmt.Sprintf("operation %s is %s", op.Name, op.Phase))
+		if op.Phase != clusterstate.OperationShutDown {
+			add(op.Target, op.Evacuation, op.Phase != clusterstate.OperationRunning, fmt.Sprintf("operation %s is %s", op.Name, op.Phase))
 		}
 	}
 	for _, f := range core.Flights(s) {
@@ -55,7 +55,7 @@ func heldCordons(s *statefile.State) map[string]heldCordon {
 func pausedAfterShutdown(d *steps.Decision) map[string]heldCordon {
 	held := map[string]heldCordon{}
 	for _, op := range d.Next.Operations {
-		if op.Phase != statefile.OperationShutDown || !drain.CordonPending(op.Evacuation) {
+		if op.Phase != clusterstate.OperationShutDown || !drain.CordonPending(op.Evacuation) {
 			continue
 		}
 		memory := d.Next.Machines[op.Target]
@@ -117,7 +117,7 @@ func reportOrphanedCordon(d *steps.Decision, name string) {
 	}
 	node, known := core.NodeOf(d.In, name)
 	restore := core.Restoring(d.Next)
-	paused := restore != nil && restore.Phase == statefile.OperationPaused
+	paused := restore != nil && restore.Phase == clusterstate.OperationPaused
 	if paused || known && d.In.Deferred[name] != "" {
 		core.RaiseCondition(d.In, memory, conditionCordoned, diag.Newf("Ichor cordoned %s, and could not remove the cordon yet", name).
 			With(remedy.Run("kubectl uncordon %s", cmp.Or(node.Name, d.In.Hostname(name))).When("once the machine can run pods")))
@@ -132,7 +132,7 @@ func machinePaused(d *steps.Decision, name string) (paused bool) {
 }
 
 // cordonAge uses the wall clock, because it only starts a report.
-func cordonAge(d *steps.Decision, e *statefile.Evacuation) time.Duration {
+func cordonAge(d *steps.Decision, e *clusterstate.Evacuation) time.Duration {
 	return d.In.Now.Sub(e.Since)
 }
 

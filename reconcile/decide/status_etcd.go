@@ -13,7 +13,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // describeTransition describes a control plane replacement that is in progress, or returns diag.None.
@@ -38,7 +38,7 @@ func describeTransition(d *steps.Decision) diag.Message {
 		return diag.New(message).
 			With(remedy.Do("sign the removal of the old control plane").When("once %s has joined etcd", d.Wanted[n]), core.RaiseCount)
 	}
-	signed := core.FindOperation(d.Next, func(op *statefile.OperationState) bool {
+	signed := core.FindOperation(d.Next, func(op *clusterstate.OperationState) bool {
 		return op.Action == schema.ActionRemove && !op.Phase.Over() && slices.Contains(d.Wanted, op.Target)
 	})
 	if signed != nil {

@@ -11,7 +11,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/reconcile/engine/upgrade"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 )
 
@@ -94,7 +94,7 @@ func downVerdict(d *steps.Decision, m *schema.TalosMachine, seen core.Seen, resp
 	return v
 }
 
-func raise(d *steps.Decision, memory *statefile.MachineState, condition string, v core.Verdict) {
+func raise(d *steps.Decision, memory *clusterstate.MachineState, condition string, v core.Verdict) {
 	c := v.Condition(condition, d.In.Timestamp())
 	if had := core.FindCondition(memory, condition); had != nil {
 		c.Since = had.Since
@@ -143,7 +143,7 @@ func recordClusterFaults(d *steps.Decision, planned core.Downtime, quorum core.V
 }
 
 // recordedFault returns the condition of a fault of the cluster, or nil.
-func recordedFault(s *statefile.State, condition string) *statefile.Condition {
+func recordedFault(s *clusterstate.State, condition string) *clusterstate.Condition {
 	for _, memory := range s.Machines {
 		if c := core.FindCondition(memory, condition); c != nil {
 			return c

@@ -11,7 +11,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/reconcile/engine/virtualip"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // Conditions about what the cluster's clients see. A machine can be Ready with any of them.
@@ -91,7 +91,7 @@ func endpointVerdict(d *steps.Decision) core.Verdict {
 }
 
 // caveats returns a suffix for the status of a Ready cluster that says what it does not cover.
-func caveats(machines map[string]*statefile.MachineState) string {
+func caveats(machines map[string]*clusterstate.MachineState) string {
 	var found []string
 	for _, memory := range machines {
 		for _, c := range memory.Conditions {

@@ -11,7 +11,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/converge"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 )
 
@@ -144,8 +144,8 @@ func giveConfigsBack(d *steps.Decision, members []string) remedy.Remedy {
 }
 
 // describeRestore says what an etcd that is being restored waits for.
-func describeRestore(op *statefile.OperationState) diag.Message {
-	if op.Phase == statefile.OperationPaused {
+func describeRestore(op *clusterstate.OperationState) diag.Message {
+	if op.Phase == clusterstate.OperationPaused {
 		return diag.Newf("restore %s is paused: %s", op.Name, op.Failure())
 	}
 	return diag.Newf("operation %s is restoring it", op.Name).With(remedy.Do("let the restore finish"))

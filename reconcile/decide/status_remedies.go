@@ -15,7 +15,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/trial"
 	"ichor.maesh.dev/reconcile/engine/upgrade"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // settleRemedies tests the remedies in the status against the checks that their operations must pass.
@@ -37,7 +37,7 @@ type remedyCheck struct {
 	removable map[string]bool
 }
 
-func (d remedyCheck) settle(c *statefile.Condition) {
+func (d remedyCheck) settle(c *clusterstate.Condition) {
 	message := c.Diagnose()
 	message = message.WithCause(Stable(message.Cause())).Map(d.feasible)
 	c.SetMessage(message)

@@ -12,7 +12,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/reconcile/engine/trial"
 	"ichor.maesh.dev/reconcile/report/status"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 )
 
@@ -39,7 +39,7 @@ func noteWaits(d *steps.Decision) {
 }
 
 // statusOf returns the message of a machine, or else that of the cluster.
-func statusOf(s *statefile.State, machine string) diag.Message {
+func statusOf(s *clusterstate.State, machine string) diag.Message {
 	if m := s.Machines[machine]; m != nil {
 		return m.Ready.Diagnose()
 	}

@@ -12,7 +12,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/upgrade"
 	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/render"
 	"ichor.maesh.dev/validate"
 )
@@ -205,9 +205,9 @@ func (f *forecaster) act(plan core.Plan) (acted, refused bool) {
 			return true, false
 		}
 		next := f.in.State
-		converge.RecordIntent(next, action, statefile.Intent{Nonce: "forecast", Action: string(action.Kind), Machine: action.Machine, UUID: action.UUID,
+		converge.RecordIntent(next, action, clusterstate.Intent{Nonce: "forecast", Action: string(action.Kind), Machine: action.Machine, UUID: action.UUID,
 			BootID: action.Boot, Carrier: action.Via, Member: memberText(action.Member), Digest: action.Digest, Facts: action.Facts,
-			Attempt: action.Attempt, Operation: action.Operation, Writer: next.Writer, At: f.in.Timestamp(), Outcome: statefile.OutcomeOK})
+			Attempt: action.Attempt, Operation: action.Operation, Writer: next.Writer, At: f.in.Timestamp(), Outcome: clusterstate.OutcomeOK})
 		if action.Kind == core.ActFirstConfig {
 			next.Intent = nil // The response is sufficient proof.
 		}
@@ -238,7 +238,7 @@ func (f *forecaster) noteWave(calls []core.Action) {
 }
 
 // refusals returns a function that runs the gate's checks on state, assuming unchanged facts.
-func (f *forecaster) refusals(state *statefile.State) func(core.Action) string {
+func (f *forecaster) refusals(state *clusterstate.State) func(core.Action) string {
 	in := f.in
 	in.State = state
 	etcd := sync.OnceValue(func() core.EtcdView { return core.ViewEtcd(&in) })

@@ -12,7 +12,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/converge"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/forecast"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/support/decidetest"
 )
 
@@ -28,7 +28,7 @@ func foretold(f forecast.Forecast) []string {
 }
 
 // reasons are what is said of each machine and of the cluster.
-func reasons(s *statefile.State) map[string]string {
+func reasons(s *clusterstate.State) map[string]string {
 	found := map[string]string{"": s.Ready.Reason}
 	for name, m := range s.Machines {
 		found[name] = m.Ready.Reason
@@ -247,7 +247,7 @@ func TestAForecastLiftsNoCordonOfOthersAndThoseOfItsOwn(t *testing.T) {
 	d := decidetest.UpWithKubernetes(t)
 	d.Overlay = map[string]func(*core.Seen){"w-1": func(seen *core.Seen) { seen.Unschedulable = fact.Yes }, "w-2": func(seen *core.Seen) { seen.Unschedulable = fact.Yes }}
 	d.State = core.CloneState(d.State)
-	d.State.Cordons = []statefile.LeftCordon{{Machine: "w-2", Evacuation: statefile.Evacuation{Node: "w-2", NodeUID: "uid-w-2", Owner: converge.CordonForRollout, Cordoned: true}}}
+	d.State.Cordons = []clusterstate.LeftCordon{{Machine: "w-2", Evacuation: clusterstate.Evacuation{Node: "w-2", NodeUID: "uid-w-2", Owner: converge.CordonForRollout, Cordoned: true}}}
 	steps := forecast.Foretell(d.Input()).Steps
 	require.Len(t, steps, 1)
 	require.Equal(t, "uncordon w-2", steps[0].String())

@@ -12,7 +12,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/reconcile/engine/virtualip"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 	"ichor.maesh.dev/talos/render"
@@ -69,7 +69,7 @@ func newClusterModel(in *core.Input) *clusterModel {
 			w.etcds = append(w.etcds, name)
 		}
 	}
-	stands := func(name string, e *statefile.Evacuation) {
+	stands := func(name string, e *clusterstate.Evacuation) {
 		if e != nil && e.Cordoned && !e.Lifted && w.cordons[name] != "" {
 			w.cordons[name] = e.Owner
 		}

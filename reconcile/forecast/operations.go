@@ -7,7 +7,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/ops"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 )
 
@@ -35,7 +35,7 @@ func (f *forecaster) followOperations(plan *core.Plan) (advanced bool) {
 		known.Begun[b.Digest], advanced = b.Nonce, true
 	}
 	for _, op := range plan.Next.Operations {
-		if op.Phase != statefile.OperationRunning || ops.AwaitsCancel(plan.Next, op) {
+		if op.Phase != clusterstate.OperationRunning || ops.AwaitsCancel(plan.Next, op) {
 			continue
 		}
 		if !slices.Contains(f.result.Started, op.Digest) {

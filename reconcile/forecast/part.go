@@ -10,7 +10,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/converge"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 )
 
@@ -21,7 +21,7 @@ const minTurns = 4
 type part struct {
 	machines []*schema.TalosMachine // all machines of the cluster
 	queue    []*schema.TalosMachine // the workers set aside that await their turn, in rollout order
-	memories map[string]*statefile.MachineState
+	memories map[string]*clusterstate.MachineState
 	seen     map[string]core.Seen
 	window   bool // whether a window for reboots was open
 }
@@ -42,7 +42,7 @@ func (f *forecaster) narrow() {
 	if len(idle)+len(queue) <= len(kept) {
 		return
 	}
-	f.part = &part{machines: all, queue: queue, memories: map[string]*statefile.MachineState{}, seen: map[string]core.Seen{}, window: window}
+	f.part = &part{machines: all, queue: queue, memories: map[string]*clusterstate.MachineState{}, seen: map[string]core.Seen{}, window: window}
 	f.exchange(kept, slices.Concat(idle, queue), nil)
 }
 
@@ -120,10 +120,10 @@ func (f *forecaster) widen() {
 }
 
 // rollingOnly reports whether an active rollout is the cluster's only pending work.
-func rollingOnly(s *statefile.State) bool {
+func rollingOnly(s *clusterstate.State) bool {
 	return s.Origin != "" && core.Bootstrapped(s) && len(s.Joins) == 0 && len(s.Cordons) == 0 && s.Upgrade == nil &&
 		len(s.Flights) == 0 && s.Rollout != nil && s.Rollout.Stopped == "" &&
-		!slices.ContainsFunc(s.Operations, func(op *statefile.OperationState) bool { return !op.Phase.Over() })
+		!slices.ContainsFunc(s.Operations, func(op *clusterstate.OperationState) bool { return !op.Phase.Over() })
 }
 
 // standsBy reports whether a machine is idle while others roll out, and whether it is queued.

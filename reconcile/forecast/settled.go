@@ -9,7 +9,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/machineconfig/installdisk"
 )
@@ -37,8 +37,8 @@ func Settled(in core.Input, configs map[string]core.ConfigView) core.Input {
 	begin := in.Now.Add(-24 * time.Hour)
 	up := in
 	up.Now, up.Seen, up.Backups = begin, map[string]core.Seen{}, nil
-	up.State = &statefile.State{SchemaVersion: statefile.SchemaVersion, Machines: map[string]*statefile.MachineState{},
-		Writer: statefile.Writer{ID: "forecast", Epoch: 1, Since: begin}}
+	up.State = &clusterstate.State{SchemaVersion: clusterstate.SchemaVersion, Machines: map[string]*clusterstate.MachineState{},
+		Writer: clusterstate.Writer{ID: "forecast", Epoch: 1, Since: begin}}
 	object := *in.Cluster.Object
 	object.Metadata.Annotations, object.Spec.Mode = unpaused(object.Metadata.Annotations), ""
 	up.Cluster.Object, up.Cluster.Machines, up.Cluster.Backups = &object, nil, nil
@@ -73,18 +73,18 @@ func unpaused(annotations map[string]string) map[string]string {
 
 // Approve records at as the approval time of approved machines that have none in Git or the state.
 // The agent uses the commit time.
-func Approve(s *statefile.State, c core.Cluster, at time.Time) {
+func Approve(s *clusterstate.State, c core.Cluster, at time.Time) {
 	steps.SetAside(s, c)
 	for _, m := range c.Machines {
 		if !m.Spec.Approved || m.Spec.ApprovalDecision != nil && !m.Spec.ApprovalDecision.At.IsZero() {
 			continue
 		}
 		if s.Machines == nil {
-			s.Machines = map[string]*statefile.MachineState{}
+			s.Machines = map[string]*clusterstate.MachineState{}
 		}
 		memory := s.Machines[m.Metadata.Name]
 		if memory == nil {
-			memory = &statefile.MachineState{}
+			memory = &clusterstate.MachineState{}
 			s.Machines[m.Metadata.Name] = memory
 		}
 		if memory.FirstApproved.IsZero() {

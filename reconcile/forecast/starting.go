@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/reconcile/engine/core"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // assumeRebootsFinish lets the machines recover that are still starting after the reboot of an upgrade
@@ -46,7 +46,7 @@ func (f *forecaster) jumpFailsABoot(start time.Time) bool {
 }
 
 // awaitedBoot returns since when a flight has waited for its machine to return from a reboot.
-func awaitedBoot(f statefile.Flight) (since time.Time, awaited bool) {
+func awaitedBoot(f clusterstate.Flight) (since time.Time, awaited bool) {
 	if n := f.Node; n != nil && n.Stopped == "" && n.Phase == core.UpgradeReboot {
 		return n.Since, true
 	}

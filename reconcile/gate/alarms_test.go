@@ -8,7 +8,7 @@ import (
 
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -16,7 +16,7 @@ import (
 func signed(kind core.ActionKind) Attempt {
 	a := allowed(kind)
 	a.Action.Operation = "digest"
-	a.State.Operations = []*statefile.OperationState{{Digest: "digest", Phase: statefile.OperationRunning, Once: true, AcceptedAt: time.Unix(1, 0)}}
+	a.State.Operations = []*clusterstate.OperationState{{Digest: "digest", Phase: clusterstate.OperationRunning, Once: true, AcceptedAt: time.Unix(1, 0)}}
 	return a
 }
 

@@ -13,7 +13,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/ops"
 	"ichor.maesh.dev/reconcile/engine/upgrade"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 func TestCallSpecs_DeclareEveryKind(t *testing.T) {
@@ -25,7 +25,7 @@ func TestCallSpecs_DeclareEveryKind(t *testing.T) {
 		spec := CallSpecs[core.ActionKind(kind[1])]
 		require.Empty(t, spec.missing(), "%s", kind[1])
 		k := core.ActionKind(kind[1])
-		require.True(t, core.Idempotent(k) || converge.Resolver(statefile.Intent{Action: string(k)}) != nil || ops.SignedResolvers[k] != nil || upgrade.Resolvers[k] != nil, "%s has no resolver", k)
+		require.True(t, core.Idempotent(k) || converge.Resolver(clusterstate.Intent{Action: string(k)}) != nil || ops.SignedResolvers[k] != nil || upgrade.Resolvers[k] != nil, "%s has no resolver", k)
 		require.Subset(t, readableFacts, spec.facts, "%s", kind[1])
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/reconcile/engine/core"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 )
 
@@ -42,10 +42,10 @@ func TestRefuseRepeat(t *testing.T) {
 		{core.ActInstall, evidenceSession{stage: "running", running: true}, true},
 		{core.ActInstall, evidenceSession{stage: "running", log: talos.InstallLog{Installs: 1}}, true},
 	} {
-		memory := &statefile.MachineState{}
-		a := Attempt{Action: core.Action{Kind: c.kind, Machine: "w-1"}, Boot: "b1", State: &statefile.State{Machines: map[string]*statefile.MachineState{"w-1": memory}}}
+		memory := &clusterstate.MachineState{}
+		a := Attempt{Action: core.Action{Kind: c.kind, Machine: "w-1"}, Boot: "b1", State: &clusterstate.State{Machines: map[string]*clusterstate.MachineState{"w-1": memory}}}
 		require.NoError(t, new(Gate).refuseRepeat(t.Context(), c.node, talos.Target{}, a), "a first call needs no proof")
-		memory.Unstarted = statefile.UnstartedCall{Action: string(c.kind), BootID: "b1"}
+		memory.Unstarted = clusterstate.UnstartedCall{Action: string(c.kind), BootID: "b1"}
 		if err := new(Gate).refuseRepeat(t.Context(), c.node, talos.Target{}, a); c.refused {
 			require.ErrorIs(t, err, ErrRefused, "%+v", c)
 		} else {

@@ -19,6 +19,7 @@ import (
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/schema/initialmanifest"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/contract"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/connection"
@@ -74,7 +75,7 @@ type Call struct {
 	// Worker is set if the machine does not run etcd.
 	Worker bool
 	// Base is the state that the decision used. The call fails if the state has changed.
-	Base *statefile.State
+	Base *clusterstate.State
 	// Manifests are the objects of an ActCreateManifests.
 	Manifests initialmanifest.Set
 	// Output receives a job's result.
@@ -228,9 +229,9 @@ func (g *Gate) send(ctx context.Context, d *checkedCall, started statefile.Insta
 			return nil
 		},
 		Send: func(ctx context.Context) error { return d.spec.send(ctx, d.delivery) },
-		Record: func(ctx context.Context, outcome statefile.Outcome, message string) error {
+		Record: func(ctx context.Context, outcome clusterstate.Outcome, message string) error {
 			level := slog.LevelInfo
-			if outcome != statefile.OutcomeOK {
+			if outcome != clusterstate.OutcomeOK {
 				level = slog.LevelWarn
 			}
 			g.Log.Log(ctx, level, "call returned", "action", d.Action.Kind, "machine", d.Action.Machine, "outcome", outcome, "message", message)

@@ -7,6 +7,7 @@ import (
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 )
 
@@ -46,12 +47,12 @@ type Kubernetes interface {
 
 // StateStore stores one cluster's state. *statefile.Cluster implements it.
 type StateStore interface {
-	Load(ctx context.Context) (*statefile.State, error)
+	Load(ctx context.Context) (*clusterstate.State, error)
 	// Known returns a copy of the state last read or written, or nil, and its generation.
-	Known() (*statefile.State, uint64)
-	Create(ctx context.Context, state *statefile.State, events ...statefile.Event) error
-	TakeOver(ctx context.Context) (*statefile.State, error)
-	Swap(ctx context.Context, change func(*statefile.State) error, events ...statefile.Event) error
+	Known() (*clusterstate.State, uint64)
+	Create(ctx context.Context, state *clusterstate.State, events ...statefile.Event) error
+	TakeOver(ctx context.Context) (*clusterstate.State, error)
+	Swap(ctx context.Context, change func(*clusterstate.State) error, events ...statefile.Event) error
 	Traces(ctx context.Context) ([]string, error)
 	// Begin creates an operation's audit/once object. It fails if one exists with another nonce.
 	Begin(ctx context.Context, name, digest, nonce string) error

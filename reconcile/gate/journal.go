@@ -10,18 +10,20 @@ import (
 	"ichor.maesh.dev/reconcile/engine/converge"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 // checkedCall is a call that has passed the gate's checks on its connection.
 type checkedCall struct {
 	delivery
-	intent statefile.Intent
+	intent clusterstate.Intent
 }
 
 // newIntent returns the record of a call that is about to be sent.
-func newIntent(a Attempt) statefile.Intent {
-	intent := statefile.Intent{
-		Nonce: statefile.NewNonce(), Action: string(a.Action.Kind), Machine: a.Action.Machine, UUID: a.UUID, BootID: a.Boot,
+func newIntent(a Attempt) clusterstate.Intent {
+	intent := clusterstate.Intent{
+		Nonce: objectstore.NewNonce(), Action: string(a.Action.Kind), Machine: a.Action.Machine, UUID: a.UUID, BootID: a.Boot,
 		Carrier: a.Action.Via, Digest: a.Action.Digest, Operation: a.Action.Operation, Facts: a.Action.Facts, Attempt: max(1, a.Action.Attempt),
 	}
 	if a.Action.Member != 0 {
@@ -42,7 +44,7 @@ func (g *Gate) writeIntents(ctx context.Context, calls []*checkedCall) error {
 			"attempt": strconv.Itoa(c.intent.Attempt),
 		}})
 	}
-	err := g.State.Swap(ctx, func(s *statefile.State) error {
+	err := g.State.Swap(ctx, func(s *clusterstate.State) error {
 		if !core.SameState(s, calls[0].Base) {
 			return core.ErrStale
 		}
@@ -56,7 +58,7 @@ func (g *Gate) writeIntents(ctx context.Context, calls []*checkedCall) error {
 		}
 		return nil
 	}, events...)
-	if errors.Is(err, statefile.ErrUnacknowledged) {
+	if errors.Is(err, objectstore.ErrUnacknowledged) {
 		if now, loadErr := g.State.Load(ctx); loadErr == nil && findIntent(now, calls[0].intent.Nonce) != nil {
 			err = nil
 		}
@@ -70,9 +72,9 @@ func (g *Gate) writeIntents(ctx context.Context, calls []*checkedCall) error {
 	return nil
 }
 
-func findIntent(s *statefile.State, nonce string) *statefile.Intent {
+func findIntent(s *clusterstate.State, nonce string) *clusterstate.Intent {
 	intents := s.Intents()
-	if n := slices.IndexFunc(intents, func(i *statefile.Intent) bool { return i.Nonce == nonce }); n >= 0 {
+	if n := slices.IndexFunc(intents, func(i *clusterstate.Intent) bool { return i.Nonce == nonce }); n >= 0 {
 		return intents[n]
 	}
 	return nil
@@ -95,7 +97,7 @@ type outcomeBatch struct {
 	err     error
 }
 
-func (w *outcomeWriter) record(ctx context.Context, c *checkedCall, outcome statefile.Outcome, message string) error {
+func (w *outcomeWriter) record(ctx context.Context, c *checkedCall, outcome clusterstate.Outcome, message string) error {
 	w.mu.Lock()
 	if w.next == nil {
 		w.next = &outcomeBatch{}
@@ -117,11 +119,11 @@ func (w *outcomeWriter) record(ctx context.Context, c *checkedCall, outcome stat
 }
 
 func (w *outcomeWriter) write(ctx context.Context, events []statefile.Event) error {
-	return w.gate.State.Swap(ctx, func(s *statefile.State) error {
+	return w.gate.State.Swap(ctx, func(s *clusterstate.State) error {
 		err := core.ErrStale // A repair may have ended some of the intents.
 		for _, e := range events {
 			if intent := findIntent(s, e.Details["nonce"]); intent != nil {
-				intent.Outcome, intent.Message, intent.OutcomeAt = statefile.Outcome(e.Details["outcome"]), e.Message, core.Stamp(w.gate.Clock.Now())
+				intent.Outcome, intent.Message, intent.OutcomeAt = clusterstate.Outcome(e.Details["outcome"]), e.Message, core.Stamp(w.gate.Clock.Now())
 				err = nil
 			}
 		}

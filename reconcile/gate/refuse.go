@@ -11,7 +11,7 @@ import (
 	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 )
 
@@ -43,7 +43,7 @@ type Attempt struct {
 	Declared, UUID, Boot string
 	Facts                map[string]string
 	// State is the state that the intent is about to be written into.
-	State *statefile.State
+	State *clusterstate.State
 	Etcd  core.EtcdView
 	// Objection describes the bootstrap guard that failed, if any.
 	Objection string
@@ -169,7 +169,7 @@ func checkedFacts(a core.Action) []string {
 func refuseLease(a Attempt) string {
 	// The calls of a wave overlap each other, and jobs on other machines.
 	intents := a.State.Intents()
-	pending := slices.IndexFunc(intents, func(i *statefile.Intent) bool {
+	pending := slices.IndexFunc(intents, func(i *clusterstate.Intent) bool {
 		if a.Action.Kind == core.ActSettleInstall {
 			return false // It only reads, in order to resolve an intent.
 		}
@@ -331,7 +331,7 @@ func refuseOperation(a Attempt) string {
 	switch {
 	case op == nil:
 		return fmt.Sprintf("operation %.12s was never accepted", a.Action.Operation)
-	case op.Phase != statefile.OperationRunning && op.Phase != statefile.OperationShutDown:
+	case op.Phase != clusterstate.OperationRunning && op.Phase != clusterstate.OperationShutDown:
 		return fmt.Sprintf("operation %s is %s; resume it first", op.Name, op.Phase)
 	case !op.Once:
 		return fmt.Sprintf("operation %s has not been claimed exclusively by this state", op.Name)

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/reconcile/engine/core"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 func TestRefuseBootstrap_Rebuild(t *testing.T) {
@@ -22,13 +22,13 @@ func TestRefuseBootstrap_Rebuild(t *testing.T) {
 		"another one's data": {func(a *Attempt) { a.Objection = "cp-3 has etcd data" }, "cp-3 has etcd data"},
 		"an unsigned retry": {func(a *Attempt) {
 			a.Action.Operation = ""
-			a.State.Bootstrap = &statefile.BootstrapRecord{Machine: "cp-2", UUID: "u2", Rebuild: true}
+			a.State.Bootstrap = &clusterstate.BootstrapRecord{Machine: "cp-2", UUID: "u2", Rebuild: true}
 		}, "only a signed operation"},
 	} {
 		a := allowed(core.ActBootstrap)
 		a.Action.Operation = "digest"
-		a.State.Operations = []*statefile.OperationState{{Digest: "digest", Phase: statefile.OperationRunning, AcceptedAt: time.Unix(2, 0)}}
-		a.State.Bootstrap = &statefile.BootstrapRecord{Machine: "cp-1", UUID: "u1", Done: time.Unix(1, 0)}
+		a.State.Operations = []*clusterstate.OperationState{{Digest: "digest", Phase: clusterstate.OperationRunning, AcceptedAt: time.Unix(2, 0)}}
+		a.State.Bootstrap = &clusterstate.BootstrapRecord{Machine: "cp-1", UUID: "u1", Done: time.Unix(1, 0)}
 		test.change(&a)
 		require.Regexp(t, test.says, refuseBootstrap(a), name)
 	}

@@ -7,7 +7,7 @@ import (
 
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 func TestRefuse_ConfigForASecondMachine(t *testing.T) {
@@ -24,19 +24,19 @@ func TestRefuse_ConfigForASecondMachine(t *testing.T) {
 		"a proved change":       {core.ActStage, func(a *Attempt) { stagedOnOther(a); a.State.Proved = map[string]int{"config:a": 1} }, ""},
 		"another proved change": {core.ActStage, func(a *Attempt) { stagedOnOther(a); a.State.Proved = map[string]int{"config:b": 1} }, "cp-1 has an untested config"},
 		"a stopped rollout": {core.ActTry, func(a *Attempt) {
-			a.State.Rollout = &statefile.RolloutState{Machine: "w-1", Stopped: "it is not healthy"}
+			a.State.Rollout = &clusterstate.RolloutState{Machine: "w-1", Stopped: "it is not healthy"}
 		}, "has failed on w-1"},
 		"its own rollback": {core.ActStage, func(a *Attempt) {
-			a.State.Flights = []statefile.Flight{{Rollback: &statefile.Rollback{Machine: "cp-1"}}, {Rollback: &statefile.Rollback{Machine: "cp-2"}}}
+			a.State.Flights = []clusterstate.Flight{{Rollback: &clusterstate.Rollback{Machine: "cp-1"}}, {Rollback: &clusterstate.Rollback{Machine: "cp-2"}}}
 		}, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			a := allowed(c.kind)
-			a.Action.Change, a.State.Machines = "config:a", map[string]*statefile.MachineState{}
+			a.Action.Change, a.State.Machines = "config:a", map[string]*clusterstate.MachineState{}
 			for machine, role := range map[string]string{"cp-1": "controlplane", "cp-2": "controlplane", "w-1": "worker"} {
 				m := &schema.TalosMachine{Metadata: schema.ObjectMeta{Name: machine}}
 				m.Spec.Approved = true
-				a.Machines, a.State.Machines[machine] = append(a.Machines, m), &statefile.MachineState{Role: role}
+				a.Machines, a.State.Machines[machine] = append(a.Machines, m), &clusterstate.MachineState{Role: role}
 			}
 			c.arrange(&a)
 			requireRefusal(t, a, c.refusal)
@@ -46,15 +46,15 @@ func TestRefuse_ConfigForASecondMachine(t *testing.T) {
 
 func TestRefuse_RebootWithoutADrain(t *testing.T) {
 	for name, c := range map[string]struct {
-		drain   *statefile.Evacuation
+		drain   *clusterstate.Evacuation
 		refusal string
 	}{
 		"no drain":          {nil, "it is not drained"},
-		"still draining":    {&statefile.Evacuation{Cordoned: true}, "it is not drained"},
-		"uncordoned since":  {&statefile.Evacuation{Cordoned: true, Drained: true, Lifted: true}, "it is not drained"},
-		"drained":           {&statefile.Evacuation{Cordoned: true, Drained: true}, ""},
-		"cordoned by hand":  {&statefile.Evacuation{Drained: true, Lifted: true}, ""},
-		"skipped by policy": {&statefile.Evacuation{Skipped: "no other node could take its pods", Lifted: true}, ""},
+		"still draining":    {&clusterstate.Evacuation{Cordoned: true}, "it is not drained"},
+		"uncordoned since":  {&clusterstate.Evacuation{Cordoned: true, Drained: true, Lifted: true}, "it is not drained"},
+		"drained":           {&clusterstate.Evacuation{Cordoned: true, Drained: true}, ""},
+		"cordoned by hand":  {&clusterstate.Evacuation{Drained: true, Lifted: true}, ""},
+		"skipped by policy": {&clusterstate.Evacuation{Skipped: "no other node could take its pods", Lifted: true}, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			a := allowed(core.ActReboot)
@@ -62,7 +62,7 @@ func TestRefuse_RebootWithoutADrain(t *testing.T) {
 			for _, key := range neededFacts(a.Action) {
 				a.Action.Facts[key], a.Facts[key] = "absent", "absent"
 			}
-			a.State.Rollout = &statefile.RolloutState{Machine: "cp-2", Phase: core.PhaseDrain, Evacuation: c.drain}
+			a.State.Rollout = &clusterstate.RolloutState{Machine: "cp-2", Phase: core.PhaseDrain, Evacuation: c.drain}
 			requireRefusal(t, a, c.refusal)
 		})
 	}

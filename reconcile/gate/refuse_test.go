@@ -8,7 +8,7 @@ import (
 
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 )
 
@@ -29,7 +29,7 @@ func allowed(kind core.ActionKind) Attempt {
 	a := Attempt{
 		Action: core.Action{Kind: kind, Machine: "cp-2", UUID: "u2", Boot: "b2", Lock: "joins"}, Cluster: cluster, BundleID: "1f3a9c0d2b4e6f78",
 		Declared: "U2", UUID: "u2", Boot: "b2", Facts: map[string]string{}, LeaseAge: time.Second, LeaseHeld: true, HasDeadline: true,
-		State: &statefile.State{Origin: statefile.OriginNew, Bootstrap: &statefile.BootstrapRecord{Machine: "cp-1", UUID: "u1", Done: time.Unix(1, 0)}},
+		State: &clusterstate.State{Origin: clusterstate.OriginNew, Bootstrap: &clusterstate.BootstrapRecord{Machine: "cp-1", UUID: "u1", Done: time.Unix(1, 0)}},
 		Etcd:  threeVoters(),
 	}
 	a.Action.Facts = map[string]string{}
@@ -61,7 +61,7 @@ func TestAFirstConfigAndTheEndOfACordonWaitForNoLockOfTheAgentsOwnActs(t *testin
 	for _, kind := range []core.ActionKind{core.ActFirstConfig, core.ActUncordon, core.ActCordon, core.ActReboot} {
 		a := allowed(kind)
 		a.Action.Lock = ""
-		a.State.Lock = &statefile.Lock{Holder: core.OperationLock("0123456789abcdef"), Reason: "reboot of w-1"}
+		a.State.Lock = &clusterstate.Lock{Holder: core.OperationLock("0123456789abcdef"), Reason: "reboot of w-1"}
 		harmless := kind == core.ActFirstConfig || kind == core.ActUncordon
 		require.Equal(t, harmless, refuseLease(a) == "", "%s: %s", kind, refuseLease(a))
 		a.State.Lock.Holder = "restore"
@@ -80,22 +80,22 @@ func TestTheGateRefuses(t *testing.T) {
 		{"a call under a lease of ten seconds", core.ActReboot, func(a *Attempt) { a.LeaseAge = 10 * time.Second }, "last renewed 10s ago"},
 		{"a destructive call without the lock", core.ActReset, func(a *Attempt) { a.Action.Lock = "" }, "requires the cluster lock"},
 		{"a call while another holds the lock", core.ActReboot, func(a *Attempt) {
-			a.State.Lock = &statefile.Lock{Holder: "operation x", Reason: "restore"}
+			a.State.Lock = &clusterstate.Lock{Holder: "operation x", Reason: "restore"}
 		}, "held by operation x (restore)"},
 		{"a call while the end of another isn't known", core.ActTry, func(a *Attempt) {
-			a.State.Intent = &statefile.Intent{Action: "reboot", Machine: "cp-3"}
+			a.State.Intent = &clusterstate.Intent{Action: "reboot", Machine: "cp-3"}
 		}, "the result of reboot on cp-3"},
 		{"a second bootstrap", core.ActBootstrap, func(a *Attempt) {
-			a.State.Bootstrap = &statefile.BootstrapRecord{Machine: "cp-2", UUID: "u2", Done: time.Unix(1, 0)}
+			a.State.Bootstrap = &clusterstate.BootstrapRecord{Machine: "cp-2", UUID: "u2", Done: time.Unix(1, 0)}
 		}, "was already bootstrapped on cp-2 at 1970-01-01T00:00:01Z"},
 		{"a bootstrap of another machine than the one begun", core.ActBootstrap, func(a *Attempt) {
-			a.State.Bootstrap = &statefile.BootstrapRecord{Machine: "cp-1", UUID: "u1"}
+			a.State.Bootstrap = &clusterstate.BootstrapRecord{Machine: "cp-1", UUID: "u1"}
 		}, "a bootstrap of cp-1 (u1) was started"},
 		{"a bootstrap of another machine under the same name", core.ActBootstrap, func(a *Attempt) {
-			a.State.Bootstrap = &statefile.BootstrapRecord{Machine: "cp-2", UUID: "another"}
+			a.State.Bootstrap = &clusterstate.BootstrapRecord{Machine: "cp-2", UUID: "another"}
 		}, "a bootstrap of cp-2 (another) was started"},
 		{"a bootstrap beside an etcd that answers", core.ActBootstrap, func(a *Attempt) { a.Etcd = threeVoters() }, "etcd is already running on cp-1 (members: 3)"},
-		{"a bootstrap where the past isn't known", core.ActBootstrap, func(a *Attempt) { a.State.Origin = statefile.OriginLost }, "may have run before, so only a signed operation"},
+		{"a bootstrap where the past isn't known", core.ActBootstrap, func(a *Attempt) { a.State.Origin = clusterstate.OriginLost }, "may have run before, so only a signed operation"},
 		{"a reboot that leaves one of three", core.ActReboot, func(a *Attempt) { a.Etcd.Joined["cp-3"] = false }, "2 of 3 etcd members are healthy; without cp-2 there would be 1, and quorum is 2"},
 		{"a reset that leaves one of three", core.ActReset, func(a *Attempt) { a.Etcd.Joined["cp-3"] = false }, "2 of 3 etcd members are healthy; without cp-2 there would be 1, and quorum is 2"},
 		{"a reboot of one of two", core.ActReboot, func(a *Attempt) { a.Etcd.Members = a.Etcd.Members[:2] }, "2 of 2 etcd members are healthy; without cp-2 there would be 1, and quorum is 2"},

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/reconcile/engine/core"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/intent"
 	"ichor.maesh.dev/talos/render"
@@ -68,9 +68,9 @@ func rebootMode(d delivery) talos.RebootMode {
 	return core.RebootMode(d.Cluster.Spec.Rollout, core.BootsNewImage(d.Base, d.Action))
 }
 
-func classify(err error) statefile.Outcome {
+func classify(err error) clusterstate.Outcome {
 	if errors.Is(err, errInstallerFailed) || errors.Is(err, talos.ErrInstallFailed) {
-		return statefile.OutcomeFailed
+		return clusterstate.OutcomeFailed
 	}
 	return intent.Classify(err)
 }

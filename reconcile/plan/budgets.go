@@ -12,7 +12,7 @@ import (
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/gate"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // parallelPreviews is how many drains are tested at once. Each makes one request per pod.
@@ -26,7 +26,7 @@ type drainPreviewer interface {
 // BlockingBudgets describes each pod that the drain of a machine would refuse now, because of a
 // disruption budget or for any other reason, with advice. open connects to one of the cluster's API servers.
 func BlockingBudgets(ctx context.Context, open func(servers []string) (gate.Kubernetes, error),
-	cluster core.Cluster, state *statefile.State, machine string) ([]string, error) {
+	cluster core.Cluster, state *clusterstate.State, machine string) ([]string, error) {
 	client, err := open(core.KubernetesServers(cluster))
 	if err != nil {
 		return nil, err

@@ -7,7 +7,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/trial"
 	"ichor.maesh.dev/reconcile/forecast"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 )
 
@@ -58,7 +58,7 @@ func (c *clusterPlan) noteWorkloads(in core.Input) {
 		}
 	}
 	spec := in.Cluster.Object.Spec.Rollout.Workloads
-	worse := xslices.Filter(trial.Holding(in.State.Trial), func(f statefile.Finding) bool { return !spec.Ignores(f.Name) })
+	worse := xslices.Filter(trial.Holding(in.State.Trial), func(f clusterstate.Finding) bool { return !spec.Ignores(f.Name) })
 	if !spec.On() || len(worse) == 0 {
 		return
 	}

@@ -12,7 +12,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/effect"
 	"ichor.maesh.dev/reconcile/engine/upgrade"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/render"
 )
 
@@ -59,11 +59,11 @@ func bootsWithSystemd(on render.Installation) fact.Fact {
 }
 
 // restoresEffective reports whether a config gives a field the value that has been in effect all along.
-func restoresEffective(state *statefile.State, machine, field string, desired config.Provider) bool {
+func restoresEffective(state *clusterstate.State, machine, field string, desired config.Provider) bool {
 	if state == nil || state.Machines[machine] == nil {
 		return false
 	}
-	return slices.ContainsFunc(state.Machines[machine].Deferred, func(record statefile.DeferredChange) bool {
+	return slices.ContainsFunc(state.Machines[machine].Deferred, func(record clusterstate.DeferredChange) bool {
 		return record.Field == field && record.InEffect == effect.Hash(desired, field)
 	})
 }

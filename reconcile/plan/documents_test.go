@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/reconcile/plan"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/secretbundle"
 )
 
@@ -22,11 +22,11 @@ spec:
   destination: {s3: {endpoint: "https://s3.example.com", bucket: etcd-backups}}
 `)
 	fleet, _ := r.fleet()
-	for want, backups := range []map[string]*statefile.BackupState{{"hourly": {}}, nil} {
+	for want, backups := range []map[string]*clusterstate.BackupState{{"hourly": {}}, nil} {
 		report, err := plan.Of(t.Context(), plan.Change{Proposed: fleet}, plan.Options{Now: time.Now(), Identities: r.identities, Look: &plan.Look{
 			Nodes: func(*secretbundle.Bundle) plan.Nodes { return silentNodes{} },
-			State: func(context.Context, string, *secretbundle.Bundle) (*statefile.State, error) {
-				return &statefile.State{Backups: backups}, nil
+			State: func(context.Context, string, *secretbundle.Bundle) (*clusterstate.State, error) {
+				return &clusterstate.State{Backups: backups}, nil
 			},
 		}})
 		require.NoError(t, err)

@@ -7,7 +7,7 @@ import (
 
 	"ichor.maesh.dev/reconcile/plan/internal/fleetdiff"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // compare returns the edits and warnings of the clusters that include selects. Without a base there are none.
@@ -49,7 +49,7 @@ func (c *clusterPlan) describeEdits() {
 }
 
 // markDescribed marks the edits whose effect another part of the plan describes.
-func (c *Cluster) markDescribed(forecastsOperations bool, state *statefile.State) {
+func (c *Cluster) markDescribed(forecastsOperations bool, state *clusterstate.State) {
 	described := map[[2]string]bool{{schema.KindCluster, c.Name}: c.Change == "new" || c.Change == "removed"}
 	configsDiffer := false
 	for _, m := range c.Machines {

@@ -15,7 +15,7 @@ import (
 	"ichor.maesh.dev/reconcile/forecast"
 	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/connection"
 	"ichor.maesh.dev/talos/render"
@@ -33,7 +33,7 @@ func (c *clusterPlan) look(ctx context.Context, in *core.Input, bundle *secretbu
 		c.state, known = in.State, in.State != nil
 	}
 	if !known {
-		in.State = &statefile.State{SchemaVersion: statefile.SchemaVersion, Writer: statefile.Writer{ID: "plan", Epoch: 1, Since: in.Now}}
+		in.State = &clusterstate.State{SchemaVersion: clusterstate.SchemaVersion, Writer: clusterstate.Writer{ID: "plan", Epoch: 1, Since: in.Now}}
 	}
 	if known && look.Foreground != nil {
 		in.State = core.CloneState(in.State)
@@ -75,7 +75,7 @@ func (c *clusterPlan) look(ctx context.Context, in *core.Input, bundle *secretbu
 // remember puts into an empty state what can be told from the machines themselves: those that bear an Ichor's mark are taken for
 // this one's.
 func (c *clusterPlan) remember(in *core.Input, seen map[string]talos.Observation) {
-	in.State.Machines = map[string]*statefile.MachineState{}
+	in.State.Machines = map[string]*clusterstate.MachineState{}
 	if c.options.Look.Foreground != nil { // The run starts from an empty state too.
 		c.note("there is no state for %s yet", c.name)
 		return
@@ -87,8 +87,8 @@ func (c *clusterPlan) remember(in *core.Input, seen map[string]talos.Observation
 			continue
 		}
 		marks[mark] = true
-		in.State.Machines[name] = &statefile.MachineState{Managed: true, ConfigDigest: o.ActiveDigest, PersistentDigest: o.PersistentDigest}
-		in.State.Origin = statefile.OriginNew
+		in.State.Machines[name] = &clusterstate.MachineState{Managed: true, ConfigDigest: o.ActiveDigest, PersistentDigest: o.PersistentDigest}
+		in.State.Origin = clusterstate.OriginNew
 	}
 	switch {
 	case c.options.Look.State != nil:

@@ -8,7 +8,7 @@ import (
 
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 func TestOperations_LivePlanOmitsFinishedOnes(t *testing.T) {
@@ -20,7 +20,7 @@ func TestOperations_LivePlanOmitsFinishedOnes(t *testing.T) {
 	}
 	live := &planner{change: Change{Proposed: fleet}, options: Options{Now: now, Look: &Look{}, Scrubber: scrub.New()}}
 
-	c := &clusterPlan{planner: live, name: "prod", state: &statefile.State{Operations: []*statefile.OperationState{{Name: "finished"}}}}
+	c := &clusterPlan{planner: live, name: "prod", state: &clusterstate.State{Operations: []*clusterstate.OperationState{{Name: "finished"}}}}
 	c.operations()
 	require.Len(t, c.out.Operations, 1)
 	require.Equal(t, "new", c.out.Operations[0].Name)

@@ -21,7 +21,7 @@ import (
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/schema/plainvalues"
 	"ichor.maesh.dev/schema/schematic"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/contract"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/machineconfig/installation"
@@ -82,7 +82,7 @@ type Look struct {
 	Kubernetes func(bundle *secretbundle.Bundle, servers []string) (gate.Kubernetes, error)
 	// State, if set, returns a cluster's state, or nil if it has none. Mark is the state's location
 	// hash.
-	State func(ctx context.Context, cluster string, bundle *secretbundle.Bundle) (*statefile.State, error)
+	State func(ctx context.Context, cluster string, bundle *secretbundle.Bundle) (*clusterstate.State, error)
 	Mark  string
 	// Submissions, if set, makes the plan forecast the operations that have not ended.
 	Submissions func(ctx context.Context, cluster string) (Submissions, error)
@@ -227,7 +227,7 @@ type clusterPlan struct {
 	bundle *secretbundle.Bundle
 	nodes  Nodes
 	// state is the stored state in a live plan. stateUnknown is set if an agent has one that was not read.
-	state        *statefile.State
+	state        *clusterstate.State
 	stateUnknown bool
 	// storage is what a live plan found of the storage systems.
 	storage healthgate.Detected
@@ -337,8 +337,8 @@ func (c *clusterPlan) plan(ctx context.Context, before *schema.TalosCluster) err
 // gives what was said of each machine before the change.
 func (c *clusterPlan) imagine(in *core.Input) map[string]string {
 	started := map[string]string{}
-	in.State, in.Seen = &statefile.State{SchemaVersion: statefile.SchemaVersion,
-		Writer: statefile.Writer{ID: "plan", Epoch: 1, Since: in.Now}}, map[string]core.Seen{}
+	in.State, in.Seen = &clusterstate.State{SchemaVersion: clusterstate.SchemaVersion,
+		Writer: clusterstate.Writer{ID: "plan", Epoch: 1, Since: in.Now}}, map[string]core.Seen{}
 	stood := map[string]core.Seen{} // by UUID
 	if c.hasBase {
 		configs := map[string]core.ConfigView{}
@@ -388,7 +388,7 @@ func (c *clusterPlan) imagine(in *core.Input) map[string]string {
 }
 
 // standing is what is said of a machine at the base: pauses count there too.
-func (c *clusterPlan) standing(m *schema.TalosMachine, memory *statefile.MachineState) string {
+func (c *clusterPlan) standing(m *schema.TalosMachine, memory *clusterstate.MachineState) string {
 	if _, paused := m.Metadata.Annotations[schema.AnnotationPaused]; paused {
 		return "Paused"
 	}

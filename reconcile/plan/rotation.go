@@ -5,7 +5,7 @@ import (
 
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/forecast"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/bundles"
 	"ichor.maesh.dev/talos/secretbundle"
 )
@@ -36,7 +36,7 @@ func (c *clusterPlan) rotationBundles(old, proposed *secretbundle.Bundle) (befor
 }
 
 // checkRotationBundles returns why the agent would refuse the bundles in Git during a rotation.
-func checkRotationBundles(declared *secretbundle.Bundle, state *statefile.State) error {
+func checkRotationBundles(declared *secretbundle.Bundle, state *clusterstate.State) error {
 	if state.Rotation == nil || isCancelled(state.Rotation, state) {
 		return nil
 	}
@@ -56,10 +56,10 @@ func (c *clusterPlan) noteRotation(in core.Input, f forecast.Forecast) {
 }
 
 // isCancelled reports whether a state records the cancellation of a rotation, which may be nil.
-func isCancelled(rotation *statefile.CARotation, state *statefile.State) bool {
+func isCancelled(rotation *clusterstate.CARotation, state *clusterstate.State) bool {
 	if rotation == nil {
 		return false
 	}
 	op := core.OperationOf(state, rotation.Operation)
-	return op != nil && op.Phase == statefile.OperationCancelled
+	return op != nil && op.Phase == clusterstate.OperationCancelled
 }

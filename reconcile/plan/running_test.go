@@ -9,7 +9,7 @@ import (
 
 	"ichor.maesh.dev/reconcile/compare"
 	"ichor.maesh.dev/reconcile/plan"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/validate"
@@ -88,13 +88,13 @@ func TestPlan_RemovedMachineIsNoPendingWork(t *testing.T) {
 	r := newRepository(t)
 	fleet, _ := r.fleet()
 	nodes := r.running()
-	state := &statefile.State{SchemaVersion: statefile.SchemaVersion, Origin: statefile.OriginNew, Machines: map[string]*statefile.MachineState{}}
+	state := &clusterstate.State{SchemaVersion: clusterstate.SchemaVersion, Origin: clusterstate.OriginNew, Machines: map[string]*clusterstate.MachineState{}}
 	for name, seen := range nodes {
-		state.Machines[name] = &statefile.MachineState{UUID: seen.UUID, Managed: true, Removed: name == "w-2"}
+		state.Machines[name] = &clusterstate.MachineState{UUID: seen.UUID, Managed: true, Removed: name == "w-2"}
 	}
 	delete(nodes, "w-2")
 	look := &plan.Look{Mark: "lost", Nodes: func(*secretbundle.Bundle) plan.Nodes { return nodes },
-		State: func(context.Context, string, *secretbundle.Bundle) (*statefile.State, error) { return state, nil }}
+		State: func(context.Context, string, *secretbundle.Bundle) (*clusterstate.State, error) { return state, nil }}
 	report, err := plan.Of(t.Context(), plan.Change{Proposed: fleet}, plan.Options{Now: time.Now(), Identities: r.identities, Look: look})
 	require.NoError(t, err)
 	require.Equal(t, "nothing Removed", outcomes(report)["w-2"])

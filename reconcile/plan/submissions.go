@@ -12,6 +12,7 @@ import (
 	"ichor.maesh.dev/reconcile/forecast"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/contract"
 )
 
@@ -75,25 +76,25 @@ func (c *clusterPlan) describeOperations(in core.Input, f forecast.Forecast) {
 		c.out.Terms.Operations = append(c.out.Terms.Operations, file.Digest)
 	}
 	for _, op := range f.End.Next.Operations {
-		before := core.FindOperation(in.State, func(o *statefile.OperationState) bool { return o.Digest == op.Digest && o.File == op.File })
+		before := core.FindOperation(in.State, func(o *clusterstate.OperationState) bool { return o.Digest == op.Digest && o.File == op.File })
 		data := files[op.Digest].Data
 		if before != nil && before.Data != "" {
 			data = []byte(before.Data)
 		}
 		read, refusal := operation.Read(op.Name+".yaml", data)
 		// One that pauses in the forecast may pass its checks in the run.
-		pauses := op.Phase == statefile.OperationPaused && (before == nil || before.Pause != op.Pause)
-		clusterIsOff := op.Phase == statefile.OperationShutDown && op.Shutdown != nil
-		runs := slices.Contains(f.Started, op.Digest) || op.Phase == statefile.OperationPending || pauses || clusterIsOff
+		pauses := op.Phase == clusterstate.OperationPaused && (before == nil || before.Pause != op.Pause)
+		clusterIsOff := op.Phase == clusterstate.OperationShutDown && op.Shutdown != nil
+		runs := slices.Contains(f.Started, op.Digest) || op.Phase == clusterstate.OperationPending || pauses || clusterIsOff
 		runs = runs && refusal == nil && !op.AcceptedAt.IsZero()
-		wasShutDown := before != nil && before.Phase == statefile.OperationShutDown
+		wasShutDown := before != nil && before.Phase == clusterstate.OperationShutDown
 		switch {
 		case runs && wasShutDown && op.Shutdown != nil:
 			c.addOperation(op, read.Spec, "has shut the cluster down, and only waits until its machines are Ready again")
 			c.out.Operations[len(c.out.Operations)-1].OnlyWaits = true
 		case runs:
 			c.listOperation(in, op, read.Spec)
-		case before != nil && before.Phase != op.Phase && op.Phase == statefile.OperationCompleted:
+		case before != nil && before.Phase != op.Phase && op.Phase == clusterstate.OperationCompleted:
 			c.note("operation %s has made its calls, and is only recorded as completed", op.Name)
 		case before == nil || before.Phase != op.Phase:
 			c.note("operation %s does not run (%s): %s", op.Name, op.Phase, c.clean(op.Message))
@@ -101,12 +102,12 @@ func (c *clusterPlan) describeOperations(in core.Input, f forecast.Forecast) {
 	}
 }
 
-func (c *clusterPlan) listOperation(in core.Input, op *statefile.OperationState, spec schema.OperationSpec) {
+func (c *clusterPlan) listOperation(in core.Input, op *clusterstate.OperationState, spec schema.OperationSpec) {
 	sentence := operation.Sentence(spec) + "; it is signed"
 	switch op.Phase {
-	case statefile.OperationPaused:
+	case clusterstate.OperationPaused:
 		sentence += ", and pauses if this still holds: " + op.Message
-	case statefile.OperationPending:
+	case clusterstate.OperationPending:
 		sentence += ", and waits: " + op.Message
 	}
 	c.addOperation(op, spec, sentence)
@@ -116,7 +117,7 @@ func (c *clusterPlan) listOperation(in core.Input, op *statefile.OperationState,
 	}
 }
 
-func (c *clusterPlan) addOperation(op *statefile.OperationState, spec schema.OperationSpec, sentence string) {
+func (c *clusterPlan) addOperation(op *clusterstate.OperationState, spec schema.OperationSpec, sentence string) {
 	c.out.Operations = append(c.out.Operations, Operation{Name: op.Name, Kind: op.Kind, Digest: op.Digest,
 		Namespace: operation.Namespaces(spec, op.Override)[0], Sentence: c.clean(sentence)})
 }

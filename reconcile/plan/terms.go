@@ -19,7 +19,7 @@ import (
 	"ichor.maesh.dev/reconcile/forecast"
 	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/contract"
 	"ichor.maesh.dev/talos"
 )
@@ -77,7 +77,7 @@ func (c *clusterPlan) hasLiveReturn(in *core.Input, seen map[string]talos.Observ
 func rebooting(in *core.Input, seen map[string]talos.Observation, after time.Time) string {
 	for _, intent := range in.State.Intents() {
 		o, kind := seen[intent.Machine], core.ActionKind(intent.Action)
-		sameBoot := o.BootID == intent.BootID && intent.Outcome == statefile.OutcomeOK
+		sameBoot := o.BootID == intent.BootID && intent.Outcome == clusterstate.OutcomeOK
 		reboots := kind == core.ActReboot || kind == core.ActLegacyUpgrade
 		notBack := o.Mode == talos.ModeUnknown || sameBoot
 		if reboots && intent.At.After(after) && notBack {
@@ -132,7 +132,7 @@ func (c *clusterPlan) describeTerms(in core.Input, f forecast.Forecast) {
 }
 
 // describeUncertain lists the disruptions that a run may need although the forecast does not show them.
-func (c *clusterPlan) describeUncertain(in core.Input, end *statefile.State) {
+func (c *clusterPlan) describeUncertain(in core.Input, end *clusterstate.State) {
 	c.describeRollbacksFirst(in)
 	for _, f := range core.Rollouts(in.State) {
 		name := f.Machine()
@@ -200,7 +200,7 @@ func isNeverRebooted(in core.Input, name string) bool {
 }
 
 // bootedConfigOf returns the digest of the config that a flight boots or is rolling back, or "".
-func bootedConfigOf(f statefile.Flight) string {
+func bootedConfigOf(f clusterstate.Flight) string {
 	switch {
 	case f.Rollback != nil:
 		return f.Rollback.Digest
@@ -246,7 +246,7 @@ func (c *clusterPlan) describeRefused(in core.Input, f forecast.Forecast) {
 }
 
 // describeUnreachable lists a machine that does not respond, unless it is removed by the end of the run.
-func (c *clusterPlan) describeUnreachable(in core.Input, end *statefile.State, name string) {
+func (c *clusterPlan) describeUnreachable(in core.Input, end *clusterstate.State, name string) {
 	if after := end.Machines[name]; after != nil && after.Removed {
 		return
 	}

@@ -12,7 +12,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/upgrade"
 	"ichor.maesh.dev/reconcile/forecast"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/contract"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/render"
@@ -29,7 +29,7 @@ type difference struct {
 
 // differenceOf compares a machine with Git. A version counts only if an upgrade was requested,
 // because no other starts.
-func differenceOf(s *statefile.State, name string, seen core.Seen) (d difference) {
+func differenceOf(s *clusterstate.State, name string, seen core.Seen) (d difference) {
 	memory, view := s.Machines[name], seen.Config
 	if memory == nil || !memory.Managed || memory.Removed || seen.Mode != talos.ModeConfigured {
 		return d
@@ -49,7 +49,7 @@ func differenceOf(s *statefile.State, name string, seen core.Seen) (d difference
 }
 
 // awaitsRevert reports whether Git has reverted the unfinished change of a machine that does not respond.
-func awaitsRevert(s *statefile.State, name string, seen core.Seen) bool {
+func awaitsRevert(s *clusterstate.State, name string, seen core.Seen) bool {
 	if seen.Mode != talos.ModeUnknown {
 		return false
 	}
@@ -59,8 +59,8 @@ func awaitsRevert(s *statefile.State, name string, seen core.Seen) bool {
 	if s.Trial == nil || s.Trial.Machines[name] == nil {
 		return false
 	}
-	return slices.ContainsFunc(s.Trial.Machines[name].Parts, func(p statefile.Part) bool {
-		return p.Kind == statefile.PartConfig && p.From == seen.Config.WantedSettings && p.To != p.From
+	return slices.ContainsFunc(s.Trial.Machines[name].Parts, func(p clusterstate.Part) bool {
+		return p.Kind == clusterstate.PartConfig && p.From == seen.Config.WantedSettings && p.To != p.From
 	})
 }
 

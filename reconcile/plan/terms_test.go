@@ -7,12 +7,12 @@ import (
 
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 func TestRemovedMachineIsNotInstalled(t *testing.T) {
-	in := core.Input{State: &statefile.State{}, Cluster: core.Cluster{Object: &schema.TalosCluster{}}}
-	end := &statefile.State{Machines: map[string]*statefile.MachineState{"w-1": {Removed: true}}}
+	in := core.Input{State: &clusterstate.State{}, Cluster: core.Cluster{Object: &schema.TalosCluster{}}}
+	end := &clusterstate.State{Machines: map[string]*clusterstate.MachineState{"w-1": {Removed: true}}}
 	c := &clusterPlan{}
 	c.describeUnreachable(in, end, "w-1")
 	require.Empty(t, c.out.Unreachable)

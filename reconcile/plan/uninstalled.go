@@ -8,7 +8,7 @@ import (
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/forecast"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/machineconfig/transition"
 	"ichor.maesh.dev/validate"
@@ -56,7 +56,7 @@ func (c *clusterPlan) observeProposed(ctx context.Context) (side, map[string]tal
 	proposed := c.side(fleet, "", bundle, unknownMark)
 	nodes := c.options.Look.Nodes(bundle)
 	defer func() { _ = nodes.Close() }()
-	return proposed, reconcile.Observe(ctx, nodes, core.Targets(proposed.cluster, &statefile.State{}), core.DefaultTiming()), nil
+	return proposed, reconcile.Observe(ctx, nodes, core.Targets(proposed.cluster, &clusterstate.State{}), core.DefaultTiming()), nil
 }
 
 // harmsNoMachine reports whether every approved machine is seen to be in maintenance mode, or safe with its new config.
@@ -89,15 +89,15 @@ func (c *clusterPlan) harmsNoMachine(ctx context.Context) bool {
 
 // storedState returns the cluster's state. If that cannot be read, it returns an empty one, which
 // does not show that etcd has never had data.
-func (c *clusterPlan) storedState(ctx context.Context) *statefile.State {
+func (c *clusterPlan) storedState(ctx context.Context) *clusterstate.State {
 	fleet := c.change.Proposed
 	bundle, err := reconcile.OpenBundle(fleet, fleet.Cluster(c.name), c.options.Identities)
 	if err != nil || c.options.Look.State == nil {
-		return &statefile.State{}
+		return &clusterstate.State{}
 	}
 	state, err := c.options.Look.State(ctx, c.name, bundle)
 	if err != nil || state == nil {
-		return &statefile.State{}
+		return &clusterstate.State{}
 	}
 	return state
 }

@@ -16,7 +16,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/upgrade"
 	"ichor.maesh.dev/reconcile/forecast"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 	"ichor.maesh.dev/talos/render"
 )
@@ -101,7 +101,7 @@ func (c *clusterPlan) forecast(in core.Input) forecast.Forecast {
 	}
 	f := forecast.Foretell(in)
 	// A window may open during a foreground run, which is held to this plan.
-	rebootWaits := func(m *statefile.MachineState) bool { return m.Ready.Reason == "RebootRequired" }
+	rebootWaits := func(m *clusterstate.MachineState) bool { return m.Ready.Reason == "RebootRequired" }
 	waiting := f.End.Next.Upgrade != nil || foreground && slices.ContainsFunc(slices.Collect(maps.Values(f.End.Next.Machines)), rebootWaits)
 	if waiting && rollout.RebootPolicy() == schema.RebootsWindow {
 		object.Spec.Rollout.Reboots = schema.RebootsAutomatic

@@ -12,7 +12,7 @@ import (
 
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/secret/sealed"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/support/fleettest"
 	"ichor.maesh.dev/validate"
 )
@@ -248,8 +248,8 @@ func TestSelect_LongBacklogHasAStepForEachRecentChange(t *testing.T) {
 	require.Less(t, validator.steps, 10)
 
 	changes := xslices.Filter(got.Steps, func(s Step) bool { return s.Touches })
-	for n, step := range changes[len(changes)-statefile.MaxHistory:] {
+	for n, step := range changes[len(changes)-clusterstate.MaxHistory:] {
 		require.Equal(t, commits[200+n].Commit, step.Revision.Commit)
-		require.Equal(t, n < statefile.MaxHistory-1, step.Unchecked)
+		require.Equal(t, n < clusterstate.MaxHistory-1, step.Unchecked)
 	}
 }

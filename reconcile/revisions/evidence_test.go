@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/operation"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/validate"
 )
 
@@ -31,15 +31,15 @@ spec:
 	require.NoError(t, err)
 	for name, test := range map[string]struct {
 		cancels string
-		stored  statefile.OperationState
+		stored  clusterstate.OperationState
 		refused bool
 	}{
-		"pending":                     {stored: statefile.OperationState{Phase: statefile.OperationPending}, refused: true},
+		"pending":                     {stored: clusterstate.OperationState{Phase: clusterstate.OperationPending}, refused: true},
 		"cancelled in Git":            {cancels: digest},
 		"a cancel of another file":    {cancels: operation.Digest(nil), refused: true},
-		"cancelled through the inbox": {stored: statefile.OperationState{Phase: statefile.OperationCancelled}},
-		"refused":                     {stored: statefile.OperationState{Phase: statefile.OperationRefused}},
-		"cancelled after it left":     {stored: statefile.OperationState{Phase: statefile.OperationCancelled, Left: true}, refused: true},
+		"cancelled through the inbox": {stored: clusterstate.OperationState{Phase: clusterstate.OperationCancelled}},
+		"refused":                     {stored: clusterstate.OperationState{Phase: clusterstate.OperationRefused}},
+		"cancelled after it left":     {stored: clusterstate.OperationState{Phase: clusterstate.OperationCancelled, Left: true}, refused: true},
 	} {
 		files := approvals{count: map[string]int{"prod": 3, "test": 1},
 			machines: map[string]map[string]bool{"prod": {"cp-1": true, "cp-2": true, "cp-3": true, "cp-4": true}}}.files()
@@ -51,7 +51,7 @@ spec:
 		on := Position{Applied: source.Push(files)}
 		if op := test.stored; op.Phase != "" {
 			op.Kind, op.Action, op.Digest = "node", "remove", digest
-			on.Evidence = EvidenceOf(&statefile.State{}, &statefile.State{Operations: []*statefile.OperationState{&op}})
+			on.Evidence = EvidenceOf(&clusterstate.State{}, &clusterstate.State{Operations: []*clusterstate.OperationState{&op}})
 		}
 		delete(files, "clusters/prod/cp-4.yaml")
 		source.Push(files)

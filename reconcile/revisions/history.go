@@ -16,7 +16,7 @@ import (
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/validate"
 )
 
@@ -97,7 +97,7 @@ func New(config Config) *History {
 		config.Roots = []string{"."}
 	}
 	return &History{
-		config: config, recentChanges: statefile.MaxHistory, loaded: map[string]*Contents{}, rewound: map[string]bool{},
+		config: config, recentChanges: clusterstate.MaxHistory, loaded: map[string]*Contents{}, rewound: map[string]bool{},
 		verdicts: map[step]func() validate.Stopped{}, changes: map[step]func() contentChange{},
 		findings: map[[2]Digest][]validate.Finding{}, keys: map[Digest][]uint64{},
 	}

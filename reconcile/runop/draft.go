@@ -17,7 +17,7 @@ import (
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // DefaultLife is how long an operation may wait to start by default.
@@ -40,7 +40,7 @@ type Options struct {
 	// Folder is the repository directory for operations.
 	Folder string
 	// State is the cluster's state, or nil if it was not read.
-	State *statefile.State
+	State *clusterstate.State
 	// StateID is the ID of the state if this computer runs the operation. An agent's ID is taken from State.
 	StateID string
 	// Taken reports whether a name is already in use.
@@ -157,7 +157,7 @@ func fieldNamed(pointer any, name string) reflect.Value {
 }
 
 // ref names the machine as Git declares it, else as the state remembers it.
-func (t *Target) ref(request Request, state *statefile.State) (schema.MachineRef, error) {
+func (t *Target) ref(request Request, state *clusterstate.State) (schema.MachineRef, error) {
 	ref := schema.MachineRef{Name: request.Target, UUID: strings.ToLower(request.UUID)}
 	switch {
 	case t.Machine != nil && t.Machine.Spec.UUID == "":
@@ -177,7 +177,7 @@ func (t *Target) ref(request Request, state *statefile.State) (schema.MachineRef
 }
 
 // restore names every wanted control plane with the UUID that Git declares: those that are restored on, and those that are off for good.
-func (t *Target) restore(request Request, state *statefile.State) (*schema.RestoreOperation, error) {
+func (t *Target) restore(request Request, state *clusterstate.State) (*schema.RestoreOperation, error) {
 	asked := request.Restore
 	restore := &schema.RestoreOperation{BackupRef: schema.NameRef{Name: t.Backup.Metadata.Name}, Snapshot: asked.Snapshot, Confirm: request.Confirm,
 		ControlPlanes: map[string]string{}, LocalDataLoss: asked.LocalDataLoss, AcceptUnlisted: asked.AcceptUnlisted, AcceptOlder: asked.AcceptOlder,

@@ -12,7 +12,7 @@ import (
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/validate"
 )
 
@@ -202,8 +202,8 @@ func TestAResumeSaysWhatTheStateSays(t *testing.T) {
 	require.NoError(t, err)
 	fleet := withOperation(t, tree, first)
 	name, digest := first.Operation.Metadata.Name, operation.Digest(first.Data)
-	remembered := &statefile.State{Operations: []*statefile.OperationState{{Name: name, Digest: digest, AcceptedAt: now, Phase: statefile.OperationPaused, Pause: 2, Override: true}}}
-	withState := func(s *statefile.State) func(*runop.Options) { return func(o *runop.Options) { o.State = s } }
+	remembered := &clusterstate.State{Operations: []*clusterstate.OperationState{{Name: name, Digest: digest, AcceptedAt: now, Phase: clusterstate.OperationPaused, Pause: 2, Override: true}}}
+	withState := func(s *clusterstate.State) func(*runop.Options) { return func(o *runop.Options) { o.State = s } }
 
 	draft, err := write(fleet, request("resume", "", name), withState(remembered))
 	require.NoError(t, err)
@@ -234,7 +234,7 @@ func TestThePlanSaysWhatTheRulesOfTheRepositorySay(t *testing.T) {
 		name    string
 		request runop.Request
 		change  func(tree fstest.MapFS)
-		state   *statefile.State
+		state   *clusterstate.State
 		blocked []string
 	}{
 		{"nothing is in the way", node("reboot", "cp-1"), nil, nil, nil},
@@ -263,8 +263,8 @@ spec:
   - {name: reasons, scope: operation, expr: "self.spec.reason != ''", message: "self.metadata.name + ' says no reason'"}
 `)}
 		}, nil, []string{"says no reason"}},
-		{"another operation is paused", node("reboot", "cp-1"), nil, &statefile.State{Machines: map[string]*statefile.MachineState{"cp-1": {Managed: true}},
-			Operations: []*statefile.OperationState{{Name: "before", Kind: "node", Action: "reboot", Phase: statefile.OperationPaused, FailureReason: "it did not come back"}}},
+		{"another operation is paused", node("reboot", "cp-1"), nil, &clusterstate.State{Machines: map[string]*clusterstate.MachineState{"cp-1": {Managed: true}},
+			Operations: []*clusterstate.OperationState{{Name: "before", Kind: "node", Action: "reboot", Phase: clusterstate.OperationPaused, FailureReason: "it did not come back"}}},
 			[]string{"operation before is paused (it did not come back)"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -295,8 +295,8 @@ func TestAMachineThatAnotherFileRemovesIsLeftAlone(t *testing.T) {
 	draft, err := write(fleet, node("reboot", "w-2"))
 	require.NoError(t, err)
 	require.Contains(t, strings.Join(runop.Plan(engine, fleet, nil, draft, nil, now).Blockers, "\n"), "w-2 is being removed by 20261130-remove-w-2 (operations/20261130-remove-w-2.yaml)")
-	over := &statefile.State{Machines: map[string]*statefile.MachineState{"w-2": {Managed: true}}, Operations: []*statefile.OperationState{
-		{Name: "20261130-remove-w-2", Digest: operation.Digest(removal.Data), Phase: statefile.OperationCancelled, Action: "remove", Target: "w-2"}}}
+	over := &clusterstate.State{Machines: map[string]*clusterstate.MachineState{"w-2": {Managed: true}}, Operations: []*clusterstate.OperationState{
+		{Name: "20261130-remove-w-2", Digest: operation.Digest(removal.Data), Phase: clusterstate.OperationCancelled, Action: "remove", Target: "w-2"}}}
 	require.NotContains(t, strings.Join(runop.Plan(engine, fleet, over, draft, nil, now).Blockers, "\n"), "being removed", "the state knows better")
 	require.NotContains(t, strings.Join(runop.Plan(engine, fleet, nil, draft, nil, now.Add(48*time.Hour)).Blockers, "\n"), "being removed by", "its time is over")
 }
@@ -334,7 +334,7 @@ func TestRestore_OmitsMachinesThatOnlyTheStateKnowsAsRemoved(t *testing.T) {
 	engine, err := validate.New()
 	require.NoError(t, err)
 	fleet := load(t, files())
-	state := &statefile.State{Machines: map[string]*statefile.MachineState{"cp-1": {Managed: true}, "cp-2": {Removed: true}, "cp-3": {Removed: true}}}
+	state := &clusterstate.State{Machines: map[string]*clusterstate.MachineState{"cp-1": {Managed: true}, "cp-2": {Removed: true}, "cp-3": {Removed: true}}}
 	restore := request("etcd-restore", "", "", of("prod"), func(r *runop.Request) {
 		r.Confirm = "prod"
 		r.Restore.Snapshot = schema.SnapshotRef{Name: "etcd-20261130T090000Z.snapshot.age", SHA256: strings.Repeat("0123456789abcdef", 4)}

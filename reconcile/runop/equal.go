@@ -10,7 +10,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/ops"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // Waiting is an operation that has not started.
@@ -25,7 +25,7 @@ type Waiting struct {
 
 // WaitingEquals returns the waiting operations that do the same as a draft, apart from those that a
 // waiting cancel names. The state may be nil.
-func WaitingEquals(draft *Draft, state *statefile.State, queued []status.QueuedOperation, now time.Time) (equal []Waiting) {
+func WaitingEquals(draft *Draft, state *clusterstate.State, queued []status.QueuedOperation, now time.Time) (equal []Waiting) {
 	waiting := slices.DeleteFunc(waitingOperations(state, queued), func(op Waiting) bool { return !now.Before(op.spec.ExpiresAt) })
 	for _, op := range waiting {
 		cancels := func(other Waiting) bool { return other.spec.Cancel != nil && other.spec.Cancel.Digest == op.digest }
@@ -36,12 +36,12 @@ func WaitingEquals(draft *Draft, state *statefile.State, queued []status.QueuedO
 	return equal
 }
 
-func waitingOperations(state *statefile.State, queued []status.QueuedOperation) (waiting []Waiting) {
+func waitingOperations(state *clusterstate.State, queued []status.QueuedOperation) (waiting []Waiting) {
 	if state == nil {
-		state = &statefile.State{}
+		state = &clusterstate.State{}
 	}
 	for _, op := range state.Operations {
-		if op.Phase != statefile.OperationPending {
+		if op.Phase != clusterstate.OperationPending {
 			continue
 		}
 		if spec, refusal := ops.SpecOf(op); refusal == nil {

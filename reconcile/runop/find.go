@@ -14,7 +14,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/forecast"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // Request describes the operation that a user wants.
@@ -234,7 +234,7 @@ func findOperation(fleet *schema.Fleet, cluster, name string) *schema.TalosOpera
 }
 
 // complete fills in what a resume or cancel must say and was not given: from the state, else from the file in Git.
-func (t *Target) complete(request *Request, state *statefile.State) (override bool, err error) {
+func (t *Target) complete(request *Request, state *clusterstate.State) (override bool, err error) {
 	if request.Type().Target != schema.TargetOperation {
 		return false, nil
 	}
@@ -264,7 +264,7 @@ func (t *Target) complete(request *Request, state *statefile.State) (override bo
 }
 
 // inState finds the newest accepted operation by its name, and its digest where that is given.
-func inState(state *statefile.State, name, digest string) *statefile.OperationState {
+func inState(state *clusterstate.State, name, digest string) *clusterstate.OperationState {
 	if state == nil {
 		return nil
 	}

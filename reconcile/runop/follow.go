@@ -9,7 +9,7 @@ import (
 
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/reconcile/report/status"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // followEvery is how often is looked how an operation stands.
@@ -76,12 +76,12 @@ func (f Follower) tell(told *followed, status *status.ClusterStatus, digest stri
 		f.once(&told.waits, unseen(status))
 		return nil
 	}
-	phase := statefile.OperationPhase(op.Phase)
-	runs := phase == statefile.OperationRunning
+	phase := clusterstate.OperationPhase(op.Phase)
+	runs := phase == clusterstate.OperationRunning
 	for n, step := range op.Steps {
 		// The last step of what runs is in its sentence.
 		if n >= told.steps && (n < len(op.Steps)-1 || !runs || step.Name != op.Step) {
-			f.Say(timeOf(step.At, f.Clock), "step: "+statefile.StepName(step.Name))
+			f.Say(timeOf(step.At, f.Clock), "step: "+clusterstate.StepName(step.Name))
 		}
 	}
 	changed := !told.seen || op.Phase != told.phase || op.Step != told.step || op.Message != told.message
@@ -93,7 +93,7 @@ func (f Follower) tell(told *followed, status *status.ClusterStatus, digest stri
 		f.Say(at, Sentence(*op))
 	}
 	told.seen, told.steps, told.phase, told.step, told.message = true, len(op.Steps), op.Phase, op.Step, op.Message
-	if phase.Over() || phase == statefile.OperationPaused || phase == statefile.OperationShutDown {
+	if phase.Over() || phase == clusterstate.OperationPaused || phase == clusterstate.OperationShutDown {
 		return op
 	}
 	return nil
@@ -128,13 +128,13 @@ func unseen(status *status.ClusterStatus) string {
 // Sentence returns a one-line summary of an operation's status.
 func Sentence(op status.OperationStatus) string {
 	text := op.Phase
-	if op.Step != "" && !statefile.OperationPhase(op.Phase).Over() {
-		text += " (" + statefile.StepName(op.Step) + ")"
+	if op.Step != "" && !clusterstate.OperationPhase(op.Phase).Over() {
+		text += " (" + clusterstate.StepName(op.Step) + ")"
 	}
 	why := op.Message
 	if op.FailureReason != "" && op.FailureReason != op.Message {
 		why = op.FailureReason
-		if op.Phase == string(statefile.OperationRefused) && op.Message != "" {
+		if op.Phase == string(clusterstate.OperationRefused) && op.Message != "" {
 			why = op.FailureReason + ": " + op.Message
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // Entry combines an operation's information from Git and the state. Its JSON form is stable.
@@ -120,10 +121,10 @@ func Next(cluster string, op status.OperationStatus) []string {
 		return []string{}
 	}
 	of := fmt.Sprintf("%s --cluster %s --digest %s", op.Name, cluster, op.Digest)
-	switch statefile.OperationPhase(op.Phase) {
-	case statefile.OperationPaused:
+	switch clusterstate.OperationPhase(op.Phase) {
+	case clusterstate.OperationPaused:
 		return []string{fmt.Sprintf("ichor operation resume %s --pause %d", of, op.Pause), "ichor operation cancel " + of}
-	case statefile.OperationPending:
+	case clusterstate.OperationPending:
 		return []string{"ichor operation cancel " + of}
 	}
 	return []string{}

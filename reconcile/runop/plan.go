@@ -10,7 +10,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/ops"
 	"ichor.maesh.dev/reconcile/revisions"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/validate"
 )
 
@@ -19,7 +19,7 @@ const ruleLocalData = "restore-local-data"
 
 // Plan describes what a draft would do and any objections from the state or the fleet's rules. The
 // state is nil if it was not read, and known is nil except for a restore.
-func Plan(engine *validate.Engine, fleet *schema.Fleet, state *statefile.State, draft *Draft, known *ops.RestoreKnown, now time.Time) ops.OperationPlan {
+func Plan(engine *validate.Engine, fleet *schema.Fleet, state *clusterstate.State, draft *Draft, known *ops.RestoreKnown, now time.Time) ops.OperationPlan {
 	current := *fleet
 	if draft.Operation.Spec.EtcdRestore != nil {
 		// The rules know only of removals in Git, but the draft also omits machines that were removed through the state.
@@ -59,12 +59,12 @@ func Plan(engine *validate.Engine, fleet *schema.Fleet, state *statefile.State, 
 }
 
 // isRemoved reports whether a state, which may be nil, records a machine as removed.
-func isRemoved(state *statefile.State, machine string) bool {
+func isRemoved(state *clusterstate.State, machine string) bool {
 	return state != nil && state.Machines[machine] != nil && state.Machines[machine].Removed
 }
 
 // beingRemoved names the removal in Git that takes the draft's machine away, where the state doesn't know of it yet.
-func beingRemoved(fleet *schema.Fleet, state *statefile.State, draft *Draft, now time.Time) string {
+func beingRemoved(fleet *schema.Fleet, state *clusterstate.State, draft *Draft, now time.Time) string {
 	ref := draft.Operation.Spec.Machine()
 	if node := draft.Operation.Spec.Node; ref == nil || node != nil && node.Reclaim != nil && node.Reclaim.Mode != schema.ReclaimRunning {
 		return ""
@@ -77,7 +77,7 @@ func beingRemoved(fleet *schema.Fleet, state *statefile.State, draft *Draft, now
 		if approvedSince(fleet, other) {
 			continue
 		}
-		known := state != nil && slices.ContainsFunc(state.Operations, func(o *statefile.OperationState) bool { return o.Digest == operation.Digest(other.Raw) })
+		known := state != nil && slices.ContainsFunc(state.Operations, func(o *clusterstate.OperationState) bool { return o.Digest == operation.Digest(other.Raw) })
 		if !known {
 			return fmt.Sprintf("%s is being removed by %s (%s)", ref.Name, other.Metadata.Name, other.Source.File)
 		}

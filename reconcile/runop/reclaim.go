@@ -18,7 +18,7 @@ import (
 	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/reconcile/healthgate"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/render"
 )
@@ -28,7 +28,7 @@ type ReclaimFacts struct {
 	// Seen is the machine, observed with talos.Target.Layouts.
 	Seen talos.Observation
 	// State is nil and Mark is empty if the state was not read.
-	State *statefile.State
+	State *clusterstate.State
 	Mark  string
 	// RefusedDisk is the install disk, if the agent refuses it.
 	RefusedDisk string
@@ -182,7 +182,7 @@ func (d *ReclaimDraft) osds(ctx context.Context, open func([]string) (gate.Kuber
 	if err != nil {
 		return nil, err.Error()
 	}
-	in := &core.Input{Cluster: d.target.Cluster, State: cmp.Or(d.facts.State, &statefile.State{}), Seen: map[string]core.Seen{name: {Observation: d.facts.Seen}}}
+	in := &core.Input{Cluster: d.target.Cluster, State: cmp.Or(d.facts.State, &clusterstate.State{}), Seen: map[string]core.Seen{name: {Observation: d.facts.Seen}}}
 	var matched core.KubernetesView
 	core.MatchNodes(&matched, in, nodes)
 	node, known := matched.Nodes[name]

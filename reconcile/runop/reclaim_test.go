@@ -9,7 +9,7 @@ import (
 	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/test/model"
 )
@@ -59,7 +59,7 @@ func TestDraftReclaim(t *testing.T) {
 			if m.DataDisks = []model.DataDisk{model.UsedDisk("data", "old", "ext4")}; test.machine != nil {
 				test.machine(m)
 			}
-			facts := runop.ReclaimFacts{Seen: m.Observe(), State: &statefile.State{Bootstrap: &statefile.BootstrapRecord{}, Machines: map[string]*statefile.MachineState{"w-1": {}}}}
+			facts := runop.ReclaimFacts{Seen: m.Observe(), State: &clusterstate.State{Bootstrap: &clusterstate.BootstrapRecord{}, Machines: map[string]*clusterstate.MachineState{"w-1": {}}}}
 			if test.facts != nil {
 				test.facts(&facts)
 			}

@@ -2,12 +2,12 @@ package runop
 
 import (
 	"ichor.maesh.dev/reconcile/engine/ops"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // StateBlockers returns the objections to a draft that follow from the host of the state backend.
 // The state may be nil.
-func StateBlockers(draft *Draft, state *statefile.State, host string) []string {
+func StateBlockers(draft *Draft, state *clusterstate.State, host string) []string {
 	if draft.Operation.Spec.Shutdown == nil {
 		return nil
 	}

@@ -12,10 +12,10 @@ import (
 	"ichor.maesh.dev/reconcile/engine/ops"
 	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
-func draftShutdown(t *testing.T, tree fstest.MapFS, state *statefile.State) *runop.Draft {
+func draftShutdown(t *testing.T, tree fstest.MapFS, state *clusterstate.State) *runop.Draft {
 	t.Helper()
 	r := request(schema.OperationShutdown, "", "", of("prod"))
 	r.Confirm = "prod"
@@ -25,8 +25,8 @@ func draftShutdown(t *testing.T, tree fstest.MapFS, state *statefile.State) *run
 }
 
 func TestShutdown_Plan(t *testing.T) {
-	state := &statefile.State{AgentOn: "cp-2", Machines: map[string]*statefile.MachineState{
-		"w-1":     {Managed: true, UUID: uuid(4), Ready: statefile.Condition{Reason: "Unreachable"}},
+	state := &clusterstate.State{AgentOn: "cp-2", Machines: map[string]*clusterstate.MachineState{
+		"w-1":     {Managed: true, UUID: uuid(4), Ready: clusterstate.Condition{Reason: "Unreachable"}},
 		"w-9":     {Managed: true, UUID: uuid(9), Role: "worker"}, // No longer in Git.
 		"removed": {Managed: true, UUID: uuid(10), Removed: true},
 	}}
@@ -44,17 +44,17 @@ func TestShutdown_Plan(t *testing.T) {
 	}
 	require.Contains(t, blockers(draftShutdown(t, files(), nil)), "differ from the cluster's in w-9;")
 
-	state.Operations = []*statefile.OperationState{{Name: "off", Kind: "shutdown", Phase: statefile.OperationShutDown, Shutdown: &statefile.ClusterShutdown{}}}
+	state.Operations = []*clusterstate.OperationState{{Name: "off", Kind: "shutdown", Phase: clusterstate.OperationShutDown, Shutdown: &clusterstate.ClusterShutdown{}}}
 	reboot, err := write(load(t, files()), node(schema.ActionReboot, "w-1", of("prod")))
 	require.NoError(t, err)
 	require.Contains(t, blockers(reboot), "the cluster is shut down by off")
-	state.Operations[0].Step = statefile.ShutdownReturning
+	state.Operations[0].Step = clusterstate.ShutdownReturning
 	require.Contains(t, blockers(reboot), "to repair one, first cancel it with 'ichor operation cancel off --cluster prod'")
 	require.Empty(t, runop.StateBlockers(reboot, state, "minio.storage.svc:9000"))
 }
 
 func TestShutdown_StateInside(t *testing.T) {
-	draft, hosted := draftShutdown(t, files(), nil), &statefile.State{AgentOn: "cp-1"}
+	draft, hosted := draftShutdown(t, files(), nil), &clusterstate.State{AgentOn: "cp-1"}
 	require.NotEmpty(t, runop.StateBlockers(draft, nil, draft.Target.Cluster.Machine("w-1").Spec.Host()+":9000"))
 	require.NotEmpty(t, runop.StateBlockers(draft, hosted, "minio.storage.svc:9000"))
 	require.Empty(t, runop.StateBlockers(draft, nil, "minio.storage.svc:9000"), "a service of the agent's own, other cluster")

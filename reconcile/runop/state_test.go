@@ -5,11 +5,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 func TestSignedFor(t *testing.T) {
-	plain, adopted := &statefile.State{}, &statefile.State{StateID: "recorded"}
+	plain, adopted := &clusterstate.State{}, &clusterstate.State{StateID: "recorded"}
 	for name, c := range map[string]struct {
 		options Options
 		want    string

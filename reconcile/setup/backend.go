@@ -10,7 +10,7 @@ import (
 	"ichor.maesh.dev/internal/file/boundedfile"
 	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/secret/scrub"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 // Backend says where the state is, and how to get in. Its fields are the flags that start with --state.
@@ -19,7 +19,7 @@ type Backend struct {
 	// Identities are the files of the keys that decrypt the credentials and the fleet's secrets.
 	Identities []string
 	// Requests, if set, counts the requests to buckets.
-	Requests *statefile.Requests
+	Requests *objectstore.Requests
 }
 
 // Purpose is what a backend is opened for.
@@ -36,11 +36,11 @@ const (
 )
 
 // Open opens the store. Its keys become known to the scrubber.
-func (b Backend) Open(ctx context.Context, scrubber *scrub.Scrubber, purpose Purpose) (statefile.Store, error) {
+func (b Backend) Open(ctx context.Context, scrubber *scrub.Scrubber, purpose Purpose) (objectstore.Store, error) {
 	if b.URL == "" {
 		return nil, failure.New(errors.New("no state backend specified"), "set --state s3://bucket/prefix, or --state file:///path for a trial")
 	}
-	where, err := statefile.ParseStoreURL(b.URL)
+	where, err := objectstore.ParseStoreURL(b.URL)
 	if err != nil {
 		return nil, failure.New(fmt.Errorf("--state %s: %w", b.URL, err), "use s3://bucket/prefix or file:///path")
 	}
@@ -49,26 +49,26 @@ func (b Backend) Open(ctx context.Context, scrubber *scrub.Scrubber, purpose Pur
 	}
 	store, err := b.openBucket(ctx, where, scrubber)
 	if err == nil && purpose == ForCommand {
-		store = statefile.OptionalConditions(store)
+		store = objectstore.OptionalConditions(store)
 	}
 	return store, err
 }
 
-func openFolder(dir string, purpose Purpose) (statefile.Store, error) {
+func openFolder(dir string, purpose Purpose) (objectstore.Store, error) {
 	// A command must not create a directory whose name is mistyped.
 	if _, err := os.Stat(dir); err != nil && purpose != ForAgent {
 		return nil, failure.New(fmt.Errorf("--state: %w", err), "use the agent's state directory, or create it if no agent has run yet")
 	}
-	store, err := statefile.OpenFolder(dir, statefile.FolderOptions{Agent: purpose == ForAgent})
+	store, err := objectstore.OpenFolder(dir, objectstore.FolderOptions{Agent: purpose == ForAgent})
 	if err != nil {
 		return nil, failure.New(err, "")
 	}
 	return store, nil
 }
 
-func (b Backend) openBucket(ctx context.Context, where statefile.StoreURL, scrubber *scrub.Scrubber) (store statefile.Store, err error) {
-	config := statefile.S3Config{Endpoint: b.Endpoint, Region: b.Region, Bucket: where.Bucket, Prefix: where.Prefix, Addressing: b.Addressing,
-		Requests: b.Requests, Use: statefile.BucketOfState}
+func (b Backend) openBucket(ctx context.Context, where objectstore.StoreURL, scrubber *scrub.Scrubber) (store objectstore.Store, err error) {
+	config := objectstore.S3Config{Endpoint: b.Endpoint, Region: b.Region, Bucket: where.Bucket, Prefix: where.Prefix, Addressing: b.Addressing,
+		Requests: b.Requests, Use: objectstore.BucketOfState}
 	if b.CA != "" {
 		config.CA, err = boundedfile.Read(b.CA)
 		if err != nil {
@@ -85,7 +85,7 @@ func (b Backend) openBucket(ctx context.Context, where statefile.StoreURL, scrub
 		}
 	}
 	scrubber.Add(os.Getenv("AWS_SECRET_ACCESS_KEY"), os.Getenv("AWS_SESSION_TOKEN"))
-	store, err = statefile.OpenS3(ctx, config)
+	store, err = objectstore.OpenS3(ctx, config)
 	if err != nil {
 		return nil, failure.New(scrubber.Error(err), "")
 	}
@@ -93,7 +93,7 @@ func (b Backend) openBucket(ctx context.Context, where statefile.StoreURL, scrub
 }
 
 // StoreHost returns the host of an S3 backend, or "" for a directory.
-func StoreHost(store statefile.Store) string {
+func StoreHost(store objectstore.Store) string {
 	where, err := url.Parse(store.Location())
 	if err != nil || where.Scheme != "s3" {
 		return ""

@@ -13,6 +13,7 @@ import (
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/talos/secretbundle"
 )
 
@@ -33,9 +34,9 @@ func (b Backend) IdentityLoader() func() (*sealed.Identities, error) {
 }
 
 // Keys reads the credentials. The result follows later changes of the file.
-func (b Backend) Keys(scrubber *scrub.Scrubber) (*statefile.S3Credentials, error) {
-	loader := &fileloader.Loader[*statefile.S3Credentials]{What: "reading the file", Files: []string{b.Credentials}}
-	loader.Read = func() (*statefile.S3Credentials, error) {
+func (b Backend) Keys(scrubber *scrub.Scrubber) (*objectstore.S3Credentials, error) {
+	loader := &fileloader.Loader[*objectstore.S3Credentials]{What: "reading the file", Files: []string{b.Credentials}}
+	loader.Read = func() (*objectstore.S3Credentials, error) {
 		identities, err := LoadIdentities(b.Identities)
 		if err != nil {
 			return nil, err
@@ -59,7 +60,7 @@ func (b Backend) Keys(scrubber *scrub.Scrubber) (*statefile.S3Credentials, error
 }
 
 // ReadS3Keys reads a credentials file, which may be encrypted.
-func ReadS3Keys(file string, identities *sealed.Identities) (*statefile.S3Credentials, error) {
+func ReadS3Keys(file string, identities *sealed.Identities) (*objectstore.S3Credentials, error) {
 	data, err := boundedfile.Read(file)
 	if err != nil {
 		return nil, err
@@ -67,7 +68,7 @@ func ReadS3Keys(file string, identities *sealed.Identities) (*statefile.S3Creden
 	if data, _, err = identities.Open(file, data); err != nil {
 		return nil, err
 	}
-	return statefile.ParseS3Credentials(data)
+	return objectstore.ParseS3Credentials(data)
 }
 
 // Sealer returns the sealer that authenticates a cluster's state.

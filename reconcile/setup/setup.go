@@ -17,6 +17,7 @@ import (
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/talos/secretbundle"
 )
 
@@ -46,14 +47,14 @@ type Hooks struct {
 	// Waiting receives each failure after which a step is repeated.
 	Waiting func(err error)
 	// BeforeSource may choose the branch.
-	BeforeSource func(ctx context.Context, store statefile.Store, git *gitsource.Config) error
+	BeforeSource func(ctx context.Context, store objectstore.Store, git *gitsource.Config) error
 	// AfterSource may refuse to start, before the number of shards is recorded.
-	AfterSource func(ctx context.Context, store statefile.Store, source *gitsource.Source) error
+	AfterSource func(ctx context.Context, store objectstore.Store, source *gitsource.Source) error
 }
 
 // Resources are what an agent works with.
 type Resources struct {
-	Store  statefile.Store
+	Store  objectstore.Store
 	Source *gitsource.Source
 	Leases []*statefile.Lease
 	Places *keeper.Places
@@ -62,7 +63,7 @@ type Resources struct {
 	CacheDir string
 
 	// states limits the concurrent requests of all clusters, and writer identifies this process.
-	states statefile.Store
+	states objectstore.Store
 	writer string
 	clock  clock.WithTickerAndDelayedExecution
 }

@@ -19,6 +19,7 @@ import (
 	"ichor.maesh.dev/internal/helper/sleep"
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 // NoConditionsFix is the remedy for a state in a store without conditional writes.
@@ -70,7 +71,7 @@ func (s *startup) run(ctx context.Context) error {
 
 // retries reports whether the agent waits for a failure to pass. A mistake in its settings ends it instead.
 func (s *startup) retries(err error) bool {
-	passing := []error{statefile.ErrUnavailable, statefile.ErrUnacknowledged, statefile.ErrConflict, context.DeadlineExceeded}
+	passing := []error{objectstore.ErrUnavailable, objectstore.ErrUnacknowledged, objectstore.ErrConflict, context.DeadlineExceeded}
 	mayPass := backup.DiskFull(err) || slices.ContainsFunc(passing, func(kind error) bool { return errors.Is(err, kind) })
 	return mayPass && s.settings.RetryAfter > 0
 }
@@ -103,18 +104,18 @@ func (s *startup) openStore(ctx context.Context) (err error) {
 
 // probeStore refuses a store without conditional writes, or emulates them for a single agent.
 func (s *startup) probeStore(ctx context.Context) error {
-	result, err := statefile.Probe(ctx, s.Store)
+	result, err := objectstore.Probe(ctx, s.Store)
 	switch {
 	case err == nil:
 		if skew := result.LocalTime.Sub(result.StoreTime); !result.StoreTime.IsZero() && skew.Abs() > 5*time.Minute {
 			s.log.Warn("the local clock and the state backend's clock differ by more than 5 minutes", "difference", skew.Round(time.Second))
 		}
 		return nil
-	case errors.Is(err, statefile.ErrNoConditions) && s.settings.SingleAgent:
-		s.Store = statefile.EmulateConditions(s.Store)
+	case errors.Is(err, objectstore.ErrNoConditions) && s.settings.SingleAgent:
+		s.Store = objectstore.EmulateConditions(s.Store)
 		s.log.Warn("the state backend does not support conditional writes; no other agent may use this state (--single-agent)")
 		return nil
-	case errors.Is(err, statefile.ErrNoConditions):
+	case errors.Is(err, objectstore.ErrNoConditions):
 		return failure.New(s.scrubber.Error(err), NoConditionsFix)
 	}
 	return failure.New(s.scrubber.Error(fmt.Errorf("cannot use the state backend: %w", err)), "")
@@ -149,8 +150,8 @@ func (s *startup) openLeases(ctx context.Context) error {
 	if err := statefile.AgreeShards(ctx, s.Store, shards); err != nil {
 		return failure.New(s.scrubber.Error(err), "")
 	}
-	s.writer = statefile.NewNonce()
-	s.states = statefile.InTurn(s.Store, statefile.AtOnce)
+	s.writer = objectstore.NewNonce()
+	s.states = objectstore.InTurn(s.Store, objectstore.AtOnce)
 	s.Leases = nil
 	for shard := range shards {
 		lease, err := statefile.NewLease(s.Store, statefile.LeaseOptions{Shard: shard, Holder: s.writer, Clock: s.clock,
@@ -188,8 +189,8 @@ func (s *startup) openBackups(context.Context) error {
 }
 
 // checkOverlap refuses a destination of backups that contains the state.
-func checkOverlap(stateURL string, destinations []statefile.StoreURL) error {
-	state, _ := statefile.ParseStoreURL(stateURL) // The store is open, so its URL is valid.
+func checkOverlap(stateURL string, destinations []objectstore.StoreURL) error {
+	state, _ := objectstore.ParseStoreURL(stateURL) // The store is open, so its URL is valid.
 	for _, d := range destinations {
 		if state.Bucket != "" && d.Bucket == state.Bucket && keeper.Within(d.Prefix, state.Prefix) {
 			return failure.New(fmt.Errorf("--backup-destination s3://%s/%s overlaps the state, so snapshot writers could modify the state",

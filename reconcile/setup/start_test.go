@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/internal/helper/failure"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 func TestStartup_RetriesOnlyWhatMayPass(t *testing.T) {
@@ -17,7 +17,7 @@ func TestStartup_RetriesOnlyWhatMayPass(t *testing.T) {
 	agent, once := &startup{settings: Settings{RetryAfter: time.Second}}, &startup{}
 	require.True(t, agent.retries(full))
 	require.False(t, once.retries(full))
-	for _, mistake := range []error{nil, statefile.ErrPermission, statefile.ErrNoConditions, statefile.ErrFolderInUse, syscall.EROFS} {
+	for _, mistake := range []error{nil, objectstore.ErrPermission, objectstore.ErrNoConditions, objectstore.ErrFolderInUse, syscall.EROFS} {
 		require.False(t, agent.retries(mistake), mistake)
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/backup"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // generationSpan is the most that the start times of CAs from one 'gen secrets' differ by.
@@ -15,15 +15,15 @@ const generationSpan = time.Minute
 // RotatedSince returns the CAs, "Talos" and "Kubernetes", that were replaced after a snapshot was
 // taken. listed is the snapshot's index entry, or nil. If that has no fingerprints, the snapshot's
 // time decides; an unlisted snapshot has it in its name.
-func RotatedSince(current statefile.Authorities, name string, listed *backup.Snapshot) (rotated []string) {
-	var recorded statefile.SnapshotCAs
+func RotatedSince(current clusterstate.Authorities, name string, listed *backup.Snapshot) (rotated []string) {
+	var recorded clusterstate.SnapshotCAs
 	taken, _ := backup.ParseName(name)
 	if listed != nil && listed.Name != "" {
 		recorded, taken = listed.CAs, listed.Time
 	}
 	// The etcd CA is never rotated, so it dates the bundle.
 	generated := current["etcd"].NotBefore
-	check := func(label, fingerprint string, ca statefile.Authority) {
+	check := func(label, fingerprint string, ca clusterstate.Authority) {
 		// A snapshot that predates an original CA shows a wrong clock, not a rotation.
 		wrongClock := taken.Before(generated) && ca.NotBefore.Sub(generated) < generationSpan
 		switch {
@@ -39,12 +39,12 @@ func RotatedSince(current statefile.Authorities, name string, listed *backup.Sna
 
 // KubernetesCAReplaced reports whether the Kubernetes CA was made apart from the rest of the bundle.
 // Any snapshot may then list an earlier CA, even one taken after the rotation.
-func KubernetesCAReplaced(current statefile.Authorities) bool {
+func KubernetesCAReplaced(current clusterstate.Authorities) bool {
 	return current["kubernetes"].NotBefore.Sub(current["etcd"].NotBefore).Abs() >= generationSpan
 }
 
 // CheckRotation returns an error for a snapshot from before a CA rotation, unless that is accepted.
-func CheckRotation(current statefile.Authorities, name string, listed *backup.Snapshot, acceptOlder bool) error {
+func CheckRotation(current clusterstate.Authorities, name string, listed *backup.Snapshot, acceptOlder bool) error {
 	rotated := RotatedSince(current, name, listed)
 	if len(rotated) == 0 || acceptOlder {
 		return nil

@@ -7,19 +7,19 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/backup"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 func TestRotatedSince(t *testing.T) {
 	generated := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	rotated := generated.AddDate(0, 6, 0)
-	current := statefile.Authorities{
+	current := clusterstate.Authorities{
 		"etcd":       {SHA256: "etcd", NotBefore: generated},
 		"kubernetes": {SHA256: "k8s", NotBefore: generated.Add(time.Second)},
 		"os":         {SHA256: "new", NotBefore: rotated},
 	}
 	listed := func(at time.Time, talos, kubernetes string) *backup.Snapshot {
-		return &backup.Snapshot{Name: "listed", Time: at, CAs: statefile.SnapshotCAs{Talos: talos, Kubernetes: kubernetes}}
+		return &backup.Snapshot{Name: "listed", Time: at, CAs: clusterstate.SnapshotCAs{Talos: talos, Kubernetes: kubernetes}}
 	}
 	before, after, talos := rotated.Add(-time.Second), rotated.Add(time.Second), []string{"Talos"}
 	for name, test := range map[string]struct {

@@ -11,29 +11,29 @@ import (
 	"time"
 
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // conditionExcluded marks an excluded machine until it is seen without its old data.
 const conditionExcluded = "EtcdExcluded"
 
 // Is reports whether a condition is that of an excluded machine.
-func Is(c statefile.Condition) bool { return c.Type == conditionExcluded }
+func Is(c clusterstate.Condition) bool { return c.Type == conditionExcluded }
 
 // Recorded reports whether a machine is excluded. The record may be nil.
-func Recorded(m *statefile.MachineState) bool {
+func Recorded(m *clusterstate.MachineState) bool {
 	return m != nil && slices.ContainsFunc(m.Conditions, Is)
 }
 
 // Record notes that a restore, which began at a time, has put etcd on the machines with the given UUIDs. It marks
 // every other installed control plane, and the machines named in without, which a new state may not know yet.
-func Record(s *statefile.State, restored, without []string, at time.Time) {
+func Record(s *clusterstate.State, restored, without []string, at time.Time) {
 	for _, name := range without {
 		if s.Machines == nil {
-			s.Machines = map[string]*statefile.MachineState{}
+			s.Machines = map[string]*clusterstate.MachineState{}
 		}
 		if s.Machines[name] == nil {
-			s.Machines[name] = &statefile.MachineState{}
+			s.Machines[name] = &clusterstate.MachineState{}
 		}
 	}
 	for name, m := range s.Machines {
@@ -42,7 +42,7 @@ func Record(s *statefile.State, restored, without []string, at time.Time) {
 		switch {
 		case slices.ContainsFunc(restored, func(uuid string) bool { return uuid != "" && strings.EqualFold(uuid, m.UUID) }):
 			Clear(m)
-		case slices.ContainsFunc(m.Conditions, func(c statefile.Condition) bool { return Is(c) && !c.Since.Before(at) }):
+		case slices.ContainsFunc(m.Conditions, func(c clusterstate.Condition) bool { return Is(c) && !c.Since.Before(at) }):
 		case Recorded(m) || installed || slices.Contains(without, name):
 			Clear(m) // It may have joined unseen since an earlier restore, with another ID.
 			m.StaleMember = m.MemberID
@@ -53,12 +53,12 @@ func Record(s *statefile.State, restored, without []string, at time.Time) {
 }
 
 // raised returns a condition that is true and is its own reason.
-func raised(condition, message string, since time.Time) statefile.Condition {
-	return statefile.Condition{Type: condition, Status: true, Reason: condition, Message: message, Since: since}
+func raised(condition, message string, since time.Time) clusterstate.Condition {
+	return clusterstate.Condition{Type: condition, Status: true, Reason: condition, Message: message, Since: since}
 }
 
 // Clear ends a machine's exclusion.
-func Clear(m *statefile.MachineState) {
+func Clear(m *clusterstate.MachineState) {
 	m.StaleMember = ""
 	m.Conditions = slices.DeleteFunc(slices.Clone(m.Conditions), Is)
 	if len(m.Conditions) == 0 {

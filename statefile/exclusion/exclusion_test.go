@@ -6,12 +6,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 func TestRecord(t *testing.T) {
 	first := time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC)
-	s := &statefile.State{Machines: map[string]*statefile.MachineState{
+	s := &clusterstate.State{Machines: map[string]*clusterstate.MachineState{
 		"restored":    {UUID: "A", Role: "controlplane", Managed: true, MemberID: "1"},
 		"lost":        {UUID: "b", Role: "controlplane", Managed: true, MemberID: "2"},
 		"uninstalled": {UUID: "c", Role: "controlplane"},

@@ -13,7 +13,7 @@ import (
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/secretbundle"
 )
@@ -70,8 +70,8 @@ func load(fleet *schema.Fleet, cluster *schema.TalosCluster, ref schema.FileRef,
 
 // Select returns the form of a declared bundle that reaches and configures the machines in a state.
 // It fails if the bundle lacks a CA that they use.
-func Select(declared *secretbundle.Bundle, state *statefile.State) (*secretbundle.Bundle, error) {
-	if r := state.Rotation; r != nil && r.Phase != statefile.RotationDone {
+func Select(declared *secretbundle.Bundle, state *clusterstate.State) (*secretbundle.Bundle, error) {
+	if r := state.Rotation; r != nil && r.Phase != clusterstate.RotationDone {
 		if declared.Rotation() != RotationOf(r) {
 			return nil, fmt.Errorf("the %s CA is being rotated from %.12s to %.12s, and Git lacks one of the two secrets bundles; restore both files until the rotation has completed",
 				RotationOf(r).Authority.Title(), r.From, r.To)
@@ -88,16 +88,16 @@ func Select(declared *secretbundle.Bundle, state *statefile.State) (*secretbundl
 }
 
 // RotationOf returns the CAs of a rotation in the state.
-func RotationOf(r *statefile.CARotation) secretbundle.Rotation {
+func RotationOf(r *clusterstate.CARotation) secretbundle.Rotation {
 	return secretbundle.Rotation{Authority: secretbundle.Authority(r.Authority), From: r.From, To: r.To}
 }
 
 // StageOf returns the stage that a phase brings machines to.
-func StageOf(phase statefile.RotationPhase) secretbundle.CAStage {
+func StageOf(phase clusterstate.RotationPhase) secretbundle.CAStage {
 	switch phase {
-	case statefile.RotationAccept:
+	case clusterstate.RotationAccept:
 		return secretbundle.CAAccept
-	case statefile.RotationIssue, statefile.RotationRestart:
+	case clusterstate.RotationIssue, clusterstate.RotationRestart:
 		return secretbundle.CAIssue
 	}
 	return secretbundle.CADrop

@@ -12,7 +12,7 @@ import (
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/secretbundle"
 )
 
@@ -68,7 +68,7 @@ func (f *Files) GenerateNext(authority secretbundle.Authority, now time.Time) (*
 
 // Finish moves the next bundle over the current one. If state is not nil, it must show that the
 // machines use only the new CA.
-func (f *Files) Finish(state *statefile.State) error {
+func (f *Files) Finish(state *clusterstate.State) error {
 	rotation := f.Bundle.Rotation()
 	switch {
 	case f.nextErr != nil:
@@ -76,7 +76,7 @@ func (f *Files) Finish(state *statefile.State) error {
 	case rotation == secretbundle.Rotation{}:
 		return failure.Refuse(fmt.Errorf("there is no rotation to finish: %s does not exist", f.Next), "")
 	case state == nil:
-	case state.Rotation != nil && state.Rotation.Phase != statefile.RotationDone:
+	case state.Rotation != nil && state.Rotation.Phase != clusterstate.RotationDone:
 		return failure.Refuse(fmt.Errorf("the rotation of %s is still in phase %s; nothing was changed", f.Cluster, state.Rotation.Phase), "see 'ichor status'")
 	case state.Cluster.CAs[rotation.Authority.Key()] != rotation.To:
 		return failure.Refuse(fmt.Errorf("the machines of %s do not use the new %s CA yet; nothing was changed", f.Cluster, rotation.Authority.Title()),

@@ -12,6 +12,7 @@ import (
 
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 )
 
@@ -30,9 +31,9 @@ type Call struct {
 	Check func() error
 	Send  func(context.Context) error
 	// Classify maps the result of Send to an outcome. Most calls use [Classify].
-	Classify func(error) statefile.Outcome
+	Classify func(error) clusterstate.Outcome
 	// Record stores the outcome in the intent.
-	Record func(ctx context.Context, outcome statefile.Outcome, message string) error
+	Record func(ctx context.Context, outcome clusterstate.Outcome, message string) error
 	// Unsent reports that the call was not sent. The caller must withdraw the intent if it later finds
 	// it without an outcome: a failed write can still arrive, and no other process can know.
 	Unsent func()
@@ -46,7 +47,7 @@ type Call struct {
 }
 
 // Classify returns what the result of a Talos call proves.
-func Classify(err error) statefile.Outcome { return statefile.Outcome(talos.Classify(err)) }
+func Classify(err error) clusterstate.Outcome { return clusterstate.Outcome(talos.Classify(err)) }
 
 // WriteContext returns the context for storing an intent. It keeps the deadline of ctx, which must
 // have one, but not its cancellation: an interrupted write may still arrive, and then nobody would
@@ -90,13 +91,13 @@ func (c Call) Do(ctx context.Context) error {
 
 func (c Call) withdraw(ctx context.Context, why string) error {
 	defer c.Unsent()
-	if err := c.record(ctx, c.WithdrawTimeout, statefile.OutcomeRefused, statefile.WithdrawnMessage(c.Scrubber.Text(why))); err != nil {
+	if err := c.record(ctx, c.WithdrawTimeout, clusterstate.OutcomeRefused, clusterstate.WithdrawnMessage(c.Scrubber.Text(why))); err != nil {
 		return fmt.Errorf("withdrawing its intent: %w", err)
 	}
 	return nil
 }
 
-func (c Call) record(ctx context.Context, timeout time.Duration, outcome statefile.Outcome, message string) error {
+func (c Call) record(ctx context.Context, timeout time.Duration, outcome clusterstate.Outcome, message string) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), timeout)
 	defer cancel()
 	return c.Record(ctx, outcome, message)

@@ -12,6 +12,7 @@ import (
 
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 func TestDo(t *testing.T) {
@@ -55,10 +56,10 @@ func TestDo(t *testing.T) {
 					Check:  func() error { return step("check") },
 					Send:   func(ctx context.Context) error { return errors.Join(step("send"), ctx.Err()) },
 					Unsent: func() { _ = step("unsent") },
-					Record: func(ctx context.Context, outcome statefile.Outcome, message string) error {
+					Record: func(ctx context.Context, outcome clusterstate.Outcome, message string) error {
 						require.NoError(t, ctx.Err())
 						require.NotContains(t, message, "s3cret-value")
-						if outcome == statefile.OutcomeRefused && (statefile.Intent{Message: message}).Withdrawn() {
+						if outcome == clusterstate.OutcomeRefused && (clusterstate.Intent{Message: message}).Withdrawn() {
 							return step("withdrawn")
 						}
 						return step(string(outcome))

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // askedOnce is how long a command takes that asks the bucket once.
@@ -100,7 +101,7 @@ func TestOneOfTwoAgentsActsAndTheOtherGoesOnWhenItIsKilledDuringBringUp(t *testi
 	a.kill()
 	killed := time.Now()
 	b.awaitSaying(0, `"held":true`)
-	w.awaitState("the other agent as the writer", func(s *statefile.State) error {
+	w.awaitState("the other agent as the writer", func(s *clusterstate.State) error {
 		if s.Writer.Epoch < 2 {
 			return fmt.Errorf("the writer's epoch is %d", s.Writer.Epoch)
 		}

@@ -11,7 +11,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/test/support/s3gateway"
 )
 
@@ -34,7 +35,7 @@ spec:
 `, (time.Now().UTC().Hour()+12)%24)
 	r.push()
 	startAgent := func(name string, flags ...string) { r.agent = r.startAgent(name, append(r.signing(), flags...)...) }
-	stored := backupIs("stored", func(b *statefile.BackupState) bool { return b.Ready.Status && !b.LastSuccess.IsZero() })
+	stored := backupIs("stored", func(b *clusterstate.BackupState) bool { return b.Ready.Status && !b.LastSuccess.IsZero() })
 	startAgent("one", "--backup-root", root)
 	r.awaitState("a first snapshot", stored)
 	r.awaitState("the cluster Ready", ready)
@@ -77,7 +78,7 @@ spec:
 	require.NoError(t, os.WriteFile(filepath.Join(r.checked, document), []byte(r.files[document].(string)), 0o600))
 	r.merge()
 	startAgent("two", "--backup-destination", "s3://"+bucketName+"/prod")
-	r.awaitState("the machine managed elsewhere", func(s *statefile.State) error {
+	r.awaitState("the machine managed elsewhere", func(s *clusterstate.State) error {
 		if m := s.Machines["cp-1"]; m.Ready.Reason != "ManagedElsewhere" {
 			return fmt.Errorf("%+v", m.Ready)
 		}
@@ -109,17 +110,17 @@ spec:
 func (w *world) upload(dir, prefix string) {
 	w.t.Helper()
 	ctx := context.Background()
-	from, err := statefile.OpenFolder(dir, statefile.FolderOptions{})
+	from, err := objectstore.OpenFolder(dir, objectstore.FolderOptions{})
 	require.NoError(w.t, err)
 	defer from.Close()
-	to, err := statefile.OpenS3(ctx, statefile.S3Config{Endpoint: w.bucket.Endpoint, Region: s3gateway.Region,
-		Bucket: bucketName, Prefix: prefix, Credentials: &statefile.S3Credentials{AccessKeyID: accessKey, SecretAccessKey: w.s3Secret}})
+	to, err := objectstore.OpenS3(ctx, objectstore.S3Config{Endpoint: w.bucket.Endpoint, Region: s3gateway.Region,
+		Bucket: bucketName, Prefix: prefix, Credentials: &objectstore.S3Credentials{AccessKeyID: accessKey, SecretAccessKey: w.s3Secret}})
 	require.NoError(w.t, err)
 	defer to.Close()
-	require.NoError(w.t, from.List(ctx, "", "", func(o statefile.ObjectInfo) error {
+	require.NoError(w.t, from.List(ctx, "", "", func(o objectstore.ObjectInfo) error {
 		object, err := from.Get(ctx, o.Key, "")
 		if err == nil {
-			_, err = to.Put(ctx, o.Key, object.Data, statefile.If{})
+			_, err = to.Put(ctx, o.Key, object.Data, objectstore.If{})
 		}
 		return err
 	}))

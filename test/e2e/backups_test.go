@@ -11,12 +11,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/support/s3gateway"
 )
 
 // backupIs gives a condition on the backup "hourly".
-func backupIs(what string, is func(*statefile.BackupState) bool) func(*statefile.State) error {
-	return func(s *statefile.State) error {
+func backupIs(what string, is func(*clusterstate.BackupState) bool) func(*clusterstate.State) error {
+	return func(s *clusterstate.State) error {
 		b := s.Backups["hourly"]
 		if b == nil {
 			return fmt.Errorf("nothing is remembered of the backup")
@@ -41,7 +42,7 @@ spec:
   destination: {s3: {endpoint: %q, region: %s, bucket: %s, prefix: backups/prod, addressing: path}}
 `, w.bucket.Endpoint, s3gateway.Region, bucketName)
 	w.push()
-	refused := w.awaitState("the backup refused", backupIs("refused", func(b *statefile.BackupState) bool { return b.Ready.Reason == "CredentialsUnreadable" }))
+	refused := w.awaitState("the backup refused", backupIs("refused", func(b *clusterstate.BackupState) bool { return b.Ready.Reason == "CredentialsUnreadable" }))
 	assert.Contains(t, refused.Backups["hourly"].Ready.Message, "start the agent with --backup-destination s3://fleet/backups/prod")
 	assert.Zero(t, refused.Backups["hourly"].LastSuccess)
 	_, code := a.stop(syscall.SIGTERM)
@@ -61,9 +62,9 @@ spec:
 	require.NoError(t, err)
 	_, err = handle.TakeOver(t.Context())
 	require.NoError(t, err)
-	require.NoError(t, handle.Swap(t.Context(), func(s *statefile.State) error { s.Backups = nil; return nil }))
+	require.NoError(t, handle.Swap(t.Context(), func(s *clusterstate.State) error { s.Backups = nil; return nil }))
 	told := w.startAgent("one", "--backup-destination", "s3://fleet/backups/prod")
-	stored := w.awaitState("a snapshot stored", backupIs("stored", func(b *statefile.BackupState) bool { return b.Ready.Status && !b.LastSuccess.IsZero() }))
+	stored := w.awaitState("a snapshot stored", backupIs("stored", func(b *clusterstate.BackupState) bool { return b.Ready.Status && !b.LastSuccess.IsZero() }))
 	require.Len(t, stored.Backups["hourly"].Snapshots, 1)
 	w.writeFile("bundle.yaml", string(w.plain))
 	list := w.ichor("backup", "list", "--bundle", w.path("bundle.yaml"), "--from", "s3://fleet/backups/prod", "--s3-endpoint", w.bucket.Endpoint,

@@ -22,7 +22,7 @@ import (
 
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/support/keptport"
 	"ichor.maesh.dev/test/support/tier"
 )
@@ -150,7 +150,7 @@ func TestNodeProxy_ThroughSSH(t *testing.T) {
 	// The sync after an upgrade uses client-go's discovery.
 	w.change(clusterDir+"/cluster.yaml", "kubernetesVersion: v1.36.2", "kubernetesVersion: v1.36.3")
 	commit = w.push()
-	w.awaitState("the manifests synced", func(s *statefile.State) error {
+	w.awaitState("the manifests synced", func(s *clusterstate.State) error {
 		require.NotEqual(t, "ManifestSyncFailed", s.Ready.Reason, s.Ready.Message)
 		return readyAt(commit)(s)
 	})
@@ -190,7 +190,7 @@ func TestNodeProxy_ThroughSSH(t *testing.T) {
 		got := w.ichorIn(checkout, command...)
 		require.Contains(t, got.out+got.err, "the node proxy is unreachable at "+b.socks.Address, command[0])
 	}
-	message := w.awaitState("the proxy blamed", func(s *statefile.State) error {
+	message := w.awaitState("the proxy blamed", func(s *clusterstate.State) error {
 		if message := s.Machines["cp-1"].Ready.Message; !strings.Contains(message, "check the node proxy first") {
 			return errors.New(message)
 		}
@@ -211,9 +211,9 @@ func TestNodeProxy_ThroughSSH(t *testing.T) {
 	})
 	b.stalled.Store(true)
 	var since time.Time
-	w.awaitState("a silence that proves nothing", func(s *statefile.State) error {
+	w.awaitState("a silence that proves nothing", func(s *clusterstate.State) error {
 		op := remembered(s, "stop", stop)
-		require.Equal(t, statefile.OperationRunning, op.Phase, op.Message)
+		require.Equal(t, clusterstate.OperationRunning, op.Phase, op.Message)
 		if since.IsZero() && strings.Contains(op.Message, "its silence proves nothing") {
 			since = time.Now()
 		}
@@ -223,5 +223,5 @@ func TestNodeProxy_ThroughSSH(t *testing.T) {
 		return nil
 	})
 	b.stalled.Store(false)
-	w.awaitState("the machine off", inPhase("stop", stop, statefile.OperationShutDown))
+	w.awaitState("the machine off", inPhase("stop", stop, clusterstate.OperationShutDown))
 }

@@ -20,7 +20,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"sigs.k8s.io/yaml"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/test/support/gittest"
 	"ichor.maesh.dev/test/talossim"
 )
@@ -232,7 +232,7 @@ func (w *world) wrongCredentials(t *testing.T) {
 
 	right, err := os.ReadFile(w.path("s3.yaml"))
 	require.NoError(t, err)
-	wrong := "s3-" + statefile.NewNonce()
+	wrong := "s3-" + objectstore.NewNonce()
 	w.writeFile("s3.yaml", strings.Replace(string(right), w.s3Secret, wrong, 1))
 	got = w.once("refused")
 	assert.Equal(t, 2, got.code)

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/backup"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/support/radosgw"
 	"ichor.maesh.dev/test/support/s3gateway"
 	"ichor.maesh.dev/test/support/s3quirks"
@@ -67,7 +67,7 @@ func requireBucketWorks(w *world, conditional bool) {
 	const document = clusterDir + "/backup.yaml"
 	r.writeFile("desk/"+document, r.files[document].(string)+"  retention: {keepLast: 2, keepDaily: 0, keepWeekly: 0}\n")
 	r.merge()
-	r.awaitState("the oldest snapshot pruned", backupIs("pruned", func(b *statefile.BackupState) bool { return len(b.Snapshots) == 2 }))
+	r.awaitState("the oldest snapshot pruned", backupIs("pruned", func(b *clusterstate.BackupState) bool { return len(b.Snapshots) == 2 }))
 	require.Equal(t, []string{third.Name, second.Name}, snapshotNames(r.list()))
 
 	r.put("/registry/lost")

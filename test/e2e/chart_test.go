@@ -18,6 +18,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/test/support/helmtest"
 	"ichor.maesh.dev/test/support/keptport"
 	"ichor.maesh.dev/test/support/s3gateway"
@@ -113,7 +114,7 @@ func TestChartAgentsShareShardsAndFailOver(t *testing.T) {
 	// An agent is ready while another shard has no holder, and leaves that shard alone.
 	w.startPod("other", w.renderContainer(1-shard, "shards=2", fmt.Sprint("port=", freePort(t))))
 	_, err := statefile.ReadHeartbeat(t.Context(), w.store(), shard, "")
-	require.ErrorIs(t, err, statefile.ErrNotFound)
+	require.ErrorIs(t, err, objectstore.ErrNotFound)
 
 	var pings atomic.Int64
 	monitor := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { pings.Add(1) }))

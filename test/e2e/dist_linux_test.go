@@ -16,7 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"sigs.k8s.io/yaml"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/support/keptport"
 	"ichor.maesh.dev/test/support/s3gateway"
 )
@@ -107,11 +107,11 @@ spec:
 }
 
 // backUp adds a backup to the fleet, and waits until its first snapshot has passed a drill.
-func (w *world) backUp() *statefile.BackupState {
+func (w *world) backUp() *clusterstate.BackupState {
 	w.t.Helper()
 	w.declareBackup()
 	w.push()
-	state := w.awaitState("a drill", backupIs("drilled", func(b *statefile.BackupState) bool { return b.Drill != nil })).Backups["hourly"]
+	state := w.awaitState("a drill", backupIs("drilled", func(b *clusterstate.BackupState) bool { return b.Drill != nil })).Backups["hourly"]
 	require.True(w.t, state.Drill.Passed, state.Drill.Problem)
 	return state
 }

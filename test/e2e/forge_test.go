@@ -14,7 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/test/support/gittest"
 	"ichor.maesh.dev/test/support/keptport"
 )
@@ -22,7 +22,7 @@ import (
 func TestForge_PullRequestToNotification(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, "127.0.217.1", 1, 0)
-	topic := "topic-" + statefile.NewNonce()
+	topic := "topic-" + objectstore.NewNonce()
 	g, receiver := w.startGitea(), w.startNtfy(topic)
 	first := w.repo.Tip("main")
 	g.push(first, "main")

@@ -17,7 +17,7 @@ import (
 
 	"ichor.maesh.dev/internal/yaml/yamllimit"
 	"ichor.maesh.dev/schema/initialmanifest"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/support/tier"
 )
 
@@ -119,7 +119,7 @@ func TestAgentMemory(t *testing.T) {
 	began := time.Now()
 	p := r.startPod("one", r.renderContainer(0, fmt.Sprint("port=", freePort(t))))
 	first := p.requireWithinLimit("bootstrap", "RssAnon", func() {
-		r.awaitState("the bootstrap", func(s *statefile.State) error {
+		r.awaitState("the bootstrap", func(s *clusterstate.State) error {
 			require.Nil(t, s.Revision.Refused)
 			if s.Bootstrap == nil || s.InitialManifests != nil && s.InitialManifests.Commit == "" {
 				return errors.New("the creation of the manifests has not started")
@@ -134,7 +134,7 @@ func TestAgentMemory(t *testing.T) {
 		for version, drilled := 1, false; !drilled; version++ {
 			manifest(version)
 			commit := r.push()
-			state := r.awaitState("the commit", func(s *statefile.State) error {
+			state := r.awaitState("the commit", func(s *clusterstate.State) error {
 				if s.Revision.Applied != commit {
 					require.Nil(t, s.Revision.Refused)
 					return errors.New("it is not applied")

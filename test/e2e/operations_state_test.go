@@ -14,6 +14,8 @@ import (
 
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 // acceptState lets a person accept the state that is there.
@@ -31,7 +33,7 @@ func (w *world) putBack(t *testing.T, a *agent, s *signers) {
 	old := w.object(ctx, store, stateKey)
 	done := w.submit(s.alice, orders, "once", w.reboot("w-1"))
 	w.push()
-	w.awaitState("the operation done", inPhase("once", done, statefile.OperationCompleted))
+	w.awaitState("the operation done", inPhase("once", done, clusterstate.OperationCompleted))
 	before["Reboot w-1"]++
 	require.Equal(t, before, w.disruptions())
 
@@ -52,7 +54,7 @@ func (w *world) putBack(t *testing.T, a *agent, s *signers) {
 	w.rollBackUnseen(t, ctx, store, old, before)
 	_, _, last := w.recordOf(ctx, store)
 	b := w.startAgent("one", w.signing()...)
-	w.awaitState("the right state with another writer", func(s *statefile.State) error {
+	w.awaitState("the right state with another writer", func(s *clusterstate.State) error {
 		if s.Writer.Epoch <= last.Writer.Epoch {
 			return fmt.Errorf("nobody took it over")
 		}
@@ -64,7 +66,7 @@ func (w *world) putBack(t *testing.T, a *agent, s *signers) {
 }
 
 // rollBackUnseen puts an old state back while no agent runs, for one that remembers newer ones and for one that runs for the first time.
-func (w *world) rollBackUnseen(t *testing.T, ctx context.Context, store statefile.Store, old []byte, before map[string]int) {
+func (w *world) rollBackUnseen(t *testing.T, ctx context.Context, store objectstore.Store, old []byte, before map[string]int) {
 	newest := w.object(ctx, store, stateKey)
 	w.putState(ctx, store, old)
 	for _, cache := range []string{"one", "nobody"} {
@@ -78,18 +80,18 @@ func (w *world) rollBackUnseen(t *testing.T, ctx context.Context, store statefil
 }
 
 // forgeState puts running operations into the state that nobody signed: without the cluster's secrets, and with them.
-func (w *world) forgeState(t *testing.T, ctx context.Context, store statefile.Store, s *signers, before map[string]int) {
+func (w *world) forgeState(t *testing.T, ctx context.Context, store objectstore.Store, s *signers, before map[string]int) {
 	defer func() { w.t = t }()
 	newest, record, state := w.recordOf(ctx, store)
 	plant := func(name, text, signature string) []byte {
 		forged := *state
 		now := time.Now().UTC().Truncate(time.Second)
 		digest := operation.Digest([]byte(text))
-		forged.Operations = append(append([]*statefile.OperationState(nil), state.Operations...), &statefile.OperationState{Name: name, Digest: digest,
+		forged.Operations = append(append([]*clusterstate.OperationState(nil), state.Operations...), &clusterstate.OperationState{Name: name, Digest: digest,
 			Kind: "node", Action: "reboot", Target: "w-2", Source: "git", File: orderFile(name), Data: text, Signature: signature, Signer: "alice@example.com",
-			Phase: statefile.OperationRunning, FirstSeen: now, AcceptedAt: now, StartedAt: now, JudgedAt: now, ExpiresAt: now.Add(time.Hour),
-			JudgedEpoch: state.Writer.Epoch + 1, Once: true, OnceNonce: statefile.NewNonce()})
-		forged.Lock = &statefile.Lock{Holder: "operation:" + digest[:12], Reason: "planted", Since: now}
+			Phase: clusterstate.OperationRunning, FirstSeen: now, AcceptedAt: now, StartedAt: now, JudgedAt: now, ExpiresAt: now.Add(time.Hour),
+			JudgedEpoch: state.Writer.Epoch + 1, Once: true, OnceNonce: objectstore.NewNonce()})
+		forged.Lock = &clusterstate.Lock{Holder: "operation:" + digest[:12], Reason: "planted", Since: now}
 		content, err := json.Marshal(forged)
 		require.NoError(t, err)
 		return content
@@ -121,19 +123,19 @@ func (w *world) forgeState(t *testing.T, ctx context.Context, store statefile.St
 				signature = w.sign(one.by, orders, text)
 			}
 			_, record, state = w.recordOf(ctx, store)
-			data, err := statefile.EncodeRecord(w.sealer(), stateKey, record.Generation+1, statefile.NewNonce(), plant(one.name, text, signature))
+			data, err := statefile.EncodeRecord(w.sealer(), stateKey, record.Generation+1, objectstore.NewNonce(), plant(one.name, text, signature))
 			require.NoError(t, err)
 			w.putState(ctx, store, data)
 			b := w.startAgent("one", w.signing()...)
-			found := w.awaitState("it does not go on", func(s *statefile.State) error {
-				if op := remembered(s, one.name, text); op == nil || op.Phase == statefile.OperationRunning {
+			found := w.awaitState("it does not go on", func(s *clusterstate.State) error {
+				if op := remembered(s, one.name, text); op == nil || op.Phase == clusterstate.OperationRunning {
 					return fmt.Errorf("%+v", op)
 				}
 				return nil
 			})
 			op := remembered(found, one.name, text)
 			t.Log(op.Phase, op.Message)
-			assert.Contains(t, []statefile.OperationPhase{statefile.OperationPaused, statefile.OperationRefused}, op.Phase)
+			assert.Contains(t, []clusterstate.OperationPhase{clusterstate.OperationPaused, clusterstate.OperationRefused}, op.Phase)
 			assert.Nil(t, found.Lock)
 			w.passes(b, 3)
 			b.stop(syscall.SIGTERM)

@@ -14,6 +14,7 @@ import (
 
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/support/gittest"
 )
 
@@ -139,7 +140,7 @@ func TestLong_WhatIsNotSignedForThisIsRefusedAndWhatIsSignedIsDoneOnce(t *testin
 
 	yesterday := w.submit(s.alice, overrides, "first", w.reboot("w-1"))
 	w.push()
-	w.awaitState("an operation signed under the override namespace, which serves for all, done", inPhase("first", yesterday, statefile.OperationCompleted))
+	w.awaitState("an operation signed under the override namespace, which serves for all, done", inPhase("first", yesterday, clusterstate.OperationCompleted))
 	require.Equal(t, map[string]int{"Reboot w-1": 1}, w.disruptions())
 
 	steps := []struct {
@@ -195,7 +196,7 @@ func (w *world) refuseAttacks(t *testing.T, a *agent, s *signers, yesterday stri
 	commit := w.push()
 	w.awaitState("the attacks seen", seen(commit))
 	w.awaitState("the revision refused for what can't be read", refused("operations/huge.yaml"))
-	var state *statefile.State
+	var state *clusterstate.State
 	for _, one := range list {
 		if one.refused != "" {
 			state = w.awaitState(one.what, refusedFor(one.name, one.text, one.refused))
@@ -203,7 +204,7 @@ func (w *world) refuseAttacks(t *testing.T, a *agent, s *signers, yesterday stri
 	}
 	w.passes(a, 5)
 	events := w.audit()
-	state = w.awaitState("the state as it is now", func(*statefile.State) error { return nil })
+	state = w.awaitState("the state as it is now", func(*clusterstate.State) error { return nil })
 	for _, one := range list {
 		t.Run(one.what, func(t *testing.T) {
 			switch {
@@ -237,7 +238,7 @@ func (w *world) changeAccepted(t *testing.T, a *agent, s *signers) {
 	cancelled := w.submit(s.alice, orders, "cancelled", w.reboot("w-2"))
 	w.push()
 	for name, text := range map[string]string{"waits": waits, "withdrawn": withdrawn, "cancelled": cancelled} {
-		w.awaitState(name+" accepted", inPhase(name, text, statefile.OperationPending))
+		w.awaitState(name+" accepted", inPhase(name, text, clusterstate.OperationPending))
 	}
 	edited := strings.ReplaceAll(waits, "w-2", "w-1")
 	edited = strings.ReplaceAll(edited, w.uuid("w-2"), w.uuid("w-1"))
@@ -246,20 +247,20 @@ func (w *world) changeAccepted(t *testing.T, a *agent, s *signers) {
 	w.submit(s.alice, orders, "cancel", about("cancel", "cancelled", cancelled, ""))
 	w.push()
 	w.awaitState("the edited file refused", refusedFor("waits", edited, "SignatureWrong"))
-	w.awaitState("what lost its file cancelled", inPhase("withdrawn", withdrawn, statefile.OperationCancelled))
-	w.awaitState("what was cancelled cancelled", inPhase("cancelled", cancelled, statefile.OperationCancelled))
-	w.awaitState("the cancel done", inPhase("cancel", "", statefile.OperationCompleted))
+	w.awaitState("what lost its file cancelled", inPhase("withdrawn", withdrawn, clusterstate.OperationCancelled))
+	w.awaitState("what was cancelled cancelled", inPhase("cancelled", cancelled, clusterstate.OperationCancelled))
+	w.awaitState("the cancel done", inPhase("cancel", "", clusterstate.OperationCompleted))
 
 	w.files[orderFile("waits")+".sig"] = w.sign(s.alice, orders, edited)
 	w.push()
 	w.awaitState("the edited and signed file refused", refusedFor("waits", edited, "BytesChanged"))
-	w.awaitState("the operation as it was accepted", inPhase("waits", waits, statefile.OperationPending))
+	w.awaitState("the operation as it was accepted", inPhase("waits", waits, clusterstate.OperationPending))
 	assert.Equal(t, before, w.changes(), "calls that machines took")
 
 	w.files[orderFile("waits")], w.files[orderFile("waits")+".sig"] = waits, "what came instead of a signature"
 	w.change(machineFile("w-2"), `metadata: {name: w-2, annotations: {ichor.maesh.dev/paused: "a disk is changed"}}`, line)
 	w.push()
-	w.awaitState("the operation as it was signed done", inPhase("waits", waits, statefile.OperationCompleted))
+	w.awaitState("the operation as it was signed done", inPhase("waits", waits, clusterstate.OperationCompleted))
 	assert.Equal(t, map[string]int{"Reboot w-1": 1, "Reboot w-2": 1}, w.disruptions())
 	w.withdraw(orderFile("waits"), orderFile("cancelled"), orderFile("cancel"))
 	w.awaitState("the fleet without them", readyAt(w.push()))
@@ -281,8 +282,8 @@ func (w *world) flood(t *testing.T, a *agent, s *signers) {
 	good := w.submit(s.alice, orders, "zealous", w.reboot("w-1"))
 	began := time.Now()
 	w.push()
-	w.awaitState("the good one done", inPhase("zealous", good, statefile.OperationCompleted))
-	state := w.awaitState("the flood counted", func(s *statefile.State) error {
+	w.awaitState("the good one done", inPhase("zealous", good, clusterstate.OperationCompleted))
+	state := w.awaitState("the flood counted", func(s *clusterstate.State) error {
 		if s.RefusedMore < many-200 {
 			return fmt.Errorf("%d are refused and not named, and %d are remembered", s.RefusedMore, len(s.Operations))
 		}
@@ -310,7 +311,7 @@ func (w *world) withoutGit(t *testing.T, a *agent, s *signers) {
 	checkout := w.clone("alices")
 	away := w.submit(s.alice, orders, "away", w.reboot("w-1"))
 	w.push()
-	w.awaitState("the operation accepted", func(s *statefile.State) error {
+	w.awaitState("the operation accepted", func(s *clusterstate.State) error {
 		if op := remembered(s, "away", away); op == nil || op.AcceptedAt.IsZero() {
 			return fmt.Errorf("it is not")
 		}
@@ -318,17 +319,17 @@ func (w *world) withoutGit(t *testing.T, a *agent, s *signers) {
 	})
 	w.git.Stop()
 	w.awaitState("Git away", gitProblem("connection refused"))
-	w.awaitState("the operation done", inPhase("away", away, statefile.OperationCompleted))
+	w.awaitState("the operation done", inPhase("away", away, clusterstate.OperationCompleted))
 	before["Reboot w-1"]++
 	assert.Equal(t, before, w.disruptions())
 
 	got := w.ichor(append([]string{"run-op", "node", "reboot", "w-2", "--via-state", "--repo", checkout, "--key", w.key(s.alice), "--yes",
 		"--allowed-signers", w.path("allowed_signers")}, w.stateArguments()...)...)
 	require.Zero(t, got.code, "%s%s", got.out, got.err)
-	state := w.awaitState("the operation of the inbox done", func(s *statefile.State) error {
+	state := w.awaitState("the operation of the inbox done", func(s *clusterstate.State) error {
 		for _, op := range s.Operations {
 			if op.Source == "inbox" {
-				return inPhase(op.Name, "", statefile.OperationCompleted)(s)
+				return inPhase(op.Name, "", clusterstate.OperationCompleted)(s)
 			}
 		}
 		return fmt.Errorf("the state has no operation of the inbox")
@@ -343,7 +344,7 @@ func (w *world) withoutGit(t *testing.T, a *agent, s *signers) {
 	w.awaitState("a stranger's operation of the inbox refused", refusedFor("forged", forged, "KeyUnknown"))
 	assert.Equal(t, before, w.disruptions())
 	w.git.Start()
-	w.awaitState("Git back", func(s *statefile.State) error {
+	w.awaitState("Git back", func(s *clusterstate.State) error {
 		if s.Revision.Problem != "" {
 			return fmt.Errorf("%s", s.Revision.Problem)
 		}

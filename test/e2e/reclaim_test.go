@@ -15,7 +15,7 @@ import (
 	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/support/fleettest"
 )
 
@@ -40,7 +40,7 @@ func TestLong_Reclaim_RemovedMachineAndItsVolume(t *testing.T) {
 	}
 	status := func(reason string) string {
 		t.Helper()
-		return w.awaitState("w-1 "+reason, func(s *statefile.State) error {
+		return w.awaitState("w-1 "+reason, func(s *clusterstate.State) error {
 			if ready := s.Machines["w-1"].Ready; ready.Reason != reason {
 				return fmt.Errorf("it is %s: %s", ready.Reason, ready.Message)
 			}

@@ -17,7 +17,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	"sigs.k8s.io/yaml"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/support/fleettest"
 )
 
@@ -44,7 +44,7 @@ func (w *world) apiServerFlags(flags string) {
 // awaitMachine waits until some machine's status contains a text, and returns that machine.
 func (w *world) awaitMachine(text string) (name string) {
 	w.t.Helper()
-	w.awaitState(text, func(s *statefile.State) error {
+	w.awaitState(text, func(s *clusterstate.State) error {
 		var seen []string
 		for name = range s.Machines {
 			if seen = append(seen, s.Machines[name].Ready.Message); strings.Contains(s.Machines[name].Ready.Message, text) {

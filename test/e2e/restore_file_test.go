@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 func TestRestore_FromFileThenForcePush(t *testing.T) {
@@ -51,7 +51,7 @@ func (r *restorable) restoreFromFile() {
 func (r *restorable) deliverAfterForcePush() {
 	amended := strings.TrimSpace(r.repo.Git("-c", "user.name=Alice", "-c", "user.email=alice@example.com", "commit-tree", "main^{tree}", "-p", "main^", "-m", "amended"))
 	r.repo.ForcePush("main", amended)
-	r.awaitState("the force push", func(s *statefile.State) error {
+	r.awaitState("the force push", func(s *clusterstate.State) error {
 		if s.Ready.Reason != "RevisionRewound" {
 			return fmt.Errorf("the reason is %s", s.Ready.Reason)
 		}

@@ -19,7 +19,7 @@ import (
 	"go.uber.org/zap"
 
 	"ichor.maesh.dev/backup"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/support/s3gateway"
 )
 
@@ -201,7 +201,7 @@ func (r *restorable) paused(name, body, says string) {
 	before := r.disruptions()
 	text := r.submit(r.signers.alice, overrides, name, body)
 	r.push()
-	state := r.awaitState(name+" paused", inPhase(name, text, statefile.OperationPaused))
+	state := r.awaitState(name+" paused", inPhase(name, text, clusterstate.OperationPaused))
 	why := remembered(state, name, text).FailureReason
 	assert.Contains(r.t, why, "nothing was changed: ")
 	assert.Contains(r.t, why, says)
@@ -211,7 +211,7 @@ func (r *restorable) paused(name, body, says string) {
 	assert.Contains(r.t, got.out, name+" (etcd-restore hourly) resumes at step preparing, after pause 1")
 	got = r.typed(pageCancel, name, "--yes")
 	require.Zero(r.t, got.code, "%s%s", got.out, got.err)
-	r.awaitState(name+" cancelled", inPhase(name, text, statefile.OperationCancelled))
+	r.awaitState(name+" cancelled", inPhase(name, text, clusterstate.OperationCancelled))
 }
 
 // withBackups brings a world's cluster up and waits for its first snapshot.
@@ -231,7 +231,7 @@ spec:
 	r.push()
 	r.agent = r.startAgent("one", slices.Concat(r.signing(), agentFlags, []string{"--backup-destination", "s3://" + bucketName + "/" + snapshotsAt})...)
 	r.awaitState("the cluster Ready", ready)
-	r.awaitState("a first snapshot", backupIs("stored", func(b *statefile.BackupState) bool { return b.Ready.Status && !b.LastSuccess.IsZero() }))
+	r.awaitState("a first snapshot", backupIs("stored", func(b *clusterstate.BackupState) bool { return b.Ready.Status && !b.LastSuccess.IsZero() }))
 	r.checked = r.clone("desk")
 	r.repo.Git("-C", r.checked, "config", "user.name", "Alice")
 	r.repo.Git("-C", r.checked, "config", "user.email", "alice@example.com")
@@ -324,9 +324,9 @@ func (r *restorable) restoreWithOneCommand() {
 	go func() {
 		done <- r.typed(pageNamed, "", "--allowed-signers", r.path("allowed_signers"), "--time-scale", fmt.Sprint(timeScale))
 	}()
-	running := func(s *statefile.State) error {
+	running := func(s *clusterstate.State) error {
 		for _, op := range s.Operations {
-			if op.Kind == "etcd-restore" && op.Phase == statefile.OperationRunning && op.Marked {
+			if op.Kind == "etcd-restore" && op.Phase == clusterstate.OperationRunning && op.Marked {
 				return nil
 			}
 		}
@@ -340,10 +340,10 @@ func (r *restorable) restoreWithOneCommand() {
 	// A second one waits, and is withdrawn by taking its file away.
 	second := r.submit(r.signers.alice, overrides, "second", r.body(r.older.Name, r.older.SHA256))
 	r.push()
-	r.awaitState("the second restore waiting", inPhase("second", second, statefile.OperationPending))
+	r.awaitState("the second restore waiting", inPhase("second", second, clusterstate.OperationPending))
 	r.withdraw(orderFile("second"))
 	r.push()
-	r.awaitState("the second restore cancelled", inPhase("second", second, statefile.OperationCancelled))
+	r.awaitState("the second restore cancelled", inPhase("second", second, clusterstate.OperationCancelled))
 
 	got := <-done
 	require.Zero(r.t, got.code, "%s%s", got.out, got.err)

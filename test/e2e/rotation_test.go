@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/support/fleettest"
@@ -163,7 +163,7 @@ func TestLong_Rotation_BothCAsThenTotalLoss(t *testing.T) {
 	r.folder = r.path("new-state")
 	require.NoError(t, os.Mkdir(r.folder, 0o700))
 	agent := r.startAgent("two")
-	r.awaitState("the new CAs", func(s *statefile.State) error {
+	r.awaitState("the new CAs", func(s *clusterstate.State) error {
 		if cp := s.Machines["cp-1"]; cp == nil || !cp.Ready.Status || s.Rotation != nil || s.Cluster.CAs["kubernetes"] != next.CAs()["kubernetes"] {
 			return fmt.Errorf("%+v: %+v", s.Ready, cp)
 		}

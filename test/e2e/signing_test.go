@@ -19,6 +19,8 @@ import (
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 const (
@@ -125,7 +127,7 @@ func (w *world) withdraw(files ...string) {
 }
 
 // remembered finds what the state remembers of an operation by its name and its bytes; an empty text is any.
-func remembered(s *statefile.State, name, text string) *statefile.OperationState {
+func remembered(s *clusterstate.State, name, text string) *clusterstate.OperationState {
 	for _, op := range s.Operations {
 		if op.Name == name && (text == "" || op.Digest == operation.Digest([]byte(text))) {
 			return op
@@ -135,8 +137,8 @@ func remembered(s *statefile.State, name, text string) *statefile.OperationState
 }
 
 // inPhase is nil when an operation is in a phase.
-func inPhase(name, text string, phase statefile.OperationPhase) func(*statefile.State) error {
-	return func(s *statefile.State) error {
+func inPhase(name, text string, phase clusterstate.OperationPhase) func(*clusterstate.State) error {
+	return func(s *clusterstate.State) error {
 		op := remembered(s, name, text)
 		switch {
 		case op == nil:
@@ -149,9 +151,9 @@ func inPhase(name, text string, phase statefile.OperationPhase) func(*statefile.
 }
 
 // refusedFor is nil when an operation is refused for a reason.
-func refusedFor(name, text, reason string) func(*statefile.State) error {
-	return func(s *statefile.State) error {
-		if err := inPhase(name, text, statefile.OperationRefused)(s); err != nil {
+func refusedFor(name, text, reason string) func(*clusterstate.State) error {
+	return func(s *clusterstate.State) error {
+		if err := inPhase(name, text, clusterstate.OperationRefused)(s); err != nil {
 			return err
 		}
 		if op := remembered(s, name, text); op.Refusal != reason || op.Message == "" {
@@ -162,8 +164,8 @@ func refusedFor(name, text, reason string) func(*statefile.State) error {
 }
 
 // seen is nil once a pass has looked at the operations of a commit, whether it is acted on or not.
-func seen(commit string) func(*statefile.State) error {
-	return func(s *statefile.State) error {
+func seen(commit string) func(*clusterstate.State) error {
+	return func(s *clusterstate.State) error {
 		if s.Revision.Observed != commit {
 			return fmt.Errorf("commit %.12s was seen and not %.12s", s.Revision.Observed, commit)
 		}
@@ -216,12 +218,12 @@ func told(events []statefile.Event, text string) map[string]int {
 }
 
 // recordOf reads the state's object past the agent: its bytes, and its record.
-func (w *world) recordOf(ctx context.Context, store statefile.Store) ([]byte, *statefile.Record, *statefile.State) {
+func (w *world) recordOf(ctx context.Context, store objectstore.Store) ([]byte, *statefile.Record, *clusterstate.State) {
 	w.t.Helper()
 	data := w.object(ctx, store, stateKey)
 	record, err := statefile.DecodeRecord(w.sealer(), stateKey, data)
 	require.NoError(w.t, err)
-	var state statefile.State
+	var state clusterstate.State
 	require.NoError(w.t, json.Unmarshal(record.Content, &state))
 	return data, record, &state
 }
@@ -237,9 +239,9 @@ func (w *world) sealer() *statefile.Sealer {
 }
 
 // putState puts bytes in the place of the state, as whoever may write the bucket can.
-func (w *world) putState(ctx context.Context, store statefile.Store, data []byte) {
+func (w *world) putState(ctx context.Context, store objectstore.Store, data []byte) {
 	w.t.Helper()
-	_, err := store.Put(ctx, stateKey, data, statefile.If{})
+	_, err := store.Put(ctx, stateKey, data, objectstore.If{})
 	require.NoError(w.t, err)
 }
 

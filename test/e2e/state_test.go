@@ -11,7 +11,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 func TestLong_ARolledBackStateStopsUntilItIsAcceptedAndALostOneIsAdopted(t *testing.T) {
@@ -53,7 +54,7 @@ func TestLong_ARolledBackStateStopsUntilItIsAcceptedAndALostOneIsAdopted(t *test
 }
 
 // object waits for an object and gives its content.
-func (w *world) object(ctx context.Context, store statefile.Store, key string) []byte {
+func (w *world) object(ctx context.Context, store objectstore.Store, key string) []byte {
 	w.t.Helper()
 	var data []byte
 	await(w.t, key, func(context.Context) error {
@@ -67,10 +68,10 @@ func (w *world) object(ctx context.Context, store statefile.Store, key string) [
 }
 
 // emptyPrefix deletes every object of the state.
-func (w *world) emptyPrefix(ctx context.Context, store statefile.Store) {
+func (w *world) emptyPrefix(ctx context.Context, store objectstore.Store) {
 	w.t.Helper()
 	var keys []string
-	require.NoError(w.t, store.List(ctx, "", "", func(info statefile.ObjectInfo) error {
+	require.NoError(w.t, store.List(ctx, "", "", func(info objectstore.ObjectInfo) error {
 		keys = append(keys, info.Key)
 		return nil
 	}))
@@ -81,9 +82,9 @@ func (w *world) emptyPrefix(ctx context.Context, store statefile.Store) {
 }
 
 // rolledBack puts an old state in the place of the newest.
-func (w *world) rolledBack(t *testing.T, store statefile.Store, early []byte) {
+func (w *world) rolledBack(t *testing.T, store objectstore.Store, early []byte) {
 	w.t = t
-	_, err := store.Put(context.Background(), "prod/state.json", early, statefile.If{})
+	_, err := store.Put(context.Background(), "prod/state.json", early, objectstore.If{})
 	require.NoError(t, err)
 	before := w.changes()
 	// Not a change of any machine's config: what differs from Git when a state knows nothing of it is left alone.
@@ -144,7 +145,7 @@ func TestLong_AFullDiskUnderAStateInAFolderStopsTheWorkUntilThereIsRoom(t *testi
 	}
 	assert.Len(t, a.reportsOf(from, "the disk is full"), 1)
 	assert.Equal(t, before, w.changes(), "nothing may be sent without its intent")
-	w.awaitState("the state whole", func(s *statefile.State) error {
+	w.awaitState("the state whole", func(s *clusterstate.State) error {
 		if s.Intent != nil {
 			return fmt.Errorf("an intent is left: %+v", s.Intent)
 		}

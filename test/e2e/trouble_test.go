@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/support/fleettest"
 	"ichor.maesh.dev/test/support/gittest"
 )
@@ -26,7 +26,7 @@ type trouble struct {
 	// says is part of the one sentence about it.
 	says string
 	// shown is nil when the state shows it. Nil: the state can't be written meanwhile.
-	shown func(*statefile.State) error
+	shown func(*clusterstate.State) error
 	// status is part of what `ichor status` prints, and code how that ends.
 	status string
 	code   int
@@ -95,8 +95,8 @@ func troubles() []trouble {
 	}
 }
 
-func refused(text string) func(*statefile.State) error {
-	return func(s *statefile.State) error {
+func refused(text string) func(*clusterstate.State) error {
+	return func(s *clusterstate.State) error {
 		if s.Revision.Refused == nil || !strings.Contains(strings.Join(s.Revision.Refused.Findings, " "), text) {
 			return fmt.Errorf("no revision is refused for %s: %+v", text, s.Revision)
 		}
@@ -104,8 +104,8 @@ func refused(text string) func(*statefile.State) error {
 	}
 }
 
-func machineIs(name, reason string) func(*statefile.State) error {
-	return func(s *statefile.State) error {
+func machineIs(name, reason string) func(*clusterstate.State) error {
+	return func(s *clusterstate.State) error {
 		if m := s.Machines[name]; m == nil || m.Ready.Reason != reason {
 			return fmt.Errorf("%s is not %s: %+v", name, reason, m)
 		}
@@ -113,8 +113,8 @@ func machineIs(name, reason string) func(*statefile.State) error {
 	}
 }
 
-func gitProblem(text string) func(*statefile.State) error {
-	return func(s *statefile.State) error {
+func gitProblem(text string) func(*clusterstate.State) error {
+	return func(s *clusterstate.State) error {
 		if !strings.Contains(s.Revision.Problem, text) {
 			return fmt.Errorf("the state says of the repository %q", s.Revision.Problem)
 		}
@@ -226,7 +226,7 @@ func TestLong_EachTroubleIsSaidOnceAndGoesByItself(t *testing.T) {
 			assert.Equal(t, before, w.changes(), "calls that machines took meanwhile")
 			trouble.cure(w)
 			w.awaitState("the cluster Ready again", readyAt(w.repo.Tip("main")))
-			w.awaitState("the state free of it", func(s *statefile.State) error {
+			w.awaitState("the state free of it", func(s *clusterstate.State) error {
 				if s.Revision.Problem != "" || s.Revision.Refused != nil {
 					return fmt.Errorf("%+v", s.Revision)
 				}

@@ -15,6 +15,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/support/fleettest"
 	"ichor.maesh.dev/test/support/gittest"
@@ -92,8 +94,8 @@ func newWorldOf(t *testing.T, machines talossim.Options) *world {
 func newMachines(t *testing.T, options talossim.Options) *world {
 	t.Helper()
 	tier.Integration(t)
-	w := &world{t: t, whole: t, program: program, dir: t.TempDir(), first: options.First, token: "git-" + statefile.NewNonce(), s3Secret: "s3-" + statefile.NewNonce(),
-		patch: "patch-" + statefile.NewNonce(), files: gittest.Files{}, printed: &transcript{}}
+	w := &world{t: t, whole: t, program: program, dir: t.TempDir(), first: options.First, token: "git-" + objectstore.NewNonce(), s3Secret: "s3-" + objectstore.NewNonce(),
+		patch: "patch-" + objectstore.NewNonce(), files: gittest.Files{}, printed: &transcript{}}
 	require.NoError(t, os.MkdirAll(w.path("tmp"), 0o700))
 	ctx, cancel := context.WithCancel(context.Background())
 	t.Cleanup(cancel)
@@ -213,15 +215,15 @@ func (w *world) agentArguments(name string) []string {
 }
 
 // store opens the state's store past the agent.
-func (w *world) store() statefile.Store {
+func (w *world) store() objectstore.Store {
 	w.t.Helper()
-	var store statefile.Store
+	var store objectstore.Store
 	var err error
 	if w.folder != "" {
-		store, err = statefile.OpenFolder(w.folder, statefile.FolderOptions{})
+		store, err = objectstore.OpenFolder(w.folder, objectstore.FolderOptions{})
 	} else {
-		store, err = statefile.OpenS3(context.Background(), statefile.S3Config{Endpoint: w.bucket.Endpoint, Region: s3gateway.Region,
-			Bucket: bucketName, Prefix: "state", Credentials: &statefile.S3Credentials{AccessKeyID: accessKey, SecretAccessKey: w.s3Secret}})
+		store, err = objectstore.OpenS3(context.Background(), objectstore.S3Config{Endpoint: w.bucket.Endpoint, Region: s3gateway.Region,
+			Bucket: bucketName, Prefix: "state", Credentials: &objectstore.S3Credentials{AccessKeyID: accessKey, SecretAccessKey: w.s3Secret}})
 	}
 	require.NoError(w.t, err)
 	w.whole.Cleanup(func() { _ = store.Close() })
@@ -229,7 +231,7 @@ func (w *world) store() statefile.Store {
 }
 
 // state reads a cluster's state past the agent.
-func (w *world) state(ctx context.Context, store statefile.Store, cluster string) (*statefile.State, error) {
+func (w *world) state(ctx context.Context, store objectstore.Store, cluster string) (*clusterstate.State, error) {
 	handle, err := statefile.OpenCluster(store, statefile.Options{Name: cluster})
 	if err != nil {
 		return nil, err
@@ -238,10 +240,10 @@ func (w *world) state(ctx context.Context, store statefile.Store, cluster string
 }
 
 // awaitState waits until the state satisfies a condition, and returns it.
-func (w *world) awaitState(what string, condition func(*statefile.State) error) *statefile.State {
+func (w *world) awaitState(what string, condition func(*clusterstate.State) error) *clusterstate.State {
 	w.t.Helper()
 	store := w.store()
-	var last *statefile.State
+	var last *clusterstate.State
 	await(w.t, what, func(ctx context.Context) error {
 		state, err := w.state(ctx, store, "prod")
 		if err != nil {
@@ -254,7 +256,7 @@ func (w *world) awaitState(what string, condition func(*statefile.State) error) 
 }
 
 // ready is nil when a cluster is Ready.
-func ready(s *statefile.State) error {
+func ready(s *clusterstate.State) error {
 	if s.Ready.Status {
 		return nil
 	}
@@ -262,8 +264,8 @@ func ready(s *statefile.State) error {
 }
 
 // readyAt gives a condition that is nil when a cluster is Ready at a commit.
-func readyAt(commit string) func(*statefile.State) error {
-	return func(s *statefile.State) error {
+func readyAt(commit string) func(*clusterstate.State) error {
+	return func(s *clusterstate.State) error {
 		if s.Revision.Applied != commit {
 			return fmt.Errorf("commit %.12s is applied and not %.12s", s.Revision.Applied, commit)
 		}

@@ -14,7 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"ichor.maesh.dev/kube"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/kube/harness"
 )
 
@@ -91,7 +91,7 @@ func TestGates(t *testing.T) {
 	worker, before := farm.Node("w-1"), w.longhornNode(t)
 	waitsFor := func(text string) {
 		t.Helper()
-		a.until("reboot", text, func(op *statefile.OperationState) bool { return strings.Contains(op.Message, text) })
+		a.until("reboot", text, func(op *clusterstate.OperationState) bool { return strings.Contains(op.Message, text) })
 		require.Empty(t, worker.Accepted("Reboot"))
 	}
 	awaitEviction := func(requested bool) {
@@ -117,7 +117,7 @@ func TestGates(t *testing.T) {
 	waitsFor("w-1 still holds data-r-1")
 	awaitEviction(true)
 	setNode("diskStatus: {main: {storageScheduled: 0}}")
-	a.until("reboot", "it completes", inPhase(statefile.OperationCompleted))
+	a.until("reboot", "it completes", inPhase(clusterstate.OperationCompleted))
 	awaitEviction(false)
 	require.Len(t, worker.Accepted("Reboot"), 1)
 	late := kube.SpecPatch{

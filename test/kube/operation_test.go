@@ -32,6 +32,8 @@ import (
 	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/kube/harness"
@@ -98,7 +100,7 @@ type agent struct {
 	t      *testing.T
 	w      *world
 	agent  *reconcile.Agent
-	store  statefile.Store
+	store  objectstore.Store
 	signer ssh.Signer
 	clock  turnedClock
 }
@@ -162,7 +164,7 @@ func startAgent(t *testing.T, w *world, farm *talossim.Farm, endpoint string, co
 	require.NoError(t, err)
 	signers, err := operation.ParseAllowedSigners("allowed_signers", fmt.Appendf(nil, `alice namespaces="ichor-override@prod" %s`, ssh.MarshalAuthorizedKey(signer.PublicKey())))
 	require.NoError(t, err)
-	store, err := statefile.OpenFolder(t.TempDir(), statefile.FolderOptions{})
+	store, err := objectstore.OpenFolder(t.TempDir(), objectstore.FolderOptions{})
 	require.NoError(t, err)
 	engine, err := validate.New()
 	require.NoError(t, err)
@@ -180,7 +182,7 @@ func startAgent(t *testing.T, w *world, farm *talossim.Farm, endpoint string, co
 	config := reconcile.Config{
 		Source: oneRevision{&gitsource.Revision{Commit: fmt.Sprintf("%040x", 1), TreeHash: "1", Tree: files,
 			Committed: time.Date(2026, 11, 29, 10, 0, 0, 0, time.UTC)}},
-		Validator: engine, PollInterval: time.Second, Leases: []reconcile.ShardLease{onlyAgent{}}, Mark: statefile.LocationHash(store),
+		Validator: engine, PollInterval: time.Second, Leases: []reconcile.ShardLease{onlyAgent{}}, Mark: objectstore.LocationHash(store),
 		TrustedNetworks: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}, Timing: timing, Clock: a.clock, Clocks: turnedTimes{statefile.SystemClocks(), a.clock.ahead},
 		Log: slog.New(slog.DiscardHandler), Scrubber: scrubber,
 		Identities:     func() (*sealed.Identities, error) { return identities, nil },
@@ -224,9 +226,9 @@ func (a *agent) signs(name, body string) {
 }
 
 // until waits for an operation to be as wanted, and gives it.
-func (a *agent) until(name, what string, is func(*statefile.OperationState) bool) *statefile.OperationState {
+func (a *agent) until(name, what string, is func(*clusterstate.OperationState) bool) *clusterstate.OperationState {
 	a.t.Helper()
-	var found *statefile.OperationState
+	var found *clusterstate.OperationState
 	harness.Eventually(a.t, name+": "+what, func() error {
 		report := a.agent.Report()
 		for _, c := range report.Clusters {
@@ -247,8 +249,8 @@ func (a *agent) until(name, what string, is func(*statefile.OperationState) bool
 	return found
 }
 
-func inPhase(phase statefile.OperationPhase) func(*statefile.OperationState) bool {
-	return func(op *statefile.OperationState) bool { return op.Phase == phase }
+func inPhase(phase clusterstate.OperationPhase) func(*clusterstate.OperationState) bool {
+	return func(op *clusterstate.OperationState) bool { return op.Phase == phase }
 }
 
 // TestLong_ASignedRebootIsHeldByABudgetAndResumed has a budget that lets no pod of a worker go for longer than a drain may take: nothing is
@@ -275,13 +277,13 @@ func TestLong_ASignedRebootIsHeldByABudgetAndResumed(t *testing.T) {
 	worker, boot := farm.Node("w-1"), farm.Node("w-1").BootID()
 	a.signs("reboot", fmt.Sprintf("  kind: node\n  node:\n    machineRef:\n      name: w-1\n      uuid: %s\n    action: reboot\n", worker.UUID()))
 	held := "is blocked by PodDisruptionBudget web/keep (0 disruptions allowed, " // how many are healthy a busy machine's kubelets may say late
-	a.until("reboot", "it says which budget holds which pod", func(op *statefile.OperationState) bool {
-		return op.Phase == statefile.OperationRunning && strings.Contains(op.Message, held)
+	a.until("reboot", "it says which budget holds which pod", func(op *clusterstate.OperationState) bool {
+		return op.Phase == clusterstate.OperationRunning && strings.Contains(op.Message, held)
 	})
 	require.True(t, w.node(t, "w-1").Unschedulable)
 
 	a.clock.ahead.Store(int64(11 * time.Minute)) // a drain may take ten
-	op := a.until("reboot", "it pauses", inPhase(statefile.OperationPaused))
+	op := a.until("reboot", "it pauses", inPhase(clusterstate.OperationPaused))
 	require.Contains(t, op.FailureReason, held)
 	require.Contains(t, op.FailureReason, "web/web-")
 	require.Empty(t, worker.Accepted("Reboot"))
@@ -307,7 +309,7 @@ func TestLong_ASignedRebootIsHeldByABudgetAndResumed(t *testing.T) {
 		return errors.New("it isn't counted yet")
 	})
 	a.signs("resume", fmt.Sprintf("  kind: resume\n  resume:\n    operation: reboot\n    digest: %s\n    pause: %d\n", op.Digest, op.Pause))
-	a.until("reboot", "it is completed", inPhase(statefile.OperationCompleted))
+	a.until("reboot", "it is completed", inPhase(clusterstate.OperationCompleted))
 	require.Len(t, worker.Accepted("Reboot"), 1)
 	require.NotEqual(t, boot, worker.BootID())
 	node := w.node(t, "w-1")

@@ -32,6 +32,7 @@ import (
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/test/kube/harness"
 	"ichor.maesh.dev/test/talossim"
@@ -116,7 +117,7 @@ func (w *world) restoring(t *testing.T, farm *talossim.Farm, file, holder string
 	})
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = ready.Close() })
-	store, err := statefile.OpenFolder(t.TempDir(), statefile.FolderOptions{})
+	store, err := objectstore.OpenFolder(t.TempDir(), objectstore.FolderOptions{})
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = store.Close() })
 	material := w.bundle.SealingMaterial()

@@ -12,7 +12,7 @@ import (
 	rbacv1 "k8s.io/api/rbac/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/kube/harness"
 )
@@ -54,12 +54,12 @@ func TestLong_Rotation_KubernetesCA(t *testing.T) {
 	a.signs("rotate", fmt.Sprintf("  kind: ca-rotation\n  caRotation:\n    authority: kubernetes\n    from: %q\n    to: %q\n    confirm: prod\n",
 		both.Rotation().From, both.Rotation().To))
 	for _, step := range []string{"issue", "restart pods"} {
-		a.until("rotate", "step "+step, func(op *statefile.OperationState) bool { return op.Step == step })
+		a.until("rotate", "step "+step, func(op *clusterstate.OperationState) bool { return op.Step == step })
 	}
 	require.Equal(t, proxy.UID, agentOn(t, old, "kube-proxy", "w-1", "").UID, "a pod that restarts now would get the old CA")
 	harness.PublishRootCA(t, w.secrets, "https://"+endpoint+":6443", w.next.KubernetesCA())
 
-	op := a.until("rotate", "it completes", inPhase(statefile.OperationCompleted))
+	op := a.until("rotate", "it completes", inPhase(clusterstate.OperationCompleted))
 	require.Regexp(t, `1 pod started with the old CA .*: web/web-[a-z0-9-]+; `, op.Message)
 	_, err = old.Nodes(within(t))
 	require.ErrorContains(t, err, refused)

@@ -4,7 +4,7 @@ import (
 	"regexp"
 	"time"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // holdPatience is how long the operator lets a hold last although Git is right.
@@ -25,7 +25,7 @@ func valueToAccept(message string) string {
 }
 
 // seeToHold accepts a hold that lasts although Git is right. That excuses no damage.
-func (r *run) seeToHold(c *wantedCluster, state *statefile.State) {
+func (r *run) seeToHold(c *wantedCluster, state *clusterstate.State) {
 	key := "hold of " + c.c.Name
 	held := valueToAccept(state.Ready.Message)
 	if held == "" || r.advice.ran[key].IsZero() {

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -76,7 +76,7 @@ func TestInitialManifests_AgentKilled(t *testing.T) {
 	t.Parallel()
 	killEverywhere(t, "initial manifests", func(t *testing.T, kill func(*scenario)) {
 		play(t, 1, 0, func(s *scenario) {
-			s.await("the first config", func(state *statefile.State) bool { return state.Origin != "" })
+			s.await("the first config", func(state *clusterstate.State) bool { return state.Origin != "" })
 			kill(s)
 			s.awaitReady()
 			require.Equal(s.t, allCreated, s.addons().Created)
@@ -92,12 +92,12 @@ func TestInitialManifests_RejectedThenCorrected(t *testing.T) {
 		s.awaitCluster(`^InitialManifestFailed: clusters/prod/cni.yaml:7: the API rejected ConfigMap extra: soakRejected`)
 		require.Equal(s.t, allCreated, s.addons().Created, "the other objects do not wait")
 		outcome, _ := s.settled(s.w.git.Tip())
-		require.Equal(s.t, statefile.ResultFailure, outcome.Result)
+		require.Equal(s.t, clusterstate.ResultFailure, outcome.Result)
 
 		s.fleet.bad[manifestFile] = cniObjects + "---\n{apiVersion: v1, kind: ConfigMap, metadata: {name: extra}}\n"
 		s.push("the correction")
 		outcome, _ = s.settled(s.w.git.Tip())
-		require.Equal(s.t, statefile.ResultSuccess, outcome.Result)
+		require.Equal(s.t, clusterstate.ResultSuccess, outcome.Result)
 		require.Equal(s.t, append(allCreated, "ConfigMap extra"), s.addons().Created)
 	}, withInitialManifests, beforeReady, func(s *scenario) {
 		s.fleet.bad[manifestFile] += "---\n{apiVersion: v1, kind: ConfigMap, metadata: {name: extra}, " + model.FieldRejected + ": 1}\n"
@@ -144,7 +144,7 @@ func TestInitialManifests_OnlyAfterOwnBootstrap(t *testing.T) {
 		"lost state": func(s *scenario) { s.loseState() },
 		"restore": func(s *scenario) {
 			s.restoreFrom(nil)
-			s.awaitOperation("op-2", statefile.OperationCompleted)
+			s.awaitOperation("op-2", clusterstate.OperationCompleted)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -179,7 +179,7 @@ func TestKubeProxy_RemovedAndRestored(t *testing.T) {
 				s.awaitCluster("^KubeProxyNeeded: .*no ready pod on w-1")
 				s.sleep(30 * time.Minute)
 				require.Empty(s.t, s.calls("config-try"))
-				require.Equal(s.t, statefile.ResultPending, s.read().OutcomeOf(s.w.git.Tip()).Result)
+				require.Equal(s.t, clusterstate.ResultPending, s.read().OutcomeOf(s.w.git.Tip()).Result)
 
 				s.locked(func() { s.cluster.c.Addons.KubeProxy.Needed = "" })
 				s.requireSuccess() // For one pass after the deletion, the cluster is Ready with NotInEffect.
@@ -187,7 +187,7 @@ func TestKubeProxy_RemovedAndRestored(t *testing.T) {
 				require.Equal(s.t, model.Addons{Deletions: 1, DeleteCalls: 1}, s.addons())
 				require.Equal(s.t, []string{"cp-1", "cp-2", "cp-3"}, s.calls("config-try"))
 				require.Regexp(s.t, "^KubeProxyRules: [^\n]*\n$", s.conditions())
-				s.awaitOperation(s.signAction("reboot", "cp-1", ""), statefile.OperationCompleted)
+				s.awaitOperation(s.signAction("reboot", "cp-1", ""), clusterstate.OperationCompleted)
 				require.Empty(s.t, s.conditions())
 				require.NotEmpty(s.t, s.state().Machines["w-1"].Conditions)
 

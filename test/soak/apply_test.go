@@ -11,7 +11,7 @@ import (
 
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/report/status"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -51,7 +51,7 @@ func (s *scenario) awaitEnd(run *process) {
 
 func withoutAgent(s *scenario) { s.unready, s.noAgent = true, true }
 
-func (s *scenario) requireApplied(result statefile.Result, why string) {
+func (s *scenario) requireApplied(result clusterstate.Result, why string) {
 	s.t.Helper()
 	c := s.apply(nil)
 	require.Equal(s.t, result, c.Sync.Result, c.Sync.Message)
@@ -62,35 +62,35 @@ func (s *scenario) requireApplied(result statefile.Result, why string) {
 func TestApply_EndsWithTheOutcome(t *testing.T) {
 	t.Parallel()
 	play(t, 3, 2, func(s *scenario) {
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		require.NotEmpty(s.t, s.state().Backups[backupName].Snapshots)
 		s.sleep(time.Hour)
 		require.Equal(s.t, "Healthy", s.read().Health.Status, "the result of a finished run does not expire")
 
 		s.commit(fileWith("valid"))
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		require.Len(s.t, s.calls("reboot"), 5)
 
 		s.bump("v1.13.7", "v1.36.3")
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		require.Empty(s.t, s.each(s.cluster.behind))
 
 		s.editByHand("w-1", `\bvalid\b`, "other")
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		require.Len(s.t, s.having("valid"), 5, "a commit that has succeeded is applied again")
 
 		s.signAction("restart-service", "w-2", "    service: kubelet\n")
-		s.requireApplied(statefile.ResultSuccess, "")
-		require.Equal(s.t, statefile.OperationCompleted, s.state().Operations[0].Phase)
+		s.requireApplied(clusterstate.ResultSuccess, "")
+		require.Equal(s.t, clusterstate.OperationCompleted, s.state().Operations[0].Phase)
 	}, withoutAgent, withBackups)
 }
 
 func TestApply_FailsAfterTheRollback(t *testing.T) {
 	t.Parallel()
 	play(t, 3, 0, func(s *scenario) {
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		s.commit("cluster: {apiServer: {extraArgs: {" + model.FlagStopsAPIServer + ": x}}}")
-		s.requireApplied(statefile.ResultFailure, "RolloutStopped")
+		s.requireApplied(clusterstate.ResultFailure, "RolloutStopped")
 		require.Empty(s.t, s.having(model.FlagStopsAPIServer))
 	}, withoutAgent)
 }
@@ -98,20 +98,20 @@ func TestApply_FailsAfterTheRollback(t *testing.T) {
 func TestApply_EndsIfItWouldWaitForAnOperator(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 2, func(s *scenario) {
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		s.bump("v1.13.7", "v1.36.2")
-		s.requireApplied(statefile.ResultPending, "UpgradePending")
+		s.requireApplied(clusterstate.ResultPending, "UpgradePending")
 		s.bump("v1.13.6", "v1.36.2")
 		s.commit(fileWith("valid"))
-		s.requireApplied(statefile.ResultPending, "RebootRequired")
+		s.requireApplied(clusterstate.ResultPending, "RebootRequired")
 		require.Len(s.t, s.having("valid"), 2, "one machine of each role has it staged")
 		s.setSpec(observeSpec)
-		s.requireApplied(statefile.ResultObserved, "")
+		s.requireApplied(clusterstate.ResultObserved, "")
 		s.cluster.spec = ""
 		const file = "clusters/prod/cluster.yaml"
 		s.fleet.bad[file] = strings.Replace(s.fleet.files()[file], "{name: prod}", "{name: prod, annotations: {ichor.maesh.dev/paused: a test}}", 1)
 		s.push("a pause")
-		s.requireApplied(statefile.ResultPending, "Paused")
+		s.requireApplied(clusterstate.ResultPending, "Paused")
 		require.Empty(s.t, s.calls("reboot"))
 	}, withoutAgent, manualReboots)
 }
@@ -120,12 +120,12 @@ func TestApply_EndsIfMachinesAreMissing(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 1, func(s *scenario) {
 		s.power(false, "w-1")
-		s.requireApplied(statefile.ResultPending, "Unreachable")
+		s.requireApplied(clusterstate.ResultPending, "Unreachable")
 		require.Equal(s.t, []string{"cp-1"}, s.calls("bootstrap"))
 	}, withoutAgent)
 	play(t, 1, 1, func(s *scenario) {
 		start := time.Now()
-		s.requireApplied(statefile.ResultPending, "OriginUnknown")
+		s.requireApplied(clusterstate.ResultPending, "OriginUnknown")
 		require.Less(s.t, time.Since(start), time.Minute)
 	}, withoutAgent, func(s *scenario) {
 		for _, m := range s.cluster.machines {
@@ -139,7 +139,7 @@ func TestApply_ContinuesAfterSleep(t *testing.T) {
 	for _, point := range []int{40, 80, 120} {
 		play(t, 1, 1, func(s *scenario) {
 			c := s.apply(func(p *process) { p.after(point, func(at string) { p.freeze(at, time.Hour) }) })
-			require.Equal(s.t, statefile.ResultSuccess, c.Sync.Result, c.Sync.Message)
+			require.Equal(s.t, clusterstate.ResultSuccess, c.Sync.Result, c.Sync.Message)
 			require.Equal(s.t, 1, s.w.faults["agent frozen"])
 		}, withoutAgent)
 	}
@@ -162,7 +162,7 @@ func killAtEveryEffect(t *testing.T, procedure string, controlPlanes, workers in
 func TestApply_AgentKilledInBringUp(t *testing.T) {
 	t.Parallel()
 	killAtEveryEffect(t, "apply, bring-up", 3, 1, func(*scenario) {}, func(s *scenario) {
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		require.Len(s.t, s.journal("bootstrap"), 1)
 	})
 }
@@ -170,10 +170,10 @@ func TestApply_AgentKilledInBringUp(t *testing.T) {
 func TestApply_AgentKilledInUpgrade(t *testing.T) {
 	t.Parallel()
 	killAtEveryEffect(t, "apply, upgrade", 1, 1, func(s *scenario) {
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		s.bump("v1.13.7", "v1.36.3")
 	}, func(s *scenario) {
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		require.Empty(s.t, s.each(s.cluster.behind))
 		require.Empty(s.t, s.each(cordonOf))
 		require.Len(s.t, s.calls("install"), 2)

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/reconcile/report/status"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -25,7 +25,7 @@ func (s *scenario) requireLeftToPerson(text string) {
 		}
 	})
 	require.Less(s.t, time.Since(active), 8*time.Minute, c.Sync.Message)
-	require.Equal(s.t, statefile.ResultPending, c.Sync.Result, c.Sync.Message)
+	require.Equal(s.t, clusterstate.ResultPending, c.Sync.Result, c.Sync.Message)
 	messages := c.Sync.Message
 	for _, m := range c.Machines {
 		messages += "\n" + m.Message
@@ -67,7 +67,7 @@ func TestApply_DoesNotWaitForAPerson(t *testing.T) {
 	}
 	upgraded := func(s *scenario) {
 		upgradeTalos(s)
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 	}
 	revert := func(s *scenario) { s.bump("v1.13.6", "v1.36.2") }
 	both := func(s *scenario) {
@@ -97,7 +97,7 @@ func TestApply_DoesNotWaitForAPerson(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			play(t, 1, c.workers, func(s *scenario) {
-				s.requireApplied(statefile.ResultSuccess, "")
+				s.requireApplied(clusterstate.ResultSuccess, "")
 				c.hold(s)
 				c.change(s)
 				s.requireLeftToPerson(c.text)
@@ -109,7 +109,7 @@ func TestApply_DoesNotWaitForAPerson(t *testing.T) {
 func TestApply_DoesNotWaitForALostEtcd(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 1, func(s *scenario) {
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		s.resetToMaintenance(s.machine("cp-1"))
 		s.approveNow(s.machine("cp-1"))
 		s.requireLeftToPerson("etcd")
@@ -121,7 +121,7 @@ func TestApply_DoesNotWaitForALostEtcd(t *testing.T) {
 func TestApply_DoesNotWaitBehindAPausedOperation(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 2, func(s *scenario) {
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		s.eachSecond(func() {
 			if m := s.machine("w-1"); m.Powered && m.Stage == model.StageRebooting {
 				m.PowerOff()
@@ -129,12 +129,12 @@ func TestApply_DoesNotWaitBehindAPausedOperation(t *testing.T) {
 		})
 		first := s.signAction("reboot", "w-1", "")
 		s.apply(nil)
-		require.Equal(t, statefile.OperationPaused, s.operationNamed(first).Phase)
+		require.Equal(t, clusterstate.OperationPaused, s.operationNamed(first).Phase)
 
 		second := s.signAction("reboot", "w-2", "")
 		start := time.Now()
 		s.apply(nil)
-		require.Equal(t, statefile.OperationPending, s.operationNamed(second).Phase)
+		require.Equal(t, clusterstate.OperationPending, s.operationNamed(second).Phase)
 		require.Less(t, time.Since(start), 3*time.Minute)
 	}, withoutAgent)
 }
@@ -142,17 +142,17 @@ func TestApply_DoesNotWaitBehindAPausedOperation(t *testing.T) {
 func TestApply_WaitsForWhatMayPass(t *testing.T) {
 	t.Parallel()
 	play(t, 3, 0, func(s *scenario) {
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		s.setDatabase("ready: false")
 		s.declare(strings.Replace(databaseGate, "5m", "1h", 1))
 		time.AfterFunc(40*time.Minute, func() { s.setDatabase("ready: true") })
 		changeWithReboot(s)
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 
 		s.power(false, "cp-3")
 		upgradeTalos(s)
 		start := time.Now()
-		s.requireApplied(statefile.ResultPending, "Upgrading")
+		s.requireApplied(clusterstate.ResultPending, "Upgrading")
 		require.InDelta(t, 22, time.Since(start).Minutes(), 2)
 	}, withoutAgent)
 }
@@ -160,22 +160,22 @@ func TestApply_WaitsForWhatMayPass(t *testing.T) {
 func TestApply_CompletesTheShutdownOfAMachineThatIsBack(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 2, func(s *scenario) {
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		name := s.signAction("shutdown", "w-1", "")
 		s.apply(nil)
 		s.power(true, "w-1")
 		s.sleep(10 * time.Minute)
 
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		require.Empty(t, s.each(cordonOf))
-		require.Equal(t, statefile.OperationCompleted, s.operationNamed(name).Phase)
+		require.Equal(t, clusterstate.OperationCompleted, s.operationNamed(name).Phase)
 	}, withoutAgent)
 }
 
 func TestApply_StaysCurrentDuringASlowSnapshot(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 1, func(s *scenario) {
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		s.notices(time.Hour)
 		s.pushLive()
 		var during *status.ClusterStatus
@@ -193,7 +193,7 @@ func TestApply_StaysCurrentDuringASlowSnapshot(t *testing.T) {
 		})
 		require.NotNil(s.t, during, "the run has ended before its snapshot")
 		require.Equal(s.t, "Healthy", during.Health.Status)
-		require.Equal(s.t, statefile.ResultSuccess, during.Sync.Result, "the rollout has waited for the snapshot")
+		require.Equal(s.t, clusterstate.ResultSuccess, during.Sync.Result, "the rollout has waited for the snapshot")
 		require.Equal(s.t, "Succeeded", ended.Backups[0].Reason)
 	}, withoutAgent, withBackups, unreported)
 }

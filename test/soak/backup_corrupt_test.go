@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/backup"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // blame raises a CORRUPT alarm that names a machine's member.
@@ -46,7 +46,7 @@ func TestCorrupt_BlamedDataDisplacesNoSnapshot(t *testing.T) {
 				require.Contains(s.t, s.shownRemedies(), "'ichor restore --live --cluster prod'")
 
 				require.True(s.t, s.restore(s.cluster, 0, ""))
-				done := s.awaitOperation("op-1", statefile.OperationCompleted)
+				done := s.awaitOperation("op-1", clusterstate.OperationCompleted)
 				_, kept := s.preRestore()
 				require.Contains(s.t, done.Message, "stored as "+kept.Name)
 				s.requireWritable()
@@ -66,7 +66,7 @@ func TestCorrupt_SnapshotsComeFromTheOthers(t *testing.T) {
 			require.Equal(s.t, "cp-2", snapshot.Member)
 		}
 		require.True(s.t, s.restore(s.cluster, 0, ""))
-		s.awaitOperation("op-1", statefile.OperationCompleted)
+		s.awaitOperation("op-1", clusterstate.OperationCompleted)
 		s.requireWritable()
 	}, withBackups, unreported)
 }
@@ -78,12 +78,12 @@ func TestCorrupt_CopyOfBlamedSurvivorIsNoDefault(t *testing.T) {
 		s.blame("cp-1")
 		s.loseMajority()
 		s.signBackup()
-		paused := s.awaitOperation("op-1", statefile.OperationPaused)
+		paused := s.awaitOperation("op-1", clusterstate.OperationPaused)
 		require.Regexp(s.t, `the data of cp-1 may be damaged.*'ichor restore --live --cluster prod`, paused.FailureReason)
 		require.False(s.t, s.snapshotList()[0].Copied)
 
 		require.True(s.t, s.restoreWaiving(s.cluster, 0, "", true))
-		s.awaitOperation("op-2", statefile.OperationCompleted)
+		s.awaitOperation("op-2", clusterstate.OperationCompleted)
 		_, kept := s.preRestore()
 		require.True(s.t, kept.Copied)
 		s.requireWritable()
@@ -95,14 +95,14 @@ func TestRestore_FailsIfEtcdRaisesAnAlarm(t *testing.T) {
 	play(t, 1, 0, func(s *scenario) {
 		s.awaitFirstSnapshot()
 		require.True(s.t, s.restore(s.cluster, 0, ""))
-		s.await("the recovery", func(*statefile.State) bool { return len(s.cluster.c.Etcds) > 1 })
+		s.await("the recovery", func(*clusterstate.State) bool { return len(s.cluster.c.Etcds) > 1 })
 		s.locked(func() { s.machine("cp-1").Etcd.Raise(s.machine("cp-1").Member, "NOSPACE") })
-		paused := s.awaitOperation("op-1", statefile.OperationPaused)
+		paused := s.awaitOperation("op-1", clusterstate.OperationPaused)
 		require.Contains(s.t, paused.FailureReason, "NOSPACE alarm and refuses writes")
 		require.True(s.t, paused.Failure().Remedies()[0].Runs("ichor", "operation", "cancel"), paused.FailureReason)
 
 		s.control(s.cluster, paused, false, "")
-		s.awaitOperation("op-1", statefile.OperationCancelled)
+		s.awaitOperation("op-1", clusterstate.OperationCancelled)
 		s.sleep(5 * time.Minute)
 		require.Contains(s.t, s.shownRemedies(), "'ichor etcd disarm cp-1")
 	}, withBackups, unreported)

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/backup/clustercopy"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -53,7 +53,7 @@ func TestBackup_ReplacesAnotherHistoryOnlyWhileItManages(t *testing.T) {
 			return clustercopy.Record{Applied: other}, nil
 		}))
 		s.pushLive()
-		s.await("the refusal", func(state *statefile.State) bool {
+		s.await("the refusal", func(state *clusterstate.State) bool {
 			return strings.Contains(state.Backups[backupName].Ready.Message, "not in this history")
 		})
 		files, err := s.cluster.c.destination(s.w).Files(s.t.Context(), s.keys.Identities)
@@ -73,7 +73,7 @@ func TestBackup_KeepsFilesOfLastSuccessfulCommit(t *testing.T) {
 		s.cluster.spoiled = model.SettingRefused
 		s.push("a mistake")
 		outcome, _ := s.settled(s.w.git.Tip())
-		require.Equal(s.t, statefile.ResultFailure, outcome.Result)
+		require.Equal(s.t, clusterstate.ResultFailure, outcome.Result)
 		s.awaitCopies(s.w.git.Tip(), good)
 
 		s.cluster.spoiled = ""

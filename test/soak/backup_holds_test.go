@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -29,7 +29,7 @@ func TestBackups_ContinueWhileClusterIsPaused(t *testing.T) {
 
 		s.signBackup()
 		s.sleep(2 * time.Minute)
-		require.Equal(s.t, statefile.OperationCompleted, s.state().Operations[0].Phase)
+		require.Equal(s.t, clusterstate.OperationCompleted, s.state().Operations[0].Phase)
 	}, withBackups)
 }
 
@@ -52,7 +52,7 @@ func TestBackups_FirstSnapshotWaitsForKubernetes(t *testing.T) {
 func TestBackups_SignedOneRunsInAPausedClusterWithoutAnAgent(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		const file = "clusters/prod/cluster.yaml"
 		s.fleet.bad[file] = strings.Replace(s.fleet.files()[file], "{name: prod}", "{name: prod, annotations: {ichor.maesh.dev/paused: work}}", 1)
 		s.push("a pause")
@@ -60,7 +60,7 @@ func TestBackups_SignedOneRunsInAPausedClusterWithoutAnAgent(t *testing.T) {
 		before := len(s.snapshotList())
 		require.True(s.t, s.signBackup())
 		s.apply(nil)
-		require.Equal(s.t, statefile.OperationCompleted, s.operationNamed("op-1").Phase)
+		require.Equal(s.t, clusterstate.OperationCompleted, s.operationNamed("op-1").Phase)
 		require.Len(s.t, s.snapshotList(), before+1)
 	}, withBackups, withoutAgent, drilling("0 0 1 7 *", "keepLast: 3, keepDaily: 0", "0 0 1 7 *"))
 }

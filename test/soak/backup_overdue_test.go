@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 func TestBackups_AttemptThatCannotFinishEnds(t *testing.T) {
@@ -18,10 +18,10 @@ func TestBackups_AttemptThatCannotFinishEnds(t *testing.T) {
 		s.locked(func() { s.w.indexStuck = true })
 		s.signBackup()
 		began := time.Now()
-		require.Contains(s.t, s.awaitOperation("op-1", statefile.OperationPaused).FailureReason, "may remain as an unlisted snapshot")
+		require.Contains(s.t, s.awaitOperation("op-1", clusterstate.OperationPaused).FailureReason, "may remain as an unlisted snapshot")
 		require.Less(s.t, time.Since(began), 12*time.Minute)
 		s.locked(func() { s.w.indexStuck = false })
-		s.awaitOperation("op-1", statefile.OperationCompleted)
+		s.awaitOperation("op-1", clusterstate.OperationCompleted)
 	}, withBackups)
 }
 
@@ -32,7 +32,7 @@ func TestBackups_OverdueIsReported(t *testing.T) {
 		"the store hangs": func(s *scenario) { s.locked(func() { s.w.bucketSilent = true }) },
 		"a restore is stuck": func(s *scenario) {
 			require.True(s.t, s.restore(s.cluster, 0, ""))
-			s.await("the wipe", func(*statefile.State) bool { return s.machine("cp-1").DownBy != "" })
+			s.await("the wipe", func(*clusterstate.State) bool { return s.machine("cp-1").DownBy != "" })
 			s.power(false, "cp-1")
 		},
 	} {
@@ -53,7 +53,7 @@ func TestBackups_AreNotOverdueWhileTheClusterIsOff(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 1, func(s *scenario) {
 		s.awaitFirstSnapshot()
-		s.awaitOperation(s.returnWithout(""), statefile.OperationCompleted)
+		s.awaitOperation(s.returnWithout(""), clusterstate.OperationCompleted)
 		_, text := s.notices(10 * time.Minute)
 		require.NotContains(s.t, text, "overdue")
 	}, withBackups)
@@ -65,7 +65,7 @@ func TestBackups_OldAttemptOutlastsOneError(t *testing.T) {
 		s.awaitFirstSnapshot()
 		s.locked(func() { s.w.indexStuck = true })
 		var name string
-		s.await("a stored snapshot", func(state *statefile.State) bool {
+		s.await("a stored snapshot", func(state *clusterstate.State) bool {
 			a := state.Backups[backupName].Attempt
 			if a == nil || a.Problem == "" {
 				return false

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -45,7 +45,7 @@ var stalls = []stall{
 		func(s *scenario) {
 			s.fleet.bad["clusters/prod/all.yaml"] = "machine: {registries: {mirrors: {mirror.example.com: {endpoints: ['https://10.0.0.5']}}}}"
 			s.locked(func() {
-				s.w.onWrite = func(*statefile.State) {
+				s.w.onWrite = func(*clusterstate.State) {
 					if s.machine("cp-1").Active.Has("mirror.example.com") {
 						clear(s.cluster.c.Images)
 					}
@@ -56,7 +56,7 @@ var stalls = []stall{
 
 func (s *scenario) awaitBootstrapFailure() string {
 	s.t.Helper()
-	s.await("BootstrapFailed", func(state *statefile.State) bool { return state.Ready.Reason == "BootstrapFailed" })
+	s.await("BootstrapFailed", func(state *clusterstate.State) bool { return state.Ready.Reason == "BootstrapFailed" })
 	return s.state().Ready.Message
 }
 
@@ -94,7 +94,7 @@ func TestStalledBootstrap_AgentSendsTheCorrection(t *testing.T) {
 				c.correct(s)
 				s.push("the correction")
 				s.sleep(time.Minute)
-				require.NotEqual(s.t, statefile.ResultFailure, s.read().Sync.Result, s.read().Sync.Message)
+				require.NotEqual(s.t, clusterstate.ResultFailure, s.read().Sync.Result, s.read().Sync.Message)
 				s.requireSuccess()
 				s.requireOneEtcd()
 			}, beforeReady, c.cause)
@@ -107,7 +107,7 @@ func TestStalledBootstrap_ApplySendsTheCorrection(t *testing.T) {
 	for _, c := range stalls {
 		t.Run(c.name, func(t *testing.T) {
 			play(t, 3, 1, func(s *scenario) {
-				s.requireApplied(statefile.ResultFailure, "BootstrapFailed")
+				s.requireApplied(clusterstate.ResultFailure, "BootstrapFailed")
 				require.Less(s.t, time.Since(epoch), 15*time.Minute)
 				c.correct(s)
 				s.push("the correction")
@@ -115,7 +115,7 @@ func TestStalledBootstrap_ApplySendsTheCorrection(t *testing.T) {
 					s.apply(nil)
 					require.True(s.t, s.stopped, "the plan cannot list the reboots that restart the other members' failed services")
 				}
-				s.requireApplied(statefile.ResultSuccess, "")
+				s.requireApplied(clusterstate.ResultSuccess, "")
 				s.requireOneEtcd()
 			}, withoutAgent, c.cause)
 		})
@@ -131,7 +131,9 @@ func TestStalledBootstrap_CorrectionNeedsNoReadyMachine(t *testing.T) {
 		s.sleep(time.Minute)
 		addressStall.correct(s)
 		s.push("the correction")
-		s.await("the stored correction", func(state *statefile.State) bool { return state.InitialNetworks == "" && len(s.cluster.c.Etcds) == 1 })
+		s.await("the stored correction", func(state *clusterstate.State) bool {
+			return state.InitialNetworks == "" && len(s.cluster.c.Etcds) == 1
+		})
 		require.ElementsMatch(s.t, []string{"cp-1", "w-1"}, s.calls("config-confirm"))
 	}, beforeReady, unreported, addressStall.cause)
 }
@@ -139,12 +141,12 @@ func TestStalledBootstrap_CorrectionNeedsNoReadyMachine(t *testing.T) {
 func TestStalledBootstrap_CorrectionPrecedesTheRepeat(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
-		s.requireApplied(statefile.ResultFailure, "BootstrapFailed")
+		s.requireApplied(clusterstate.ResultFailure, "BootstrapFailed")
 		s.locked(func() { s.machine("cp-1").PowerCycle() })
 		s.sleep(2 * time.Minute)
 		addressStall.correct(s)
 		s.push("the correction")
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		require.Equal(s.t, []string{"bootstrap cp-1", "config-confirm cp-1", "bootstrap cp-1"}, s.journal("bootstrap", "config-confirm"))
 	}, withoutAgent, addressStall.cause)
 }
@@ -164,7 +166,7 @@ func TestStalledBootstrap_SignedRebootRuns(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
 		s.awaitBootstrapFailure()
-		s.awaitOperation(s.signAction("reboot", "cp-1", ""), statefile.OperationCompleted)
+		s.awaitOperation(s.signAction("reboot", "cp-1", ""), clusterstate.OperationCompleted)
 		s.sleep(5 * time.Minute)
 		require.Equal(s.t, []string{"cp-1", "cp-1"}, s.calls("bootstrap"), "the reboot has ended the first one")
 	}, beforeReady, addressStall.cause)
@@ -180,7 +182,7 @@ func TestStalledBootstrap_LateEtcdKeepsItsNetworks(t *testing.T) {
 		s.cluster.paused = "cp-1"
 		s.push("other networks")
 		require.True(s.t, s.until(10*time.Minute, func() bool { return len(s.calls("config-confirm")) == 1 }), "w-1 gets the new networks")
-		s.await("etcd", func(state *statefile.State) bool { return !state.Bootstrap.Done.IsZero() })
+		s.await("etcd", func(state *clusterstate.State) bool { return !state.Bootstrap.Done.IsZero() })
 		s.cluster.paused = ""
 		s.push("the end of the pause")
 		s.awaitStatus("cp-1", "^ChangeRefused: .*existing Services keep their addresses")
@@ -197,12 +199,12 @@ func TestStalledBootstrap_AgentKilled(t *testing.T) {
 	killAtEveryEffect(t, "apply, corrected bootstrap", 1, 1, func(s *scenario) {
 		addressStall.cause(s)
 		s.push("an overlapping network")
-		s.requireApplied(statefile.ResultFailure, "BootstrapFailed")
+		s.requireApplied(clusterstate.ResultFailure, "BootstrapFailed")
 		addressStall.correct(s)
 		s.push("the correction")
 	}, func(s *scenario) {
 		s.sleep(10 * time.Minute) // A tried config reverts meanwhile, although etcd has started with it.
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		require.Len(s.t, s.calls("bootstrap"), 1)
 		s.requireOneEtcd()
 	})

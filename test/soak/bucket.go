@@ -6,7 +6,7 @@ import (
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/backup/keeper"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/test/support/fleettest"
 )
 
@@ -15,7 +15,7 @@ const keptSnapshots = 3
 
 // prefixed is a bucket below a prefix.
 type prefixed struct {
-	statefile.Store
+	objectstore.Store
 	prefix string
 }
 
@@ -23,7 +23,7 @@ type prefixed struct {
 func (s prefixed) Location() string { return "memory://backups/" + s.prefix }
 
 // Get implements statefile.Store.
-func (s prefixed) Get(ctx context.Context, key, known string) (*statefile.Object, error) {
+func (s prefixed) Get(ctx context.Context, key, known string) (*objectstore.Object, error) {
 	object, err := s.Store.Get(ctx, s.prefix+"/"+key, known)
 	if object != nil {
 		object.Key = key
@@ -32,7 +32,7 @@ func (s prefixed) Get(ctx context.Context, key, known string) (*statefile.Object
 }
 
 // Put implements statefile.Store.
-func (s prefixed) Put(ctx context.Context, key string, data []byte, cond statefile.If) (string, error) {
+func (s prefixed) Put(ctx context.Context, key string, data []byte, cond objectstore.If) (string, error) {
 	return s.Store.Put(ctx, s.prefix+"/"+key, data, cond)
 }
 
@@ -42,12 +42,12 @@ func (s prefixed) Delete(ctx context.Context, key string) error {
 }
 
 // List implements statefile.Store.
-func (s prefixed) List(ctx context.Context, prefix, after string, fn func(statefile.ObjectInfo) error) error {
+func (s prefixed) List(ctx context.Context, prefix, after string, fn func(objectstore.ObjectInfo) error) error {
 	start := s.prefix + "/"
 	if after != "" {
 		after = start + after
 	}
-	return s.Store.List(ctx, start+prefix, after, func(o statefile.ObjectInfo) error {
+	return s.Store.List(ctx, start+prefix, after, func(o objectstore.ObjectInfo) error {
 		o.Key = o.Key[len(start):]
 		return fn(o)
 	})
@@ -55,13 +55,13 @@ func (s prefixed) List(ctx context.Context, prefix, after string, fn func(statef
 
 // watchedBucket is the bucket of the backups itself: the monitor sees what is stored in it and taken out of it.
 type watchedBucket struct {
-	statefile.Store
+	objectstore.Store
 	p *process
 	c *cluster
 }
 
 // Put implements statefile.Store.
-func (s watchedBucket) Put(ctx context.Context, key string, data []byte, cond statefile.If) (string, error) {
+func (s watchedBucket) Put(ctx context.Context, key string, data []byte, cond objectstore.If) (string, error) {
 	w := s.p.w
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -74,7 +74,7 @@ func (s watchedBucket) Put(ctx context.Context, key string, data []byte, cond st
 }
 
 // Get implements statefile.Store.
-func (s watchedBucket) Get(ctx context.Context, key, known string) (*statefile.Object, error) {
+func (s watchedBucket) Get(ctx context.Context, key, known string) (*objectstore.Object, error) {
 	return s.Store.Get(context.WithoutCancel(ctx), key, known)
 }
 

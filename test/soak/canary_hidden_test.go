@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 func TestCanary_HiddenValuesSeparatePools(t *testing.T) {
@@ -18,7 +18,7 @@ func TestCanary_HiddenValuesSeparatePools(t *testing.T) {
 		}
 		s.push("two modules")
 		s.settled(s.w.git.Tip())
-		s.await("the end of the proofs", func(state *statefile.State) bool { return len(state.Proved) == 0 })
+		s.await("the end of the proofs", func(state *clusterstate.State) bool { return len(state.Proved) == 0 })
 
 		// The diffs of both removals are equal, because Git no longer has the names.
 		s.commit("")

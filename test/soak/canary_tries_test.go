@@ -6,13 +6,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // requireTriedAlone waits for a try of a setting, and requires that no other machine has that staged.
 func (s *scenario) requireTriedAlone(setting, name string) {
 	s.t.Helper()
-	s.await("the try", func(*statefile.State) bool { return s.machine(name).Active.Has(setting) })
+	s.await("the try", func(*clusterstate.State) bool { return s.machine(name).Active.Has(setting) })
 	require.Equal(s.t, []string{name}, s.having(setting))
 }
 
@@ -25,7 +25,7 @@ func TestCanary_TryPrecedesStaging(t *testing.T) {
 			play(t, 3, 3, func(s *scenario) {
 				s.patchOnly(onlyFile, pool...)
 				s.push("a file")
-				s.awaitOperation(s.signAction("reboot", pool[2], ""), statefile.OperationCompleted)
+				s.awaitOperation(s.signAction("reboot", pool[2], ""), clusterstate.OperationCompleted)
 				s.sleep(5 * time.Minute)
 
 				s.fleet.bad["clusters/prod/pool.yaml"] = withSetting
@@ -71,13 +71,13 @@ func TestCanary_TryRemovesAConfigStagedForASignedReboot(t *testing.T) {
 
 		s.hang("kubelet", "w-2") // The reboot waits two minutes for it to recover.
 		reboot := s.signAction("reboot", "w-2", "")
-		s.awaitOperation(reboot, statefile.OperationPending)
+		s.awaitOperation(reboot, clusterstate.OperationPending)
 		s.fleet.bad["clusters/prod/all.yaml"] = sysctl("vm.swappiness")
 		s.push("the setting for all machines")
-		s.await("the try", func(*statefile.State) bool { return s.machine("w-1").Active.Has("vm.swappiness") })
+		s.await("the try", func(*clusterstate.State) bool { return s.machine("w-1").Active.Has("vm.swappiness") })
 		require.NotContains(s.t, s.having("vm.swappiness"), "w-2")
 		s.hang("", "w-2")
-		s.awaitOperation(reboot, statefile.OperationCompleted)
+		s.awaitOperation(reboot, clusterstate.OperationCompleted)
 		require.True(s.t, s.machine("w-2").Active.Has("files"), "the reboot stages the config again")
 		s.requireSuccess()
 	}, withReboots("manual"))

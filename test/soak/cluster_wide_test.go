@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -105,7 +105,7 @@ const newIssuer = "cluster: {apiServer: {extraArgs: {service-account-issuer: 'ht
 
 func TestIssuer_RevertNeedsTheAnnotationOnlyAfterASuccess(t *testing.T) {
 	t.Parallel()
-	for after, want := range map[time.Duration]statefile.Result{0: statefile.ResultSuccess, 30 * time.Minute: statefile.ResultFailure} {
+	for after, want := range map[time.Duration]clusterstate.Result{0: clusterstate.ResultSuccess, 30 * time.Minute: clusterstate.ResultFailure} {
 		t.Run(after.String(), func(t *testing.T) {
 			t.Parallel()
 			play(t, 1, 1, func(s *scenario) {
@@ -113,7 +113,7 @@ func TestIssuer_RevertNeedsTheAnnotationOnlyAfterASuccess(t *testing.T) {
 				deferred := s.fleet.files()[machine] + "  install: {diskSelector: {size: '>= 10GB'}}\n"
 				s.fleet.bad[machine] = deferred
 				s.push("an unrelated change that Talos does not act on")
-				s.requireResult(statefile.ResultSuccess)
+				s.requireResult(clusterstate.ResultSuccess)
 				s.sleep(time.Hour)
 
 				s.allowChange("service-account-issuer")
@@ -212,18 +212,18 @@ func TestEndpoint_RevertOfAFinishedChangeReachesNoMachine(t *testing.T) {
 		t.Run(driver, func(t *testing.T) {
 			t.Parallel()
 			play(t, 1, 2, func(s *scenario) {
-				s.requireResult(statefile.ResultSuccess)
+				s.requireResult(clusterstate.ResultSuccess)
 				old := s.cluster.endpoint
 				s.cluster.endpoint = "10.0.1.99"
 				s.allowChange("service-account-issuer")
 				s.push("another endpoint")
-				s.requireResult(statefile.ResultSuccess)
+				s.requireResult(clusterstate.ResultSuccess)
 				s.sleep(time.Hour)
 
 				clear(s.fleet.bad)
 				s.cluster.endpoint = old
 				s.push("the revert")
-				require.Equal(s.t, "ChangeRefused", s.requireResult(statefile.ResultFailure).Sync.Reason)
+				require.Equal(s.t, "ChangeRefused", s.requireResult(clusterstate.ResultFailure).Sync.Reason)
 				s.sleep(10 * time.Minute)
 				require.Len(s.t, s.calls("config-try"), 3)
 			}, setup, unreported)

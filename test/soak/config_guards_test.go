@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 	"ichor.maesh.dev/talos/render"
 	"ichor.maesh.dev/test/model"
@@ -50,7 +50,7 @@ func TestDeletedImage_ExistingFleetKeepsWorking(t *testing.T) {
 		s.push("a live change")
 		s.awaitReady()
 		s.restoreFrom(nil)
-		s.awaitOperation("op-2", statefile.OperationCompleted)
+		s.awaitOperation("op-2", clusterstate.OperationCompleted)
 		s.awaitReady()
 
 		// The patch has reached Git before this agent, but not the machine.

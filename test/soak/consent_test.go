@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // withAgentDown stops the agent, runs meanwhile, and lets the next agent start.
@@ -36,13 +36,13 @@ func TestShutdown_SignedBeforeAPowerCut(t *testing.T) {
 	for name, test := range map[string]struct {
 		sign          func(*scenario) string
 		cut, restored []string
-		want          statefile.OperationPhase
+		want          clusterstate.OperationPhase
 	}{
-		"all have booted":          {cluster, all, all, statefile.OperationCancelled},
-		"one is still off":         {cluster, all, all[:2], statefile.OperationCancelled},
-		"only one has booted":      {cluster, all[2:], all[2:], statefile.OperationShutDown},
-		"the machine has booted":   {machine, all[1:2], all[1:2], statefile.OperationCancelled},
-		"another machine rebooted": {machine, all[2:], all[2:], statefile.OperationShutDown},
+		"all have booted":          {cluster, all, all, clusterstate.OperationCancelled},
+		"one is still off":         {cluster, all, all[:2], clusterstate.OperationCancelled},
+		"only one has booted":      {cluster, all[2:], all[2:], clusterstate.OperationShutDown},
+		"the machine has booted":   {machine, all[1:2], all[1:2], clusterstate.OperationCancelled},
+		"another machine rebooted": {machine, all[2:], all[2:], clusterstate.OperationShutDown},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -57,10 +57,10 @@ func TestShutdown_SignedBeforeAPowerCut(t *testing.T) {
 					s.sleep(5 * time.Minute)
 				})
 				ended := s.awaitOperation(op, test.want)
-				if test.want == statefile.OperationCancelled {
+				if test.want == clusterstate.OperationCancelled {
 					require.Contains(s.t, ended.Message, "restarted after the shutdown was signed")
 					require.Empty(s.t, s.calls("shutdown"))
-					s.awaitOperation(test.sign(s), statefile.OperationShutDown)
+					s.awaitOperation(test.sign(s), clusterstate.OperationShutDown)
 				}
 			}, unreported)
 		})
@@ -73,7 +73,7 @@ func TestShutdown_OutlastsARebootByIchor(t *testing.T) {
 		s.signAction("reboot", "cp-1", "")
 		s.awaitCall("reboot", "cp-1")
 		name, _ := s.submitShutdown(30 * time.Minute)
-		s.awaitOperation(name, statefile.OperationShutDown)
+		s.awaitOperation(name, clusterstate.OperationShutDown)
 		require.Equal(s.t, []string{"reboot cp-1", "shutdown cp-1"}, s.journal("reboot", "shutdown"))
 	}, withInbox)
 }
@@ -87,7 +87,7 @@ func TestRestore_ExpiresWhileTheAgentIsDown(t *testing.T) {
 			s.sleep(61 * time.Minute)
 		})
 		require.Regexp(s.t, "expired.*'ichor restore --live --cluster prod --backup "+backupName+" --snapshot etcd-",
-			s.awaitOperation("op-1", statefile.OperationRefused).Message)
+			s.awaitOperation("op-1", clusterstate.OperationRefused).Message)
 		require.Empty(s.t, s.calls("reset-ephemeral"))
 	}, withBackups, unreported)
 }
@@ -99,7 +99,7 @@ func TestRestore_InterruptedPastItsExpiry(t *testing.T) {
 			s.awaitFirstSnapshot()
 			s.locked(func() { s.w.bucketSilent = !marked })
 			require.True(s.t, s.restore(s.cluster, 0, ""))
-			s.await("its start", func(state *statefile.State) bool {
+			s.await("its start", func(state *clusterstate.State) bool {
 				op := restoreOf(state)
 				return op != nil && op.Once && op.Marked == marked
 			})
@@ -108,12 +108,12 @@ func TestRestore_InterruptedPastItsExpiry(t *testing.T) {
 				s.sleep(90 * time.Minute)
 			})
 			if !marked {
-				paused := s.awaitOperation("op-1", statefile.OperationPaused)
+				paused := s.awaitOperation("op-1", clusterstate.OperationPaused)
 				require.Contains(s.t, paused.Message, "nothing was changed: the restore expired")
 				require.Empty(s.t, s.calls("reset-ephemeral"))
 				s.control(s.cluster, paused, true, "")
 			}
-			s.awaitOperation("op-1", statefile.OperationCompleted)
+			s.awaitOperation("op-1", clusterstate.OperationCompleted)
 		}, withBackups, unreported)
 	}
 }
@@ -123,7 +123,7 @@ func TestShutdown_PowerCutDuringARollout(t *testing.T) {
 	play(t, 1, 0, func(s *scenario) {
 		s.cluster.live++
 		s.push("a change that needs no reboot")
-		s.await("the rollout", func(state *statefile.State) bool { return state.Rollout != nil })
+		s.await("the rollout", func(state *clusterstate.State) bool { return state.Rollout != nil })
 		var op string
 		s.withAgentDown(func() {
 			op = s.signClusterShutdown(s.cluster)
@@ -132,7 +132,7 @@ func TestShutdown_PowerCutDuringARollout(t *testing.T) {
 			s.power(true, "cp-1")
 			s.sleep(5 * time.Minute)
 		})
-		require.Contains(s.t, s.awaitOperation(op, statefile.OperationCancelled).Message, "restarted after the shutdown was signed")
+		require.Contains(s.t, s.awaitOperation(op, clusterstate.OperationCancelled).Message, "restarted after the shutdown was signed")
 		require.Empty(s.t, s.calls("shutdown"))
 	}, unreported)
 }
@@ -144,9 +144,11 @@ func TestShutdown_ArrivesAfterARebootByIchor(t *testing.T) {
 		s.awaitCall("reboot", "cp-1")
 		boot := s.state().Machines["cp-1"].BootID
 		op := s.sign(s.cluster.c, nodeBody(s.machine("cp-1"), "shutdown", ""), true, time.Hour)
-		s.await("the new boot", func(state *statefile.State) bool { return state.Machines["cp-1"].BootID != boot && state.Intent == nil })
+		s.await("the new boot", func(state *clusterstate.State) bool {
+			return state.Machines["cp-1"].BootID != boot && state.Intent == nil
+		})
 		s.push(op)
-		s.await("its arrival", func(state *statefile.State) bool { return len(state.Operations) > 0 })
+		s.await("its arrival", func(state *clusterstate.State) bool { return len(state.Operations) > 0 })
 		s.sleep(5 * time.Minute)
 		require.NotContains(s.t, s.operationNamed(op).Message, "restarted after the shutdown was signed")
 	}, unreported)
@@ -159,14 +161,16 @@ func TestShutdown_PowerCutAfterARebootByIchor(t *testing.T) {
 		s.commit(fileWith("valid"))
 		s.awaitCall("reboot", "cp-1")
 		op := s.signClusterShutdown(s.cluster)
-		s.await("the new boot", func(state *statefile.State) bool { return state.Machines["cp-1"].BootID != boot && state.Intent == nil })
+		s.await("the new boot", func(state *clusterstate.State) bool {
+			return state.Machines["cp-1"].BootID != boot && state.Intent == nil
+		})
 		s.withAgentDown(func() {
 			s.power(false, "cp-1")
 			s.sleep(3 * time.Minute)
 			s.power(true, "cp-1")
 			s.sleep(5 * time.Minute)
 		})
-		require.Contains(s.t, s.awaitOperation(op, statefile.OperationCancelled).Message, "restarted after the shutdown was signed")
+		require.Contains(s.t, s.awaitOperation(op, clusterstate.OperationCancelled).Message, "restarted after the shutdown was signed")
 		require.Empty(s.t, s.calls("shutdown"))
 	}, unreported)
 }
@@ -176,6 +180,6 @@ func TestShutdown_OutlastsARebootByARollout(t *testing.T) {
 	play(t, 1, 0, func(s *scenario) {
 		s.commit(fileWith("valid"))
 		s.awaitCall("reboot", "cp-1")
-		s.awaitOperation(s.signClusterShutdown(s.cluster), statefile.OperationShutDown)
+		s.awaitOperation(s.signClusterShutdown(s.cluster), clusterstate.OperationShutDown)
 	}, unreported)
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/internal/helper/fact"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/contract"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/test/model"
@@ -37,7 +37,7 @@ func nodeNotReady(o *talos.Observation) { o.NodeReady = fact.No }
 func TestContract_PlanSeesTheRevertOfAnUnreachableMachine(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 3, func(s *scenario) {
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		s.breakWith("valid", "w-2")
 		s.eachSecond(func() {
 			if m := s.machine("w-2"); m.Powered && m.Active.Has("valid") {
@@ -62,15 +62,15 @@ func TestContract_OneRunFinishesACorrection(t *testing.T) {
 	t.Parallel()
 	const setting = "vm.swappiness"
 	play(t, 1, 3, func(s *scenario) {
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		s.commit(sysctl(setting))
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		s.misreport("w-1", func() bool { return s.machine("w-1").Active.Has(setting) }, nodeNotReady)
 		s.apply(nil)
 
 		s.commit(sysctl("vm.overcommit_ratio"))
 		require.Regexp(t, `this run may change the config of .*w-2, w-3 to match Git`, s.applyPlanText())
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		require.False(t, s.stopped)
 		require.Empty(t, s.having(setting))
 	}, withoutAgent)
@@ -81,9 +81,9 @@ func TestContract_RevertReachesAMachineThatReturnsDuringTheRun(t *testing.T) {
 	for name, patch := range map[string]string{"live": sysctl(model.SettingCrashesPods), "reboot": fileWith(model.SettingCrashesPods)} {
 		t.Run(name, func(t *testing.T) {
 			play(t, 1, 2, func(s *scenario) {
-				s.requireApplied(statefile.ResultSuccess, "")
+				s.requireApplied(clusterstate.ResultSuccess, "")
 				s.commitToWorkers(patch)
-				s.requireApplied(statefile.ResultFailure, "WorkloadsRegressed")
+				s.requireApplied(clusterstate.ResultFailure, "WorkloadsRegressed")
 				m := s.machine(s.hurtMachines()[0])
 				s.locked(func() {
 					m.PowerOff()
@@ -97,7 +97,7 @@ func TestContract_RevertReachesAMachineThatReturnsDuringTheRun(t *testing.T) {
 				})
 
 				s.commit("")
-				s.requireApplied(statefile.ResultSuccess, "")
+				s.requireApplied(clusterstate.ResultSuccess, "")
 				require.False(t, s.stopped)
 				require.True(t, time.Now().After(returns))
 				require.Empty(t, s.having(model.SettingCrashesPods))
@@ -119,7 +119,7 @@ func TestContract_CoversWhatABriefFaultHidesFromTheForecast(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			play(t, 1, 2, func(s *scenario) {
-				s.requireApplied(statefile.ResultSuccess, "")
+				s.requireApplied(clusterstate.ResultSuccess, "")
 				c.change(s)
 				require.NotContains(t, s.applyPlanText(), "this run may", "the steps are the whole difference")
 				require.Len(t, s.applyTerms().Disruptions, c.disruptions)
@@ -130,7 +130,7 @@ func TestContract_CoversWhatABriefFaultHidesFromTheForecast(t *testing.T) {
 				}
 				require.Contains(t, s.applyPlanText(), "this run may")
 				require.Len(t, s.applyTerms().Disruptions, c.disruptions, "nothing is listed twice")
-				s.requireApplied(statefile.ResultSuccess, "")
+				s.requireApplied(clusterstate.ResultSuccess, "")
 				require.False(t, s.stopped)
 			}, withoutAgent)
 		})
@@ -148,7 +148,7 @@ func TestContract_LeavesOutWhatThePolicyForbids(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			play(t, 1, 2, func(s *scenario) {
-				s.requireApplied(statefile.ResultSuccess, "")
+				s.requireApplied(clusterstate.ResultSuccess, "")
 				c.policy(s)
 				s.bump("v1.13.7", "v1.36.3")
 				changeWithReboot(s)

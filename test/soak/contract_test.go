@@ -12,19 +12,19 @@ import (
 
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 func TestContract_StopsBeforeAMachineThatReturned(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 2, func(s *scenario) {
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		s.power(false, "w-2")
 		s.commit(fileWith("valid"))
 		s.applyUntilRefused("w-2")
 		require.NotContains(s.t, s.calls("reboot"), "w-2")
 		require.Empty(s.t, s.each(cordonOf), "it stops before the drain")
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		require.Contains(s.t, s.calls("reboot"), "w-2")
 	}, withoutAgent)
 }
@@ -53,7 +53,7 @@ func TestContract_RefusalFinishesTheWaveAndStartsNoOther(t *testing.T) {
 		for _, away := range []time.Duration{3 * time.Minute, 12 * time.Minute} {
 			t.Run(fmt.Sprint(name, "/", away), func(t *testing.T) {
 				play(t, 1, 9, func(s *scenario) {
-					s.requireApplied(statefile.ResultSuccess, "")
+					s.requireApplied(clusterstate.ResultSuccess, "")
 					s.power(false, "w-5")
 					s.locked(func() {
 						for _, m := range s.cluster.c.Machines {
@@ -70,7 +70,7 @@ func TestContract_RefusalFinishesTheWaveAndStartsNoOther(t *testing.T) {
 					require.NotContains(t, rebooted, "w-5")
 					require.NotContains(t, rebooted, "w-8", "it is in the next wave")
 					require.Subset(t, rebooted, s.having("valid"), "no config stays staged")
-					s.requireApplied(statefile.ResultSuccess, "")
+					s.requireApplied(clusterstate.ResultSuccess, "")
 				}, withoutAgent, inWavesOf(4))
 			})
 		}
@@ -87,12 +87,12 @@ func TestContract_RefusesUnlistedLiveChanges(t *testing.T) {
 	} {
 		t.Run(action, func(t *testing.T) {
 			play(t, 3, 1, func(s *scenario) {
-				s.requireApplied(statefile.ResultSuccess, "")
+				s.requireApplied(clusterstate.ResultSuccess, "")
 				s.power(false, "cp-3")
 				change(s)
 				s.applyUntilRefused("cp-3")
 				require.Equal(t, listed, s.calls(action))
-				s.requireApplied(statefile.ResultSuccess, "")
+				s.requireApplied(clusterstate.ResultSuccess, "")
 				require.Contains(t, s.calls(action), "cp-3")
 			}, withoutAgent, startingAt("v1.13.6", "v1.35.2"))
 		})
@@ -112,11 +112,11 @@ func TestContract_AgentKilledGracefully(t *testing.T) {
 			for _, away := range []time.Duration{0, 10 * time.Minute} {
 				t.Run(name+"/"+after.String()+"/"+away.String(), func(t *testing.T) {
 					play(t, 1, 2, func(s *scenario) {
-						s.requireApplied(statefile.ResultSuccess, "")
+						s.requireApplied(clusterstate.ResultSuccess, "")
 						change(s)
 						s.apply(func(p *process) { time.AfterFunc(after, p.stop) })
 						s.sleep(away)
-						s.requireApplied(statefile.ResultSuccess, "")
+						s.requireApplied(clusterstate.ResultSuccess, "")
 						require.False(s.t, s.stopped)
 						require.NotContains(s.t, s.hosts[0].process.plans["prod"].text, "failed")
 					}, withoutAgent)
@@ -129,16 +129,16 @@ func TestContract_AgentKilledGracefully(t *testing.T) {
 func TestContract_CoversSignedOperations(t *testing.T) {
 	t.Parallel()
 	play(t, 3, 2, func(s *scenario) {
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		require.True(s.t, s.restore(s.cluster, 0, ""))
 		s.commit(fileWith("valid"))
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		require.Regexp(s.t, `^DATA LOSS in cluster prod: operation op-1 will restore etcd`, s.hosts[0].process.plans["prod"].text)
 		s.signAction("reboot", "w-1", "")
 		s.bump("v1.13.7", "v1.36.2")
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		for _, op := range s.state().Operations {
-			require.Equal(s.t, statefile.OperationCompleted, op.Phase, op.Message)
+			require.Equal(s.t, clusterstate.OperationCompleted, op.Phase, op.Message)
 		}
 	}, withoutAgent, withBackups)
 }
@@ -167,7 +167,7 @@ func (s *scenario) runOwn(name string) {
 	}
 	<-s.hosts[0].start().done
 	operations := s.state().Operations
-	require.Equal(s.t, statefile.OperationCompleted, operations[len(operations)-1].Phase)
+	require.Equal(s.t, clusterstate.OperationCompleted, operations[len(operations)-1].Phase)
 }
 
 func TestContract_OperationStartsNoPendingChange(t *testing.T) {
@@ -179,7 +179,7 @@ func TestContract_OperationStartsNoPendingChange(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			play(t, 1, 2, func(s *scenario) {
-				s.requireApplied(statefile.ResultSuccess, "")
+				s.requireApplied(clusterstate.ResultSuccess, "")
 				s.freezeFor(time.Hour)
 				change(s)
 				s.apply(nil)
@@ -189,7 +189,7 @@ func TestContract_OperationStartsNoPendingChange(t *testing.T) {
 					require.Empty(s.t, slices.Concat(s.calls("config-stage"), s.calls("set-image"), s.calls("install")))
 					require.Nil(s.t, s.state().Lock)
 				}
-				s.requireApplied(statefile.ResultSuccess, "")
+				s.requireApplied(clusterstate.ResultSuccess, "")
 			}, withoutAgent)
 		})
 	}
@@ -198,7 +198,7 @@ func TestContract_OperationStartsNoPendingChange(t *testing.T) {
 func TestContract_OperationInstallsNoWaitingMachine(t *testing.T) {
 	t.Parallel()
 	play(t, 3, 1, func(s *scenario) {
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		s.want(s.cluster, "w-2", schema.RoleWorker, true)
 		s.power(false, "w-2")
 		s.push("w-2")
@@ -213,43 +213,43 @@ func TestContract_OperationInstallsNoWaitingMachine(t *testing.T) {
 func TestContract_SignedRebootAppliesItsChange(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 2, func(s *scenario) {
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		s.commit(fileWith("valid"))
 		s.apply(nil)
 		for _, name := range []string{"w-2", "cp-1", "w-1"} {
 			s.runOwn(s.signAction("reboot", name, ""))
 		}
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 	}, withoutAgent, manualReboots)
 }
 
 func TestContract_SignedUpgradeRunsItself(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 1, func(s *scenario) {
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		s.bump("v1.13.7", "v1.36.2")
 		s.apply(nil)
 		s.runOwn(s.signUpgrade(s.cluster, "cp-1", ""))
 		s.runOwn(s.signUpgrade(s.cluster, "w-1", ""))
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 	}, withoutAgent, manualReboots)
 }
 
 func TestContract_CoversTheUpgradeOfANewMachine(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 1, func(s *scenario) {
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		s.want(s.cluster, "w-2", schema.RoleWorker, true)
 		s.sleep(5 * time.Minute)
 		s.bump("v1.13.7", "v1.36.2")
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		require.False(s.t, s.stopped)
 
 		s.want(s.cluster, "w-3", schema.RoleWorker, true)
 		s.sleep(5 * time.Minute)
 		s.bump("v1.13.7", "v1.36.3")
 		s.pushLive()
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		require.False(s.t, s.stopped)
 	}, withoutAgent)
 }
@@ -257,7 +257,7 @@ func TestContract_CoversTheUpgradeOfANewMachine(t *testing.T) {
 func TestContract_StopsBeforeTheDrainForASecondReboot(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 2, func(s *scenario) {
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		s.commit(fileWith("valid"))
 		s.apply(func(*process) {
 			go func() {
@@ -269,19 +269,19 @@ func TestContract_StopsBeforeTheDrainForASecondReboot(t *testing.T) {
 		require.True(s.t, s.stopped)
 		require.Empty(s.t, s.each(cordonOf))
 		require.Len(s.t, s.calls("config-stage"), 3)
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 	}, withoutAgent)
 }
 
 func TestApply_AfterAClusterShutdown(t *testing.T) {
 	t.Parallel()
 	play(t, 3, 1, func(s *scenario) {
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		s.signClusterShutdown(s.cluster)
 		s.apply(nil)
 		s.powerUpAll()
 		s.sleep(10 * time.Minute)
 		s.pushLive()
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 	}, withoutAgent, withBackups)
 }

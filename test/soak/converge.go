@@ -11,7 +11,7 @@ import (
 
 	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -75,7 +75,7 @@ func (r *run) person() {
 		if state == nil {
 			continue
 		}
-		if state.ShutdownStage() != statefile.ShutdownStopping {
+		if state.ShutdownStage() != clusterstate.ShutdownStopping {
 			r.seeToPower(c)
 		}
 		r.relaxBudgets(c)
@@ -124,7 +124,7 @@ func (r *run) seeToConsoles(c *wantedCluster) {
 }
 
 // seeToRefused approves a control plane again that can't stop being one, as the finding says: it was approved beside one that was removed since.
-func (r *run) seeToRefused(c *wantedCluster, state *statefile.State) {
+func (r *run) seeToRefused(c *wantedCluster, state *clusterstate.State) {
 	if state.Revision.Refused == nil {
 		return
 	}
@@ -141,11 +141,11 @@ func (r *run) seeToRefused(c *wantedCluster, state *statefile.State) {
 	}
 }
 
-func (r *run) seeToOperations(c *wantedCluster, state *statefile.State) {
+func (r *run) seeToOperations(c *wantedCluster, state *clusterstate.State) {
 	for _, op := range state.Operations {
 		// A resume or cancel expires if no agent runs, so the operator signs another after two hours.
 		key := fmt.Sprint(op.Digest, op.Pause)
-		if op.Phase != statefile.OperationPaused || time.Since(r.advice.ran[key]) < 2*time.Hour {
+		if op.Phase != clusterstate.OperationPaused || time.Since(r.advice.ran[key]) < 2*time.Hour {
 			continue
 		}
 		if op.Kind == kindRotation && state.ShutdownStage() != "" {
@@ -161,7 +161,7 @@ func (r *run) seeToOperations(c *wantedCluster, state *statefile.State) {
 			r.powerCycleHung(c, op)
 			r.wipeAsPrinted(c, op)
 		}
-		if rotation := state.Rotation; rotation != nil && rotation.Operation == op.Digest && rotation.Phase != statefile.RotationAccept {
+		if rotation := state.Rotation; rotation != nil && rotation.Operation == op.Digest && rotation.Phase != clusterstate.RotationAccept {
 			resume = true // It cannot be cancelled any more.
 		}
 		r.control(c, op, resume, ": "+op.FailureReason)
@@ -169,7 +169,7 @@ func (r *run) seeToOperations(c *wantedCluster, state *statefile.State) {
 }
 
 // powerCycleHung follows the advice of a restore whose recovered etcd does not respond.
-func (r *run) powerCycleHung(c *wantedCluster, op *statefile.OperationState) {
+func (r *run) powerCycleHung(c *wantedCluster, op *clusterstate.OperationState) {
 	for _, name := range c.names() {
 		if m := c.machines[name].m; m.Hung == "etcd" && strings.Contains(op.FailureReason, "power-cycle "+name+",") {
 			r.w.say("somebody power-cycles %s/%s", c.c.Name, name)
@@ -180,7 +180,7 @@ func (r *run) powerCycleHung(c *wantedCluster, op *statefile.OperationState) {
 
 // takeIn raises the count, or approves a machine, where a restore would leave a control plane behind that is held or not approved and has the old etcd's data, as the restore says; true
 // where it did, and the restore may go on.
-func (r *run) takeIn(c *wantedCluster, op *statefile.OperationState) bool {
+func (r *run) takeIn(c *wantedCluster, op *clusterstate.OperationState) bool {
 	for _, name := range c.names() {
 		if m := c.machines[name]; !m.approved && strings.Contains(op.FailureReason, name+" has etcd data") && strings.Contains(op.FailureReason, "approve it until etcd is restored") {
 			m.approved, m.at = true, time.Now()
@@ -199,7 +199,7 @@ func (r *run) takeIn(c *wantedCluster, op *statefile.OperationState) bool {
 }
 
 // seeToLowering lowers a count again that was raised for a restore.
-func (r *run) seeToLowering(c *wantedCluster, state *statefile.State) {
+func (r *run) seeToLowering(c *wantedCluster, state *clusterstate.State) {
 	if c.lower == 0 || restoreOf(state) != nil {
 		return
 	}
@@ -214,7 +214,7 @@ func (r *run) seeToLowering(c *wantedCluster, state *statefile.State) {
 
 // seeToCount takes a control plane out that is one too many, where no removal does it: its removal was cancelled or refused, or its approval
 // was taken back when it was a member already.
-func (r *run) seeToCount(c *wantedCluster, state *statefile.State) {
+func (r *run) seeToCount(c *wantedCluster, state *clusterstate.State) {
 	names := c.approved(schema.RoleControlPlane)
 	removed := func(name string) bool { return state.Machines[name] != nil && state.Machines[name].Removed }
 	names = slices.DeleteFunc(names, removed)
@@ -226,7 +226,9 @@ func (r *run) seeToCount(c *wantedCluster, state *statefile.State) {
 			}
 		}
 	})
-	open := func(op *statefile.OperationState) bool { return op.Action == schema.ActionRemove && !op.Phase.Over() }
+	open := func(op *clusterstate.OperationState) bool {
+		return op.Action == schema.ActionRemove && !op.Phase.Over()
+	}
 	if len(names) <= most || slices.ContainsFunc(state.Operations, open) || time.Since(r.lastRemoval) < 3*time.Minute {
 		return
 	}
@@ -249,15 +251,15 @@ func (r *run) seeToCount(c *wantedCluster, state *statefile.State) {
 }
 
 // removes reports whether the removal of a machine is open, or may be too new for the state to have it.
-func (r *run) removes(state *statefile.State, name string) bool {
-	open := func(op *statefile.OperationState) bool {
+func (r *run) removes(state *clusterstate.State, name string) bool {
+	open := func(op *clusterstate.OperationState) bool {
 		return op.Action == schema.ActionRemove && op.Target == name && !op.Phase.Over()
 	}
 	return slices.ContainsFunc(state.Operations, open) || time.Since(r.lastRemoval) < 3*time.Minute
 }
 
 // seeToRollout does what a rollout that stopped asks for: it boots the machine by a signed reboot and, where that doesn't help, changes Git.
-func (r *run) seeToRollout(c *wantedCluster, state *statefile.State) {
+func (r *run) seeToRollout(c *wantedCluster, state *clusterstate.State) {
 	stopped := state.Rollout
 	if stopped == nil || stopped.Stopped == "" {
 		return
@@ -292,7 +294,7 @@ func (r *run) runsCommit(c *wantedCluster, m *model.Machine) (runs bool) {
 }
 
 // seeToOldEtcdData runs the talosctl command that the status prints for data that Ichor will not wipe.
-func (r *run) seeToOldEtcdData(c *wantedCluster, state *statefile.State) {
+func (r *run) seeToOldEtcdData(c *wantedCluster, state *clusterstate.State) {
 	for _, name := range c.names() {
 		m, said := c.machines[name].m, state.Machines[name]
 		if said == nil || said.Ready.Reason != "MemberRemoved" || !strings.Contains(said.Ready.Message, "--system-labels-to-wipe EPHEMERAL") ||
@@ -308,7 +310,7 @@ func (r *run) seeToOldEtcdData(c *wantedCluster, state *statefile.State) {
 	}
 }
 
-func (r *run) seeToMachines(c *wantedCluster, state *statefile.State) {
+func (r *run) seeToMachines(c *wantedCluster, state *clusterstate.State) {
 	r.seeToOldEtcdData(c, state)
 	for _, name := range c.names() {
 		want, said := c.machines[name], state.Machines[name]
@@ -333,7 +335,7 @@ func (r *run) seeToMachines(c *wantedCluster, state *statefile.State) {
 
 // removeIfDead removes a machine that died before this state could adopt it. The status cannot tell it from
 // a wrong endpoint, so only the person who has checked its power knows.
-func (r *run) removeIfDead(c *wantedCluster, state *statefile.State, m *model.Machine) {
+func (r *run) removeIfDead(c *wantedCluster, state *clusterstate.State, m *model.Machine) {
 	var dead bool
 	r.locked(func() { dead = m.Dead && m.Configured() })
 	changedHands := state.StateID != ""
@@ -412,7 +414,7 @@ func (r *run) unsettledCluster(c *wantedCluster) (left []string) {
 	return append(left, c.unsettledEtcd()...)
 }
 
-func (r *run) unsettledMachines(c *wantedCluster, s *statefile.State) (left []string) {
+func (r *run) unsettledMachines(c *wantedCluster, s *clusterstate.State) (left []string) {
 	for _, m := range c.c.Machines {
 		if m.Node != nil && m.Node.CordonedBy != "" {
 			left = append(left, fmt.Sprintf("%s is cordoned by %s", m.Name, m.Node.CordonedBy))

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/model"
 )
@@ -52,9 +52,9 @@ func TestKeys_SuccessMeansThatTheDiskHasThem(t *testing.T) {
 func TestKeys_BothRebootsAreInThePlan(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 1, func(s *scenario) {
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		s.pushKeys(nodeKey, tpmKey)
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		s.requireSlots(0, 1)
 	}, withEncryptedState, withoutAgent)
 }
@@ -73,7 +73,7 @@ func TestKeys_SignedRebootReplacesADroppedOne(t *testing.T) {
 				s.sleep(time.Hour)
 				require.Len(s.t, s.calls("reboot"), dropped+1, "the request is not repeated")
 
-				s.awaitOperation(s.signAction("reboot", "cp-1", ""), statefile.OperationCompleted)
+				s.awaitOperation(s.signAction("reboot", "cp-1", ""), clusterstate.OperationCompleted)
 				s.awaitReady()
 				s.requireSlots(0, 1)
 				require.Len(s.t, s.calls("reboot"), 3)
@@ -104,7 +104,7 @@ func TestKeys_FailedEnrollmentStopsAtOneMachine(t *testing.T) {
 func TestKeys_RemovalWaitsForTheSecondBoot(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
-		reboot := func() { s.awaitOperation(s.signAction("reboot", "cp-1", ""), statefile.OperationCompleted) }
+		reboot := func() { s.awaitOperation(s.signAction("reboot", "cp-1", ""), clusterstate.OperationCompleted) }
 		s.pushKeys(nodeKey, tpmKey)
 		s.awaitStatus("cp-1", "^RebootRequired: a config change is staged")
 		reboot()
@@ -155,7 +155,7 @@ func TestKeys_ChangeThatWasNeverAppliedRebootsNothing(t *testing.T) {
 		s.freezeFor(2 * time.Hour)
 		s.pushKeys(nodeKey, tpmKey)
 		s.sleep(5 * time.Minute)
-		s.awaitOperation(s.signRotation(s.cluster, secretbundle.AuthorityTalos), statefile.OperationCompleted)
+		s.awaitOperation(s.signRotation(s.cluster, secretbundle.AuthorityTalos), clusterstate.OperationCompleted)
 		s.pushKeys(nodeKey)
 		s.sleep(3 * time.Hour)
 		require.Empty(s.t, s.calls("reboot"))
@@ -167,7 +167,7 @@ func TestKeys_AgentKilledAtEveryWrite(t *testing.T) {
 	atEachPoint(t, "adding a disk key", 5, func(t *testing.T, n int) (reached bool) {
 		play(t, 1, 0, func(s *scenario) {
 			agent, writes := s.hosts[0].process, 0
-			s.forbidStops(func(*statefile.State) {
+			s.forbidStops(func(*clusterstate.State) {
 				if writes++; writes == n {
 					reached = true
 					agent.after(1, agent.kill)

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -76,17 +76,17 @@ func TestDrainRetry_ContinuesOnceADryRunPasses(t *testing.T) {
 
 func TestDrainRetry_WithoutAgent(t *testing.T) {
 	eachDrainingChange(t, func(s *scenario, change func(*scenario)) {
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		release := s.holdDrain("w-1")
 		change(s)
-		s.requireApplied(statefile.ResultFailure, "DrainFailed")
+		s.requireApplied(clusterstate.ResultFailure, "DrainFailed")
 
 		require.Equal(s.t, 1, s.cordonsOf("w-1"))
-		s.requireApplied(statefile.ResultFailure, "DrainFailed")
+		s.requireApplied(clusterstate.ResultFailure, "DrainFailed")
 		require.Equal(s.t, 2, s.cordonsOf("w-1"), "each run makes one attempt")
 
 		release()
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		require.Equal(s.t, 1, s.rebootsOf("w-1"))
 	}, withoutAgent)
 }
@@ -94,18 +94,18 @@ func TestDrainRetry_WithoutAgent(t *testing.T) {
 // A CI job may run 'ichor apply' for every commit of a bot.
 func TestDrainRetry_RunsShareTheBound(t *testing.T) {
 	eachDrainingChange(t, func(s *scenario, change func(*scenario)) {
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		release := s.holdDrain("w-1")
 		change(s)
 		for range 5 {
-			s.requireApplied(statefile.ResultFailure, "DrainFailed")
+			s.requireApplied(clusterstate.ResultFailure, "DrainFailed")
 			s.pushLive()
 		}
 		require.Equal(s.t, 3, s.cordonsOf("w-1"))
 
 		release()
 		s.typed("ichor node retry w-1 --cluster prod")
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		require.Equal(s.t, 1, s.rebootsOf("w-1"))
 	}, withoutAgent)
 }
@@ -228,12 +228,12 @@ func TestDrainRetry_RequestNeedsNoDryRun(t *testing.T) {
 
 func TestDrainRetry_RunNeedsNoDryRun(t *testing.T) {
 	eachDrainingChange(t, func(s *scenario, change func(*scenario)) {
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		addStandby := s.movePrimaryOnCordon()
 		change(s)
-		s.requireApplied(statefile.ResultFailure, "DrainFailed")
+		s.requireApplied(clusterstate.ResultFailure, "DrainFailed")
 		addStandby()
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 	}, withoutAgent, unreported)
 }
 
@@ -259,7 +259,7 @@ func TestDrainRetry_OtherEventsEndTheStop(t *testing.T) {
 		"removed": func(s *scenario, _ func()) {
 			s.die("w-1")
 			s.sleep(5 * time.Minute)
-			s.awaitOperation(s.signAction("remove", "w-1", "    gone: true\n"), statefile.OperationCompleted)
+			s.awaitOperation(s.signAction("remove", "w-1", "    gone: true\n"), clusterstate.OperationCompleted)
 		},
 	} {
 		for work, change := range drainingChanges {
@@ -271,7 +271,7 @@ func TestDrainRetry_OtherEventsEndTheStop(t *testing.T) {
 					s.awaitStatus("w-1", "^DrainFailed")
 					s.awaitCordons()
 					then(s, release)
-					succeeded := func() bool { return s.read().OutcomeOf(s.w.git.Tip()).Result == statefile.ResultSuccess }
+					succeeded := func() bool { return s.read().OutcomeOf(s.w.git.Tip()).Result == clusterstate.ResultSuccess }
 					require.True(t, s.until(time.Hour, succeeded))
 				}, unreported)
 			})
@@ -329,7 +329,7 @@ func TestDrainRetry_NoCordonAfterAFreezeWhileBlocked(t *testing.T) {
 }
 
 // storeAsRelease moves the count of failed drains into the flight, where a stored state may have it.
-func storeAsRelease(state *statefile.State, failures int) {
+func storeAsRelease(state *clusterstate.State, failures int) {
 	settings := state.Machines["w-1"].FailedDrain.Settings
 	state.Machines["w-1"].FailedDrain = nil
 	if r := state.Rollout; r != nil {
@@ -346,7 +346,7 @@ func TestDrainRetry_KeepsTheStopOfAnEarlierRelease(t *testing.T) {
 		change(s)
 		s.awaitStatus("w-1", "^DrainFailed")
 		s.awaitCordons()
-		s.editState(func(state *statefile.State) {
+		s.editState(func(state *clusterstate.State) {
 			storeAsRelease(state, 3)
 			if r := state.Rollout; r != nil {
 				r.Phase, r.Stopped = "drain", "w-1 was not rebooted after 3 attempts"
@@ -452,7 +452,7 @@ func TestDrainRetry_AfterAnInstallFollowsThePolicy(t *testing.T) {
 				require.Zero(s.t, s.rebootsOf("w-1"))
 				require.Nil(s.t, stallOf(s.read()))
 
-				s.awaitOperation(s.signUpgrade(s.cluster, "w-1", ""), statefile.OperationCompleted)
+				s.awaitOperation(s.signUpgrade(s.cluster, "w-1", ""), clusterstate.OperationCompleted)
 				require.Equal(s.t, 1, s.rebootsOf("w-1"))
 			}, unreported)
 		})

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 func TestDrain_TaintedWorkerIsNoRoom(t *testing.T) {
@@ -18,7 +18,7 @@ func TestDrain_TaintedWorkerIsNoRoom(t *testing.T) {
 				change.commit(s)
 				s.sleep(time.Hour)
 				require.NotContains(s.t, s.calls("reboot"), "w-1")
-				s.awaitOperation(s.follow("w-1 --skip-drain"), statefile.OperationCompleted)
+				s.awaitOperation(s.follow("w-1 --skip-drain"), clusterstate.OperationCompleted)
 				s.awaitReady()
 			}, func(s *scenario) { s.cluster.dedicated, s.cluster.tainted = true, "w-2" })
 		})
@@ -31,7 +31,7 @@ func TestDrain_PrintedRebootWorksWithoutRoom(t *testing.T) {
 	play(t, 1, 2, func(s *scenario) {
 		s.cluster.reboots = "manual"
 		s.commit(fileWith("good"))
-		s.awaitOperation(s.follow("node reboot w-1"), statefile.OperationCompleted)
+		s.awaitOperation(s.follow("node reboot w-1"), clusterstate.OperationCompleted)
 		require.Contains(s.t, s.having("good"), "w-1")
 	}, func(s *scenario) { s.cluster.dedicated, s.cluster.tainted = true, "w-2" })
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -18,7 +18,7 @@ func (s *scenario) fill(percent int64) {
 		m := s.machine("cp-1")
 		m.Etcd.Fill(m.Quota(), m.Quota()/100*percent)
 	})
-	s.await("the alarm", func(state *statefile.State) bool { return state.Ready.Reason == "EtcdNoSpace" })
+	s.await("the alarm", func(state *clusterstate.State) bool { return state.Ready.Reason == "EtcdNoSpace" })
 }
 
 // raiseQuota commits the quota that the status names, and disarms the alarm when the status says so.
@@ -32,7 +32,7 @@ func (s *scenario) raiseQuotaAndDisarm() {
 	s.t.Helper()
 	s.seeToQuota(s.cluster, s.state())
 	require.NotEmpty(s.t, s.cluster.quota, s.state().Ready.Message)
-	s.await("the new quota", func(state *statefile.State) bool {
+	s.await("the new quota", func(state *clusterstate.State) bool {
 		if s.cluster.count > 1 { // While a sole member reboots, nothing reports the alarm.
 			require.Contains(s.t, state.Ready.Message, "NOSPACE")
 		}
@@ -56,29 +56,29 @@ func TestFullEtcd_GetsLargerQuota(t *testing.T) {
 
 func TestFullEtcd_RepairOvertakesOtherWork(t *testing.T) {
 	t.Parallel()
-	onWorker := func(phase string) func(*statefile.State) bool {
-		return func(state *statefile.State) bool {
+	onWorker := func(phase string) func(*clusterstate.State) bool {
+		return func(state *clusterstate.State) bool {
 			return state.Rollout != nil && state.Rollout.Machine == "w-1" && state.Rollout.Phase == phase
 		}
 	}
 	for name, c := range map[string]struct {
 		start func(*scenario)
-		until func(*statefile.State) bool
+		until func(*clusterstate.State) bool
 	}{
 		"a try":    {func(s *scenario) { s.pushLive() }, onWorker("tried")},
 		"a drain":  {func(s *scenario) { s.pushReboot() }, onWorker("drain")},
 		"a reboot": {func(s *scenario) { s.pushReboot() }, onWorker("reboot")},
 		"an upgrade": {func(s *scenario) { s.cluster.versions = upgradePath[1]; s.push("an upgrade") },
-			func(state *statefile.State) bool { return state.Upgrade != nil && state.Upgrade.Done > 0 }},
+			func(state *clusterstate.State) bool { return state.Upgrade != nil && state.Upgrade.Done > 0 }},
 	} {
 		t.Run(name, func(t *testing.T) {
 			play(t, 3, 2, func(s *scenario) {
 				c.start(s)
 				s.await(name, c.until)
 				s.fill(99)
-				s.await("the remedy", func(state *statefile.State) bool { return state.Ready.Reason == "EtcdNoSpace" && state.Lock == nil })
+				s.await("the remedy", func(state *clusterstate.State) bool { return state.Ready.Reason == "EtcdNoSpace" && state.Lock == nil })
 				s.raiseQuota()
-				s.await("the rest", func(*statefile.State) bool { return len(s.unsettledCluster(s.cluster)) == 0 })
+				s.await("the rest", func(*clusterstate.State) bool { return len(s.unsettledCluster(s.cluster)) == 0 })
 			})
 		})
 	}
@@ -127,8 +127,8 @@ func TestFullEtcd_DoesNotWaitForFrozenNode(t *testing.T) {
 		s.fill(10)
 		name := s.sign(s.cluster.c, nodeBody(s.machine("w-1"), schema.ActionReboot, "    skipDrain: true\n"), false, time.Hour)
 		s.push("a reboot")
-		s.await("the reboot", func(state *statefile.State) bool {
-			return len(state.Operations) == 1 && state.Operations[0].Phase == statefile.OperationCompleted
+		s.await("the reboot", func(state *clusterstate.State) bool {
+			return len(state.Operations) == 1 && state.Operations[0].Phase == clusterstate.OperationCompleted
 		})
 		state := s.state()
 		require.Contains(t, state.Operations[0].Message, "and is running", name)
@@ -158,7 +158,7 @@ func TestDefragment_RunsOnSchedule(t *testing.T) {
 		require.Equal(t, []string{"cp-2", "cp-3", "cp-1"}, s.calls("defragment"))
 		require.Equal(t, []string{"cp-1"}, s.calls("forfeit-leadership"))
 		s.pushDefragment()
-		s.await("the end of the schedule", func(state *statefile.State) bool { return state.Defragmentation == nil })
+		s.await("the end of the schedule", func(state *clusterstate.State) bool { return state.Defragmentation == nil })
 	})
 }
 
@@ -168,10 +168,10 @@ func TestFullEtcd_TwoMembersGetAThird(t *testing.T) {
 		s.cluster.count = 1
 		s.remove(s.cluster, s.machine("cp-3"))
 		s.push("the first of two removals")
-		s.await("the removal", func(state *statefile.State) bool { return state.Machines["cp-3"].Removed && state.Lock == nil })
+		s.await("the removal", func(state *clusterstate.State) bool { return state.Machines["cp-3"].Removed && state.Lock == nil })
 		s.fill(99)
 		s.seeToQuota(s.cluster, s.state())
-		s.await("the remedy", func(state *statefile.State) bool {
+		s.await("the remedy", func(state *clusterstate.State) bool {
 			return strings.Contains(state.Ready.Message, "approve a third control plane")
 		})
 		require.Empty(t, s.calls("reboot"))

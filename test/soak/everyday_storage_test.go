@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/kube/storage"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -58,8 +58,8 @@ func (d *day) storageWatch() func() {
 
 // pausedForStorage reports whether an operation has rightly stopped at the degraded storage.
 func (d *day) pausedForStorage() bool {
-	return d.trouble.name == troubleStorage && d.troubled && slices.ContainsFunc(d.state().Operations, func(op *statefile.OperationState) bool {
-		return op.Phase == statefile.OperationPaused && strings.Contains(op.FailureReason, "gate storage/")
+	return d.trouble.name == troubleStorage && d.troubled && slices.ContainsFunc(d.state().Operations, func(op *clusterstate.OperationState) bool {
+		return op.Phase == clusterstate.OperationPaused && strings.Contains(op.FailureReason, "gate storage/")
 	})
 }
 

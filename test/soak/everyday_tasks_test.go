@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -195,7 +195,9 @@ func (d *day) signShutdown() {
 	d.signedAt = time.Now()
 }
 
-func (d *day) isShuttingDown() bool { return d.state().ShutdownStage() == statefile.ShutdownStopping }
+func (d *day) isShuttingDown() bool {
+	return d.state().ShutdownStage() == clusterstate.ShutdownStopping
+}
 
 // batteryLife is how long a shutdown may take. It allows three minutes for each group of machines, twice.
 const batteryLife = 20 * time.Minute

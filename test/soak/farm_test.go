@@ -17,6 +17,7 @@ import (
 	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/model"
@@ -228,7 +229,7 @@ func (r *farmRun) judge(t *testing.T) {
 }
 
 // namedStore is the bucket under the name that the agents know.
-type namedStore struct{ statefile.Store }
+type namedStore struct{ objectstore.Store }
 
 func (namedStore) Location() string { return "memory://soak" }
 

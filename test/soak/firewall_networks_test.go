@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/fleettest"
 )
@@ -44,7 +44,7 @@ func TestFirewall_RuleForTheOtherNetworkIsRefused(t *testing.T) {
 				base, _ := schema.Load(s.fleet.tree(), []string{"."})
 				s.commitFile("firewall.yaml", firewallMisplacing(port))
 				require.True(s.t, s.livePlan(base).Refused)
-				c := s.requireResult(statefile.ResultFailure)
+				c := s.requireResult(clusterstate.ResultFailure)
 				require.Contains(s.t, c.Sync.Message, cause)
 				require.Subset(s.t, []string{"w-1"}, s.calls("config-try"), "a worker has no etcd to close")
 
@@ -52,7 +52,7 @@ func TestFirewall_RuleForTheOtherNetworkIsRefused(t *testing.T) {
 				rule, _, _ = strings.Cut(rule, "; to apply it anyway")
 				require.NotContains(s.t, rule, s.machine("cp-1").IP)
 				s.commitFile("firewall.yaml", firewallMisplacing(port)+"---\n"+rule+"\n")
-				s.requireResult(statefile.ResultSuccess)
+				s.requireResult(clusterstate.ResultSuccess)
 				s.judgeNextBoot()
 			}, onTwoNetworks, unreported)
 		})
@@ -63,7 +63,7 @@ func TestFirewall_EtcdMayNotMoveToAClosedNetwork(t *testing.T) {
 	t.Parallel()
 	play(t, 3, 0, func(s *scenario) {
 		s.commitFile("etcd.yaml", "cluster: {etcd: {advertisedSubnets: ["+machineNetwork+"]}}\n")
-		require.Contains(s.t, s.requireResult(statefile.ResultFailure).Sync.Message, "closes TCP ports 2379 and 2380 (etcd)")
+		require.Contains(s.t, s.requireResult(clusterstate.ResultFailure).Sync.Message, "closes TCP ports 2379 and 2380 (etcd)")
 		require.Empty(s.t, s.calls("config-try"))
 		require.Empty(s.t, s.calls("config-stage"))
 	}, onTwoNetworks, unreported)
@@ -74,7 +74,7 @@ func (s *scenario) misplaceEtcd() {
 	s.allowLostPath()
 	s.fleet.bad["clusters/prod/firewall.yaml"] = firewallMisplacing(fleettest.EtcdPeerPort)
 	s.push("etcd's peer port on the other network")
-	s.requireResult(statefile.ResultSuccess)
+	s.requireResult(clusterstate.ResultSuccess)
 	delete(s.fleet.bad, "clusters/prod/cluster.yaml")
 }
 
@@ -83,7 +83,7 @@ func TestFirewall_InheritedRuleForTheOtherNetworkBlocksNothing(t *testing.T) {
 	play(t, 3, 0, func(s *scenario) {
 		s.misplaceEtcd()
 		s.pushLive()
-		s.requireResult(statefile.ResultSuccess)
+		s.requireResult(clusterstate.ResultSuccess)
 		require.Contains(s.t, s.problems(), "PortClosed")
 		before := len(s.snapshotList())
 		s.sleep(15 * time.Minute)
@@ -110,15 +110,15 @@ func TestFirewall_RuleForTheOtherNetworkPausesARestore(t *testing.T) {
 		s.allowLostPath()
 		s.cluster.harmful = harmful{patch: fleettest.PortRule(machineNetwork, fleettest.EtcdPeerPort), pool: []string{"cp-3"}}
 		s.push("cp-3 opens etcd's peer port on the other network")
-		s.requireResult(statefile.ResultSuccess)
+		s.requireResult(clusterstate.ResultSuccess)
 		clear(s.fleet.bad)
 		require.Contains(s.t, s.problems(), "PortClosed")
 		require.True(s.t, s.restore(s.cluster, 0, ""))
-		paused := s.awaitOperation("op-1", statefile.OperationPaused)
+		paused := s.awaitOperation("op-1", clusterstate.OperationPaused)
 		require.Regexp(s.t, "nothing was changed: .* the firewall of cp-3 closes TCP port 2380", paused.Message)
 		require.Empty(s.t, s.journal("leave", "reset-ephemeral"))
 		s.control(s.cluster, paused, true, "")
-		s.awaitOperation("op-1", statefile.OperationCompleted)
+		s.awaitOperation("op-1", clusterstate.OperationCompleted)
 	}, onTwoNetworks, withBackups, unreported)
 }
 
@@ -136,7 +136,7 @@ func TestFirewall_ChangeFailsIfItsMachineLosesTheAdmittedAddress(t *testing.T) {
 	t.Parallel()
 	play(t, 3, 0, func(s *scenario) {
 		s.commitFile("firewall.yaml", s.firewallListing())
-		s.requireResult(statefile.ResultSuccess)
+		s.requireResult(clusterstate.ResultSuccess)
 		s.eachSecond(func() {
 			for _, m := range s.cluster.c.Machines {
 				m.SecondIP = secondAddress(m)
@@ -146,7 +146,7 @@ func TestFirewall_ChangeFailsIfItsMachineLosesTheAdmittedAddress(t *testing.T) {
 			}
 		})
 		s.pushLive()
-		require.Contains(s.t, s.requireResult(statefile.ResultFailure).Sync.Message, "closes TCP port 2380 (etcd) to it")
+		require.Contains(s.t, s.requireResult(clusterstate.ResultFailure).Sync.Message, "closes TCP port 2380 (etcd) to it")
 		require.LessOrEqual(s.t, len(s.having("vm.max_map_count")), 1)
 	}, onTwoNetworks, unreported)
 }
@@ -182,7 +182,7 @@ func TestFirewall_RebootOfItsOwnRolloutRaisesNoDoubt(t *testing.T) {
 		})
 		s.cluster.reboot++
 		s.commitFile("firewall.yaml", s.firewallListing())
-		s.requireResult(statefile.ResultSuccess)
+		s.requireResult(clusterstate.ResultSuccess)
 	}, onTwoNetworks)
 }
 
@@ -193,11 +193,11 @@ func lowerAddress(m *model.Machine) string { return strings.Replace(m.IP, "10.0.
 
 func TestFirewall_ChangeFailsIfItAddsANetworkThatIsClosed(t *testing.T) {
 	t.Parallel()
-	for subnet, want := range map[string]statefile.Result{"10.0.1.0/24": statefile.ResultFailure, "10.0.0.0/16": statefile.ResultSuccess} {
+	for subnet, want := range map[string]clusterstate.Result{"10.0.1.0/24": clusterstate.ResultFailure, "10.0.0.0/16": clusterstate.ResultSuccess} {
 		play(t, 3, 0, func(s *scenario) {
 			others := fleettest.ClusterRules(machineNetwork, fleettest.EtcdClientPort, fleettest.EtcdPeerPort)
 			s.commitFile("controlplane.yaml", fleettest.FirewallPatch("0.0.0.0/0")+others+etcdRules(subnet))
-			s.requireResult(statefile.ResultSuccess)
+			s.requireResult(clusterstate.ResultSuccess)
 			s.eachSecond(func() {
 				for _, m := range s.cluster.c.Machines {
 					m.SecondIP = ""
@@ -208,7 +208,7 @@ func TestFirewall_ChangeFailsIfItAddsANetworkThatIsClosed(t *testing.T) {
 			})
 			s.pushLive()
 			message := s.requireResult(want).Sync.Message
-			if want == statefile.ResultFailure {
+			if want == clusterstate.ResultFailure {
 				require.Contains(s.t, message, "closes TCP ports 2379 and 2380 (etcd) to it")
 				s.sleep(10 * time.Minute)
 			}
@@ -235,7 +235,7 @@ func TestFirewall_MachineThatIsDownKeepsItsOtherNetwork(t *testing.T) {
 	play(t, 3, 0, func(s *scenario) {
 		s.cluster.reboot++
 		s.commitFile("controlplane.yaml", lowerFirewall())
-		s.requireResult(statefile.ResultSuccess)
+		s.requireResult(clusterstate.ResultSuccess)
 		s.judgeNextBoot()
 
 		s.locked(s.machine("cp-3").PowerOff)
@@ -253,7 +253,7 @@ func TestFirewall_PrintsNoPatchWithAnEncryptedAddress(t *testing.T) {
 		s.fleet.bad["clusters/prod/names.yaml.age"] = s.keys.key.Encrypt("machine: {certSANs: [" + address + "]}\n")
 		s.fleet.bad["clusters/prod/firewall.yaml"] = firewallMisplacing(fleettest.EtcdPeerPort)
 		s.push("an encrypted address and a wrong rule")
-		message := s.requireResult(statefile.ResultFailure).Sync.Message
+		message := s.requireResult(clusterstate.ResultFailure).Sync.Message
 		require.Contains(s.t, message, "closes TCP port 2380 (etcd)")
 		require.NotContains(s.t, message, "(hidden)")
 		require.NotContains(s.t, message, address)

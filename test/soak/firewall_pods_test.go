@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/support/fleettest"
 )
 
@@ -20,14 +20,14 @@ func TestFirewall_MustAdmitThePodsOfASingleMachine(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
 		s.commitFile("controlplane.yaml", firewallWithoutPods())
-		c := s.requireResult(statefile.ResultFailure)
+		c := s.requireResult(clusterstate.ResultFailure)
 		require.Contains(s.t, c.Sync.Message, "closes TCP port 6443 (the API server) to its own pods")
 		require.Empty(s.t, s.calls("config-try"))
 
 		_, rule, _ := strings.Cut(c.Sync.Message, "add the patch ")
 		rule, _, _ = strings.Cut(rule, "; to apply it anyway")
 		s.commitFile("controlplane.yaml", firewallWithoutPods()+"---\n"+rule+"\n")
-		s.requireResult(statefile.ResultSuccess)
+		s.requireResult(clusterstate.ResultSuccess)
 		require.NotContains(s.t, s.problems(), "PortClosed")
 		s.judgeNextBoot()
 	}, unreported)
@@ -39,19 +39,19 @@ func TestFirewall_InheritedClosureToPodsBlocksNothing(t *testing.T) {
 		s.allowLostPath()
 		s.fleet.bad["clusters/prod/controlplane.yaml"] = firewallWithoutPods()
 		s.push("a firewall without the pods")
-		s.requireResult(statefile.ResultSuccess)
+		s.requireResult(clusterstate.ResultSuccess)
 		delete(s.fleet.bad, "clusters/prod/cluster.yaml")
 
 		s.cluster.reboot++
 		s.push("a change with reboots")
-		s.requireResult(statefile.ResultSuccess)
+		s.requireResult(clusterstate.ResultSuccess)
 		require.Len(s.t, s.calls("reboot"), 3)
 		require.Contains(s.t, s.problems(), "PortClosed")
 		before := len(s.snapshotList())
 		s.sleep(15 * time.Minute)
 		require.Greater(s.t, len(s.snapshotList()), before)
 		require.True(s.t, s.restore(s.cluster, 0, ""))
-		s.awaitOperation("op-1", statefile.OperationCompleted)
+		s.awaitOperation("op-1", clusterstate.OperationCompleted)
 
 		// The model must agree with the warning.
 		s.judgeNextBoot()

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/support/fleettest"
 )
 
@@ -20,10 +20,10 @@ func behindClosedEtcd(t *testing.T, script func(*scenario)) {
 		t.Run(driver, func(t *testing.T) {
 			t.Parallel()
 			play(t, 3, 0, func(s *scenario) {
-				s.requireResult(statefile.ResultSuccess)
+				s.requireResult(clusterstate.ResultSuccess)
 				s.closeEtcd()
 				s.push("no annotation")
-				s.requireResult(statefile.ResultSuccess)
+				s.requireResult(clusterstate.ResultSuccess)
 				script(s)
 			}, setup, unreported)
 		})
@@ -68,10 +68,10 @@ func TestFirewall_ClosedEtcdHoldsAConfigReboot(t *testing.T) {
 
 		s.cluster.reboot--
 		s.push("the revert")
-		s.requireResult(statefile.ResultSuccess)
+		s.requireResult(clusterstate.ResultSuccess)
 		require.Empty(s.t, s.calls("reboot"))
 		changeWithReboot(s)
-		s.requireResult(statefile.ResultSuccess)
+		s.requireResult(clusterstate.ResultSuccess)
 		require.Len(s.t, s.calls("reboot"), 3)
 	})
 }
@@ -93,7 +93,7 @@ func TestFirewall_ClosedEtcdHoldsAnUpgrade(t *testing.T) {
 				s.addPrintedPatch(message)
 				s.push("the patch")
 				require.NotContains(s.t, s.applyPlanText(), heldByFirewall)
-				s.requireResult(statefile.ResultSuccess)
+				s.requireResult(clusterstate.ResultSuccess)
 				require.Len(s.t, s.calls("reboot"), 3)
 			})
 		})
@@ -108,7 +108,7 @@ func TestFirewall_PatchRepairsEtcdAfterAPowerCut(t *testing.T) {
 		require.Contains(s.t, s.messagesAfterWork(), "cp-1 is an etcd voter but is not healthy")
 		s.addPrintedPatch(s.conditions())
 		s.push("the patch")
-		s.requireResult(statefile.ResultSuccess)
+		s.requireResult(clusterstate.ResultSuccess)
 		require.Empty(s.t, s.calls("reboot"))
 	})
 }
@@ -123,7 +123,7 @@ func TestFirewall_SignedRebootWarnsOfClosedEtcd(t *testing.T) {
 
 		s.addPrintedPatch(s.conditions())
 		s.push("the patch")
-		s.requireResult(statefile.ResultSuccess)
+		s.requireResult(clusterstate.ResultSuccess)
 	})
 }
 
@@ -159,7 +159,7 @@ func TestFirewall_PatchRepairsEtcdInsteadOfARollback(t *testing.T) {
 
 		s.cluster.reboot--
 		s.push("the revert")
-		s.requireResult(statefile.ResultSuccess)
+		s.requireResult(clusterstate.ResultSuccess)
 		require.Equal(s.t, []string{name, name}, s.calls("reboot"))
 	})
 }
@@ -172,7 +172,7 @@ func TestFirewall_PatchWithARevertRebootsTheMember(t *testing.T) {
 		s.cluster.reboot--
 		s.addPrintedPatch(s.conditions())
 		s.push("the revert and the patch")
-		s.requireResult(statefile.ResultSuccess)
+		s.requireResult(clusterstate.ResultSuccess)
 		require.Equal(s.t, []string{name, name}, s.calls("reboot"))
 	})
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/fleettest"
 )
@@ -36,15 +36,15 @@ func TestFirewall_ForTheTalosAPIIsTriedBeforeAnyReboot(t *testing.T) {
 		firewall := fleettest.FirewallPatch(model.ClientAddress+"/32") + fleettest.ClusterRules(machineNetwork)
 		s.cluster.reboot++
 		s.commitFile("controlplane.yaml", firewall)
-		require.Contains(s.t, s.requireResult(statefile.ResultFailure).Sync.Message, "apply the firewall in a commit that needs no reboot")
+		require.Contains(s.t, s.requireResult(clusterstate.ResultFailure).Sync.Message, "apply the firewall in a commit that needs no reboot")
 		require.Empty(s.t, s.calls("config-stage"))
 
 		s.cluster.reboot--
 		s.push("only the firewall")
-		s.requireResult(statefile.ResultSuccess)
+		s.requireResult(clusterstate.ResultSuccess)
 		s.cluster.reboot++
 		s.push("the reboot")
-		s.requireResult(statefile.ResultSuccess)
+		s.requireResult(clusterstate.ResultSuccess)
 	}, unreported)
 }
 
@@ -64,7 +64,7 @@ func TestFirewall_ClosedPortIsRefused(t *testing.T) {
 				base, _ := schema.Load(s.fleet.tree(), []string{"."})
 				s.commitFile("controlplane.yaml", firewallWithout(port))
 				require.True(s.t, s.livePlan(base).Refused)
-				c := s.requireResult(statefile.ResultFailure)
+				c := s.requireResult(clusterstate.ResultFailure)
 				require.Equal(s.t, "ChangeRefused", c.Sync.Reason)
 				require.Contains(s.t, c.Sync.Message, cause)
 				require.Empty(s.t, s.calls("config-try"))
@@ -72,7 +72,7 @@ func TestFirewall_ClosedPortIsRefused(t *testing.T) {
 				_, rule, _ := strings.Cut(c.Sync.Message, "add the patch ")
 				rule, _, _ = strings.Cut(rule, "; to apply it anyway")
 				s.commitFile("controlplane.yaml", firewallWithout(port)+"---\n"+rule+"\n")
-				s.requireResult(statefile.ResultSuccess)
+				s.requireResult(clusterstate.ResultSuccess)
 				s.judgeNextBoot()
 			}, unreported)
 		})
@@ -90,7 +90,7 @@ func (s *scenario) closeEtcd() {
 	s.allowLostPath()
 	s.fleet.bad["clusters/prod/controlplane.yaml"] = firewallWithout(fleettest.EtcdPeerPort)
 	s.push("a firewall without etcd's peer port")
-	s.requireResult(statefile.ResultSuccess)
+	s.requireResult(clusterstate.ResultSuccess)
 	delete(s.fleet.bad, "clusters/prod/cluster.yaml")
 }
 
@@ -99,7 +99,7 @@ func TestFirewall_InheritedMistakeBlocksNothing(t *testing.T) {
 	play(t, 3, 0, func(s *scenario) {
 		s.closeEtcd()
 		s.pushLive()
-		s.requireResult(statefile.ResultSuccess)
+		s.requireResult(clusterstate.ResultSuccess)
 		require.Contains(s.t, s.problems(), "PortClosed")
 		before := len(s.snapshotList())
 		s.sleep(15 * time.Minute)
@@ -131,9 +131,9 @@ func TestFirewall_RevertMayCloseAPortAgain(t *testing.T) {
 	play(t, 3, 0, func(s *scenario) {
 		s.closeEtcd()
 		s.commitFile("controlplane.yaml", firewallWithout())
-		s.requireResult(statefile.ResultSuccess)
+		s.requireResult(clusterstate.ResultSuccess)
 		s.commitFile("controlplane.yaml", firewallWithout(fleettest.EtcdPeerPort))
-		s.requireResult(statefile.ResultSuccess)
+		s.requireResult(clusterstate.ResultSuccess)
 		require.Contains(s.t, s.problems(), "PortClosed")
 	}, unreported)
 }
@@ -143,7 +143,7 @@ func TestFirewall_ForTheTalosAPIDoesNotBootWithANewImage(t *testing.T) {
 	play(t, 1, 0, func(s *scenario) {
 		s.cluster.schematics++
 		s.commitFile("controlplane.yaml", fleettest.FirewallPatch("10.0.1.0/24")+fleettest.ClusterRules(machineNetwork))
-		require.Contains(s.t, s.requireResult(statefile.ResultFailure).Sync.Message, "apply the firewall in a commit that needs no reboot")
+		require.Contains(s.t, s.requireResult(clusterstate.ResultFailure).Sync.Message, "apply the firewall in a commit that needs no reboot")
 		require.Empty(s.t, s.calls("config-stage"))
 		s.cluster.schematics--
 		s.revertFiles()
@@ -164,7 +164,7 @@ func TestFirewall_AdmitsANewControlPlaneBeforeItHasJoined(t *testing.T) {
 	replaceOldest := func(s *scenario) {
 		s.commitFile("controlplane.yaml", s.firewallFor("cp-1", "cp-2", "cp-3", "cp-4"))
 		s.awaitCluster("ichor node remove cp-1")
-		s.awaitOperation(s.signAction("remove", "cp-1", thenReboot), statefile.OperationCompleted)
+		s.awaitOperation(s.signAction("remove", "cp-1", thenReboot), clusterstate.OperationCompleted)
 	}
 	for name, add := range map[string]func(*scenario){
 		"in one commit": replaceOldest,
@@ -186,7 +186,7 @@ func TestFirewall_AdmitsANewControlPlaneBeforeItHasJoined(t *testing.T) {
 			t.Parallel()
 			play(t, 3, 0, func(s *scenario) {
 				s.commitFile("controlplane.yaml", s.firewallFor("cp-1", "cp-2", "cp-3"))
-				s.requireResult(statefile.ResultSuccess)
+				s.requireResult(clusterstate.ResultSuccess)
 				s.locked(func() { s.want(s.cluster, "cp-4", schema.RoleControlPlane, true) })
 				add(s)
 				s.awaitStatus("cp-4", "^Ready")
@@ -201,7 +201,7 @@ func TestFirewall_MustAdmitAMachineThatHasLostItsApproval(t *testing.T) {
 	play(t, 1, 1, func(s *scenario) {
 		s.locked(func() { s.cluster.machines["w-1"].approved = false })
 		s.commitFile("controlplane.yaml", s.firewallFor("cp-1"))
-		require.Contains(s.t, s.requireResult(statefile.ResultFailure).Sync.Message, "(trustd) to w-1")
+		require.Contains(s.t, s.requireResult(clusterstate.ResultFailure).Sync.Message, "(trustd) to w-1")
 		require.Empty(s.t, s.calls("config-try"))
 	}, unreported)
 }
@@ -212,13 +212,13 @@ func TestFirewall_RestoreAsksBeforeAWipeThatNobodyWouldJoin(t *testing.T) {
 		s.awaitFirstSnapshot()
 		s.closeEtcd()
 		require.True(s.t, s.restore(s.cluster, 0, ""))
-		restore := s.awaitOperation("op-1", statefile.OperationPaused)
+		restore := s.awaitOperation("op-1", clusterstate.OperationPaused)
 		require.Contains(s.t, restore.Message, "closes TCP port 2380 (etcd)")
 		require.Empty(s.t, s.journal("reset-ephemeral"))
 
 		s.control(s.cluster, restore, false, "")
 		s.revertFiles()
 		require.True(s.t, s.restore(s.cluster, 0, ""))
-		s.awaitOperation("op-3", statefile.OperationCompleted)
+		s.awaitOperation("op-3", clusterstate.OperationCompleted)
 	}, withBackups, unreported)
 }

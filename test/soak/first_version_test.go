@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/internal/helper/fact"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 	"ichor.maesh.dev/test/model"
@@ -28,7 +28,7 @@ func correctFirstVersion(s *scenario, arm func()) {
 	arm()
 	s.bump("v1.13.6", "v1.36.2")
 	s.awaitReady()
-	require.Equal(s.t, statefile.ResultSuccess, s.settleCommit().Result)
+	require.Equal(s.t, clusterstate.ResultSuccess, s.settleCommit().Result)
 	require.Empty(s.t, s.each(s.cluster.behind))
 	require.False(s.t, s.state().Bootstrap.AwaitsKubernetes)
 	require.Empty(s.t, s.state().Bootstrap.FirstKubernetes)
@@ -55,7 +55,7 @@ func TestFirstVersion_IsCorrectedByApply(t *testing.T) {
 	play(t, 1, 1, func(s *scenario) {
 		s.apply(func(p *process) { time.AfterFunc(15*time.Minute, func() { p.kill("by the user") }) })
 		s.bump("v1.13.6", "v1.36.2")
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		require.Equal(s.t, "v1.36.2 v1.36.2", s.each(kubeletInConfig))
 	}, withoutAgent, unreported, startingBroken("v1.36.22"))
 }
@@ -110,7 +110,7 @@ func TestFirstVersion_ReachesWorkersAfterEtcdHasFilled(t *testing.T) {
 		}
 		s.misreport("cp-1", starting, func(o *talos.Observation) { o.APIServer.Ready = fact.No })
 		s.bump("v1.13.6", "v1.36.2")
-		s.requireVerdict(statefile.ResultSuccess, "")
+		s.requireVerdict(clusterstate.ResultSuccess, "")
 		require.NotContains(s.t, s.each(kubeletInConfig), "v1.36.22")
 	}, beforeReady, unreported, startingBroken("v1.36.22"))
 }
@@ -125,7 +125,7 @@ func TestFirstVersion_ReachesAWorkerThatWasOffUntilTheNextOne(t *testing.T) {
 		s.bump("v1.13.6", "v1.36.3")
 		s.sleep(time.Minute)
 		s.power(true, "w-2")
-		s.requireVerdict(statefile.ResultSuccess, "")
+		s.requireVerdict(clusterstate.ResultSuccess, "")
 		require.Equal(s.t, "v1.36.3 v1.36.3 v1.36.3", s.each(kubeletInConfig))
 		require.False(s.t, s.state().Bootstrap.LateWorkers)
 	}, beforeReady, unreported, startingBroken("v1.36.22"))

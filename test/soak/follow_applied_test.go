@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 func (s *scenario) operationInGit(name string) *schema.TalosOperation {
@@ -20,7 +20,7 @@ func TestOwnRun_KilledAtEachEffect(t *testing.T) {
 	t.Parallel()
 	atEachPoint(t, "a reboot without an agent", 3, func(t *testing.T, n int) (killed bool) {
 		play(t, 1, 2, func(s *scenario) {
-			s.requireApplied(statefile.ResultSuccess, "")
+			s.requireApplied(clusterstate.ResultSuccess, "")
 			applied := s.state().Revision.Applied
 			s.pushLive()
 			op := s.operationInGit(s.signAction("reboot", "w-1", ""))
@@ -33,7 +33,7 @@ func TestOwnRun_KilledAtEachEffect(t *testing.T) {
 			require.True(s.t, killed || n > 5, "the crash points were not reached")
 			require.Equal(s.t, applied, s.state().Revision.Applied)
 			if !killed {
-				require.Equal(s.t, statefile.OperationCompleted, s.state().Operations[0].Phase)
+				require.Equal(s.t, clusterstate.OperationCompleted, s.state().Operations[0].Phase)
 			}
 
 			s.apply(nil)
@@ -47,11 +47,11 @@ func TestOwnRun_KilledAtEachEffect(t *testing.T) {
 func TestOwnRun_LeavesOtherOperationsQueued(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 2, func(s *scenario) {
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		s.signAction("reboot", "w-1", "")
 		s.runOwn(s.signAction("reboot", "w-2", ""))
 		require.Equal(s.t, []string{"w-2"}, s.calls("reboot"))
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		require.Equal(s.t, []string{"w-2", "w-1"}, s.calls("reboot"))
 	}, withoutAgent)
 }

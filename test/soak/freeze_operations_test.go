@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/secretbundle"
 )
 
@@ -19,7 +19,7 @@ func TestFreeze_RotationBringsNoWaitingChange(t *testing.T) {
 		s.sleep(time.Hour)
 		op := s.operationNamed(name)
 		require.Empty(s.t, s.having(setting))
-		require.Equal(s.t, statefile.OperationCompleted, op.Phase)
+		require.Equal(s.t, clusterstate.OperationCompleted, op.Phase)
 	}
 	t.Run("freeze", func(t *testing.T) {
 		play(t, 1, 1, func(s *scenario) {
@@ -69,7 +69,7 @@ func TestFreeze_AdoptionKeepsBackups(t *testing.T) {
 		s.sleep(time.Minute)
 		s.switchComputer()
 		s.awaitManagedElsewhere()
-		s.awaitOperation(s.typed("ichor cluster adopt prod"), statefile.OperationCompleted)
+		s.awaitOperation(s.typed("ichor cluster adopt prod"), clusterstate.OperationCompleted)
 		adopted := time.Now()
 		s.sleep(40 * time.Minute)
 		require.True(t, s.snapshotList()[0].Time.After(adopted))
@@ -89,13 +89,13 @@ func TestFreeze_AdoptionTakesOver(t *testing.T) {
 				s.sleep(time.Minute)
 				s.switchComputer()
 				s.awaitManagedElsewhere()
-				s.awaitOperation(s.typed("ichor cluster adopt prod"), statefile.OperationCompleted)
+				s.awaitOperation(s.typed("ichor cluster adopt prod"), clusterstate.OperationCompleted)
 				s.sleep(10 * time.Minute)
 				name := s.signAction("reboot", "w-1", "")
 				s.sleep(10 * time.Minute)
 				op := s.operationNamed(name)
-				require.Equal(t, statefile.OperationCompleted, op.Phase, op.Message)
-				s.awaitOperation(s.typed("ichor node reboot cp-1"), statefile.OperationCompleted)
+				require.Equal(t, clusterstate.OperationCompleted, op.Phase, op.Message)
+				s.awaitOperation(s.typed("ichor node reboot cp-1"), clusterstate.OperationCompleted)
 				s.switchComputer()
 				s.sleep(15 * time.Minute)
 				require.Equal(t, "ManagedElsewhere", s.state().Machines["w-1"].Ready.Reason)
@@ -110,7 +110,7 @@ func (s *scenario) adoptWithAWaitingReboot() {
 	s.sleep(time.Minute)
 	s.switchComputer()
 	s.awaitManagedElsewhere()
-	s.awaitOperation(s.typed("ichor cluster adopt prod"), statefile.OperationCompleted)
+	s.awaitOperation(s.typed("ichor cluster adopt prod"), clusterstate.OperationCompleted)
 	s.sleep(30 * time.Minute)
 }
 
@@ -131,7 +131,7 @@ func TestFreeze_OneStateRunsAnOperationAfterAnAdoption(t *testing.T) {
 				s.switchComputer()
 				s.sleep(15 * time.Minute)
 				second := s.operationNamed(name).Phase
-				require.False(t, first == statefile.OperationCompleted && second == statefile.OperationCompleted, "both states ran it")
+				require.False(t, first == clusterstate.OperationCompleted && second == clusterstate.OperationCompleted, "both states ran it")
 			}, unreported)
 		})
 	}

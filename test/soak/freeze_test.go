@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -25,7 +25,7 @@ const (
 func (s *scenario) requireWaitsForFreeze() {
 	s.t.Helper()
 	c := s.read()
-	require.Equal(s.t, statefile.ResultPending, c.Sync.Result)
+	require.Equal(s.t, clusterstate.ResultPending, c.Sync.Result)
 	require.Empty(s.t, c.Problems)
 	require.NotNil(s.t, c.WaitsOn, c.Sync.Message)
 	require.Contains(s.t, c.WaitsOn.Cause, "the end of a freeze")
@@ -76,7 +76,7 @@ func TestFreeze_ShowsInAQuietStatusAndEndsByItself(t *testing.T) {
 		s.requireSuccess()
 		require.WithinDuration(s.t, ends, s.read().Freeze.Until, time.Second)
 		s.commit(livePatch)
-		s.await("the change", func(*statefile.State) bool { return s.machine("cp-1").Active.Has(liveKey) })
+		s.await("the change", func(*clusterstate.State) bool { return s.machine("cp-1").Active.Has(liveKey) })
 		require.WithinRange(s.t, time.Now(), ends.Add(-time.Second), ends.Add(2*time.Minute))
 		s.requireSuccess()
 		require.Nil(s.t, s.read().Freeze)
@@ -87,7 +87,7 @@ func TestFreeze_FinishesOnlyTheMachineThatHasStarted(t *testing.T) {
 	t.Parallel()
 	play(t, 3, 0, func(s *scenario) {
 		s.commit(livePatch)
-		s.await("a try", func(state *statefile.State) bool { return state.Rollout != nil })
+		s.await("a try", func(state *clusterstate.State) bool { return state.Rollout != nil })
 		s.freezeFor(aWeek)
 		s.sleep(10 * time.Minute)
 		changed := s.having(liveKey)
@@ -136,14 +136,14 @@ func TestFreeze_KeepsTheRevertThatAnOlderReleaseLeftWaiting(t *testing.T) {
 				s.cluster.reboots = "manual"
 				s.freezeFor(aWeek)
 				s.commit("")
-				s.await("the record", func(state *statefile.State) bool { return state.Machines["cp-1"].Withheld != "" })
+				s.await("the record", func(state *clusterstate.State) bool { return state.Machines["cp-1"].Withheld != "" })
 				s.hosts[0].process.kill("for an upgrade")
 				s.cluster.reboots = policy
 				if policy == "window" {
 					s.cluster.addRollout("windows: [{schedule: '0 * * * *', duration: 59m}]")
 				}
 				s.push("the policy")
-				s.editState(func(state *statefile.State) {
+				s.editState(func(state *clusterstate.State) {
 					state.Freeze = nil
 					state.Machines["cp-1"].Ready.Message = "cp-1 has a config change that needs a reboot; it reboots " + wait
 				})
@@ -163,7 +163,7 @@ func TestFreeze_RollsBackAndThenHoldsTheCorrection(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 2, func(s *scenario) {
 		s.commitToWorkers(fileWith(model.SettingStopsBoot))
-		s.await("the boot", func(*statefile.State) bool { return s.machine("w-1").Active.Has(model.SettingStopsBoot) })
+		s.await("the boot", func(*clusterstate.State) bool { return s.machine("w-1").Active.Has(model.SettingStopsBoot) })
 		s.freezeFor(aWeek)
 		s.commitToWorkers(fileWith(liveKey))
 		s.sleep(frozenWait)
@@ -211,11 +211,11 @@ func TestFreeze_EndsAnApplyPending(t *testing.T) {
 		require.Contains(s.t, s.applyPlanText(), "shorten the freeze")
 		require.NotContains(s.t, s.applyPlanText(), "this run may")
 		began := time.Now()
-		s.requireApplied(statefile.ResultPending, "ChangePending")
+		s.requireApplied(clusterstate.ResultPending, "ChangePending")
 		require.Less(s.t, time.Since(began), 2*time.Minute)
 		require.Empty(s.t, s.having(liveKey))
 		s.shortenFreeze()
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 	}, withoutAgent)
 }
 
@@ -227,7 +227,7 @@ func TestFreeze_ContinuesARevertThatWaitedForAWindow(t *testing.T) {
 		s.cluster.reboots = "window"
 		s.cluster.addRollout(fmt.Sprintf("windows: [{schedule: '0 %d * * *', duration: 2h}]", time.Now().UTC().Add(2*time.Hour).Hour()))
 		s.commit("")
-		s.await("the record", func(state *statefile.State) bool { return state.Machines["w-2"].Withheld != "" })
+		s.await("the record", func(state *clusterstate.State) bool { return state.Machines["w-2"].Withheld != "" })
 		s.freezeFor(aWeek)
 		s.sleep(10 * time.Minute)
 		require.Len(t, s.having(liveKey), 3)

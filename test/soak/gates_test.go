@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/reconcile"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -67,7 +67,7 @@ func TestGates_HoldRollouts(t *testing.T) {
 				require.Empty(s.t, s.calls(call))
 
 				s.setDatabase("ready: true")
-				s.await("w-1 to start", func(*statefile.State) bool {
+				s.await("w-1 to start", func(*clusterstate.State) bool {
 					return s.machine("w-1").Node.Unschedulable || strings.Contains(string(s.machine("w-1").Active.Bytes), "kubelet:v1.36.3")
 				})
 				s.setDatabase("ready: false")
@@ -89,9 +89,9 @@ func TestGates_HoldRollouts(t *testing.T) {
 
 func TestGates_HoldOperations(t *testing.T) {
 	t.Parallel()
-	for action, end := range map[string]statefile.OperationPhase{
-		"reboot": statefile.OperationCompleted, "upgrade": statefile.OperationCompleted,
-		"remove": statefile.OperationCompleted, "shutdown": statefile.OperationShutDown,
+	for action, end := range map[string]clusterstate.OperationPhase{
+		"reboot": clusterstate.OperationCompleted, "upgrade": clusterstate.OperationCompleted,
+		"remove": clusterstate.OperationCompleted, "shutdown": clusterstate.OperationShutDown,
 	} {
 		for _, remedy := range []string{"resume", "skip"} {
 			t.Run(action+"/"+remedy, func(t *testing.T) {
@@ -104,9 +104,9 @@ func TestGates_HoldOperations(t *testing.T) {
 					}
 					s.declare(databaseGate)
 					name := sign("")
-					s.await("the wait", func(state *statefile.State) bool { return len(state.GateWaits) > 0 })
+					s.await("the wait", func(state *clusterstate.State) bool { return len(state.GateWaits) > 0 })
 					s.requireStill()
-					op := s.awaitOperation(name, statefile.OperationPaused)
+					op := s.awaitOperation(name, clusterstate.OperationPaused)
 					s.awaitCluster("^GateBlocked: operation op-1 is paused: .* no StatefulSet matches")
 					require.True(s.t, op.Unchanged)
 					if s.control(s.cluster, op, remedy == "resume", ""); remedy == "resume" {
@@ -133,7 +133,7 @@ func TestGates_ReportDroppedField(t *testing.T) {
 		s.awaitCluster("^GateError: cp-1 waits: gate db cannot be evaluated: .* no such key: ready")
 		s.awaitCluster("^GateBlocked: .* no such key: ready")
 		s.commit(kubeletFlag("valid"))
-		s.await("a live change", func(state *statefile.State) bool { return s.machine("cp-1").Persistent.Has("valid") })
+		s.await("a live change", func(state *clusterstate.State) bool { return s.machine("cp-1").Persistent.Has("valid") })
 		require.Empty(s.t, s.calls("install"))
 		s.declare(strings.Replace(databaseGate, "self.status.ready", "self.status.?phase.orValue('') == 'Running'", 1))
 		s.awaitUpgraded()
@@ -185,7 +185,7 @@ func TestGates_PermitRepairAndRemovalOfGoneMachine(t *testing.T) {
 		s.declare(databaseGate)
 		s.locked(func() { s.patchByHand(s.machine("w-1"), kubeletFlag(model.FlagStopsKubelet)) })
 		s.locked(func() { s.patchByHand(s.machine("w-1"), fileWith("stray")) })
-		s.await("the failure", func(state *statefile.State) bool { return !state.Ready.Status })
+		s.await("the failure", func(state *clusterstate.State) bool { return !state.Ready.Status })
 		s.awaitReady()
 		require.Equal(s.t, []string{"w-1"}, s.calls("reboot"))
 
@@ -195,7 +195,7 @@ func TestGates_PermitRepairAndRemovalOfGoneMachine(t *testing.T) {
 			m.Wiped, m.Persistent = 1, nil
 		})
 		time.Sleep(2 * time.Minute)
-		s.awaitOperation(s.signAction("remove", "w-2", "    gone: true\n"), statefile.OperationCompleted)
+		s.awaitOperation(s.signAction("remove", "w-2", "    gone: true\n"), clusterstate.OperationCompleted)
 	})
 }
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -52,7 +52,7 @@ func TestCanary_FailureOutlastsAnotherCommit(t *testing.T) {
 				s.declare("maxUnavailableWorkers: 3")
 				s.patchOnly(fileWith(model.SettingStopsBoot), "w-1", "w-2", "w-3", "w-4")
 				s.push("a bad patch")
-				s.await("the boot", func(*statefile.State) bool { return s.machine("w-1").Active.Has(model.SettingStopsBoot) })
+				s.await("the boot", func(*clusterstate.State) bool { return s.machine("w-1").Active.Has(model.SettingStopsBoot) })
 				s.sleep(3 * time.Minute)
 				s.fleet.bad["clusters/prod/"+file] = patch
 				s.push("a commit that does not help")
@@ -91,7 +91,7 @@ func TestCanary_RepairRestoresQuorumBesideADeadMember(t *testing.T) {
 		s.signAction("reboot", "cp-1", "")
 		s.sleep(10 * time.Minute)
 		s.signAction("reboot", "cp-2", "")
-		s.await("quorum", func(*statefile.State) bool { return s.cluster.c.Quorums() == 1 })
+		s.await("quorum", func(*clusterstate.State) bool { return s.cluster.c.Quorums() == 1 })
 	}, withReboots("manual"))
 }
 
@@ -112,7 +112,7 @@ func TestDrain_InstalledWaveReturnsOneAtATime(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 4, func(s *scenario) {
 		s.bump("v1.13.7", "v1.36.2")
-		s.await("the installs", func(state *statefile.State) bool {
+		s.await("the installs", func(state *clusterstate.State) bool {
 			return len(state.Flights) == 2 && state.Flights[0].Node.Installs > 0 && state.Flights[1].Node.Installs > 0
 		})
 		s.enterObserveMode()
@@ -139,8 +139,8 @@ func TestCanary_SignedRebootsWaitForEachOther(t *testing.T) {
 				first, second := s.signAction("reboot", order[0], ""), s.signAction("reboot", order[1], "")
 				s.sleep(2 * time.Minute)
 				s.setDatabase("ready: true")
-				s.awaitOperation(first, statefile.OperationCompleted)
-				s.awaitOperation(second, statefile.OperationCompleted)
+				s.awaitOperation(first, clusterstate.OperationCompleted)
+				s.awaitOperation(second, clusterstate.OperationCompleted)
 				require.Equal(s.t, []string{"w-1", "w-2"}, s.having("good"))
 			})
 		})
@@ -153,7 +153,7 @@ func TestCanary_SignedRebootBesideADeadWorker(t *testing.T) {
 		s.die("w-3")
 		s.freezeFor(24 * time.Hour)
 		s.commit(fileWith("good"))
-		s.awaitOperation(s.follow("node reboot w-2"), statefile.OperationCompleted)
+		s.awaitOperation(s.follow("node reboot w-2"), clusterstate.OperationCompleted)
 		require.Equal(s.t, []string{"w-2"}, s.having("good"))
 	})
 }
@@ -165,7 +165,7 @@ func TestCanary_SignedRebootSaysThatItLacksTheChange(t *testing.T) {
 		s.awaitStatus("w-1", "^RebootRequired: a config change is staged")
 		s.sleep(time.Minute)
 		s.die("w-1")
-		op := s.awaitOperation(s.signAction("reboot", "w-2", ""), statefile.OperationCompleted)
+		op := s.awaitOperation(s.signAction("reboot", "w-2", ""), clusterstate.OperationCompleted)
 		require.Contains(s.t, op.Message, "it does not have the config change")
 		s.awaitStatus("w-2", "w-1 is unreachable; start it, or pause it")
 	}, withReboots("manual"))
@@ -177,7 +177,7 @@ func TestCanary_ConfigThatIsNotStagedHoldsNothingUp(t *testing.T) {
 		s.killBeforeCall("config-stage", 1)
 		s.patchOnly(fileWith("first"), "w-1")
 		s.push("a patch")
-		s.await("the intent", func(state *statefile.State) bool { return state.Machines["w-1"].StagedDigest != "" })
+		s.await("the intent", func(state *clusterstate.State) bool { return state.Machines["w-1"].StagedDigest != "" })
 		s.commit("")
 		s.sleep(10 * time.Minute)
 		s.patchOnly(fileWith("second"), "w-2")
@@ -248,7 +248,7 @@ func TestDrain_AfterAnInstallIsRetried(t *testing.T) {
 				s.awaitCordons()
 				then(s)
 				release()
-				s.await("the reboot", func(*statefile.State) bool { return s.machine("w-1").Version == "v1.13.7" })
+				s.await("the reboot", func(*clusterstate.State) bool { return s.machine("w-1").Version == "v1.13.7" })
 				s.awaitCordons()
 				require.Equal(s.t, []string{"cp-1", "w-1"}, s.calls("install")[:2])
 			})

@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/render"
 	"ichor.maesh.dev/test/model"
 )
@@ -45,15 +45,15 @@ func (s *scenario) freezeFor(d time.Duration) {
 
 func (s *scenario) awaitCordons(names ...string) {
 	s.t.Helper()
-	s.await(fmt.Sprint("the cordons of ", names), func(*statefile.State) bool {
+	s.await(fmt.Sprint("the cordons of ", names), func(*clusterstate.State) bool {
 		return !slices.ContainsFunc(s.cluster.c.Machines, func(m *model.Machine) bool { return m.Node.Unschedulable != slices.Contains(names, m.Name) })
 	})
 }
 
 func (s *scenario) awaitRollbacks(count int) {
 	s.t.Helper()
-	s.await("the rollbacks", func(state *statefile.State) bool {
-		return len(slices.DeleteFunc(state.AllFlights(), func(f statefile.Flight) bool { return f.Rollback == nil })) == count
+	s.await("the rollbacks", func(state *clusterstate.State) bool {
+		return len(slices.DeleteFunc(state.AllFlights(), func(f clusterstate.Flight) bool { return f.Rollback == nil })) == count
 	})
 }
 
@@ -98,7 +98,7 @@ func TestCanary_SignedRebootInAFreezeBringsTheChange(t *testing.T) {
 	play(t, 1, 2, func(s *scenario) {
 		s.freezeFor(24 * time.Hour)
 		s.commit(fileWith("good"))
-		s.awaitOperation(s.follow("node reboot w-2"), statefile.OperationCompleted)
+		s.awaitOperation(s.follow("node reboot w-2"), clusterstate.OperationCompleted)
 		s.awaitStatus("w-2", "^Ready")
 		require.Equal(s.t, []string{"w-2"}, s.having("good"))
 	})
@@ -114,9 +114,9 @@ func TestCanary_ManualReboots(t *testing.T) {
 
 		// The operator prefers another worker, and signs the next reboot before that one has finished.
 		s.signAction("reboot", "w-3", "")
-		s.await("the reboot", func(*statefile.State) bool { return s.machine("w-3").Active.Has("good") })
+		s.await("the reboot", func(*clusterstate.State) bool { return s.machine("w-3").Active.Has("good") })
 		require.NotContains(s.t, s.having("good"), "w-1")
-		s.awaitOperation(s.signAction("reboot", "w-2", ""), statefile.OperationCompleted)
+		s.awaitOperation(s.signAction("reboot", "w-2", ""), clusterstate.OperationCompleted)
 		s.awaitStatus("w-2", "^Ready")
 
 		// The rest of the pool has it staged, even after another commit, so any reboot applies it.
@@ -141,7 +141,7 @@ func TestCanary_ManualRebootThatFailsStopsTheChange(t *testing.T) {
 		require.Equal(s.t, []string{"w-1"}, s.having(model.SettingStopsBoot))
 		s.commit("")
 		s.awaitStatus("w-1", "^RebootRequired")
-		s.awaitOperation(s.follow("node reboot w-1"), statefile.OperationCompleted)
+		s.awaitOperation(s.follow("node reboot w-1"), clusterstate.OperationCompleted)
 		s.awaitReady()
 	}, withReboots("manual"))
 }
@@ -150,7 +150,7 @@ func TestCanary_CommitDuringAWave(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 12, func(s *scenario) {
 		s.pushReboot()
-		s.await("the third wave", func(state *statefile.State) bool {
+		s.await("the third wave", func(state *clusterstate.State) bool {
 			return len(state.Flights) == 4 && state.Flights[0].Rollout != nil && state.Flights[0].Rollout.Phase == "reboot"
 		})
 		s.patchOnly(fileWith(model.SettingStopsBoot), "w-5", "w-6", "w-7", "w-8", "w-9")
@@ -180,8 +180,8 @@ func TestCordon_DrainedWorkersFinish(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			play(t, 1, 8, func(s *scenario) {
 				s.bump("v1.13.7", "v1.36.2")
-				s.await("the installs", func(state *statefile.State) bool {
-					return len(state.Flights) == 4 && !slices.ContainsFunc(state.Flights, func(f statefile.Flight) bool { return f.Node.Installs == 0 })
+				s.await("the installs", func(state *clusterstate.State) bool {
+					return len(state.Flights) == 4 && !slices.ContainsFunc(state.Flights, func(f clusterstate.Flight) bool { return f.Node.Installs == 0 })
 				})
 				event(s)
 				s.sleep(10 * time.Minute)
@@ -245,7 +245,7 @@ func TestCordon_IsRemovedWhileARebootWaits(t *testing.T) {
 	t.Parallel()
 	play(t, 3, 1, func(s *scenario) {
 		s.bump("v1.13.7", "v1.36.2")
-		s.await("an install", func(state *statefile.State) bool {
+		s.await("an install", func(state *clusterstate.State) bool {
 			return state.Upgrade != nil && state.Upgrade.Node != nil && state.Upgrade.Node.Installs > 0
 		})
 		first, other := s.state().Upgrade.Node.Machine, "cp-3"
@@ -286,8 +286,8 @@ func TestFailure_WorkersRollBackTogether(t *testing.T) {
 			play(t, 1, 8, func(s *scenario) {
 				s.breakWith(fragile, wave...)
 				s.commit(fileWith(fragile))
-				s.await("a rollback", func(state *statefile.State) bool {
-					return slices.ContainsFunc(state.Flights, func(f statefile.Flight) bool { return f.Rollback != nil && f.Machine() == "w-4" })
+				s.await("a rollback", func(state *clusterstate.State) bool {
+					return slices.ContainsFunc(state.Flights, func(f clusterstate.Flight) bool { return f.Rollback != nil && f.Machine() == "w-4" })
 				})
 				s.die("w-4")
 				s.commit(then)
@@ -308,11 +308,11 @@ func TestFailure_WorkersRollBackTogether(t *testing.T) {
 func TestFailure_ApplyWaitsForTheRollbacks(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 4, func(s *scenario) {
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		s.breakWith(fragile, "w-2", "w-3")
 		s.locked(func() { s.machine("w-3").Delays["away"] = 12 * time.Minute })
 		s.commit(fileWith(fragile))
-		require.Equal(s.t, statefile.ResultFailure, s.apply(nil).Sync.Result)
+		require.Equal(s.t, clusterstate.ResultFailure, s.apply(nil).Sync.Result)
 		require.Equal(s.t, []string{"cp-1", "w-1"}, s.having(fragile))
 		require.Empty(s.t, s.each(cordonOf))
 	}, inWavesOf(2), withoutAgent)
@@ -363,7 +363,7 @@ func TestFailure_SurvivesObserveMode(t *testing.T) {
 		play(t, 1, 4, func(s *scenario) {
 			s.breakWith(fragile, "w-2", "w-3")
 			s.commit(fileWith(fragile))
-			s.await("the boot", func(*statefile.State) bool { return s.machine("w-3").Active.Has(fragile) })
+			s.await("the boot", func(*clusterstate.State) bool { return s.machine("w-3").Active.Has(fragile) })
 			s.sleep(3 * time.Minute)
 			toggle(s)
 			s.awaitStatus("w-2", "^RolloutStopped: .* was rolled back")

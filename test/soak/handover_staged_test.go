@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -22,7 +22,7 @@ func (s *scenario) rebootStandbyWith(flag string) (staged, spared string) {
 	order := s.leaderLast()
 	s.commit(managerFlag(flag) + fileWith("good"))
 	s.sleep(2 * time.Minute)
-	s.awaitOperation(s.signAction("reboot", order[0], ""), statefile.OperationCompleted)
+	s.awaitOperation(s.signAction("reboot", order[0], ""), clusterstate.OperationCompleted)
 	s.sleep(5 * time.Minute)
 	require.Len(s.t, s.having(flag), 2, "a power cut must leave one old controller manager")
 	if slices.Contains(s.having(flag), order[1]) {
@@ -69,12 +69,12 @@ func TestHandover_SparedMachineHoldsNoOtherWork(t *testing.T) {
 		s.awaitStatus(spared, "^RebootRequired: .*'ichor node reboot "+staged)
 		s.patchOnly(sysctl("vm.swappiness"), "w-1")
 		s.push("a setting for the worker")
-		s.await("the worker's change", func(*statefile.State) bool { return s.machine("w-1").Persistent.Has("vm.swappiness") })
+		s.await("the worker's change", func(*clusterstate.State) bool { return s.machine("w-1").Persistent.Has("vm.swappiness") })
 
 		first := s.signAction("reboot", spared, "")
 		second := s.signAction("reboot", staged, "")
-		s.awaitOperation(first, statefile.OperationCompleted)
-		s.awaitOperation(second, statefile.OperationCompleted)
+		s.awaitOperation(first, clusterstate.OperationCompleted)
+		s.awaitOperation(second, clusterstate.OperationCompleted)
 		require.True(s.t, s.machine(staged).Active.Has("harmless"))
 		require.True(s.t, s.machine(spared).Active.Has("harmless"))
 	}, withElection, manualReboots)
@@ -120,14 +120,14 @@ func TestHandover_SignedUpgradeWaitsForAStagedPeer(t *testing.T) {
 		staged, spared := s.rebootStandbyWith(model.FlagStopsManager)
 		s.bump("v1.13.7", "v1.36.2")
 		s.sleep(2 * time.Minute)
-		paused := s.awaitOperation(s.signUpgrade(s.cluster, spared, ""), statefile.OperationPaused)
+		paused := s.awaitOperation(s.signUpgrade(s.cluster, spared, ""), clusterstate.OperationPaused)
 		require.Contains(s.t, paused.Message, "'ichor node reboot "+staged)
 
 		s.control(s.cluster, paused, false, "")
 		s.signAction("reboot", staged, "")
 		s.sleep(10 * time.Minute)
 		require.True(s.t, s.machine(staged).Active.Has(model.FlagStopsManager))
-		s.awaitOperation(s.signUpgrade(s.cluster, spared, ""), statefile.OperationPaused)
+		s.awaitOperation(s.signUpgrade(s.cluster, spared, ""), clusterstate.OperationPaused)
 		require.NotContains(s.t, s.having(model.FlagStopsManager), spared)
 	}, withElection, manualReboots, unreported)
 }

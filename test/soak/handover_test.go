@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -33,7 +33,7 @@ func (s *scenario) requireWorkingManager() {
 		require.True(s.t, leader != nil && !leader.ManagerIsFatal(), "no controller manager works")
 		require.Zero(s.t, s.cluster.c.LeaderOverlaps())
 	})
-	require.Equal(s.t, statefile.ResultFailure, s.read().Sync.Result, s.read().Sync.Message)
+	require.Equal(s.t, clusterstate.ResultFailure, s.read().Sync.Result, s.read().Sync.Message)
 }
 
 func TestHandover_KeepsTheLastWorkingManager(t *testing.T) {
@@ -83,9 +83,9 @@ func TestHandover_UnreadableLeaseWaitsAndStops(t *testing.T) {
 	play(t, 3, 0, func(s *scenario) {
 		s.locked(func() { s.cluster.c.FailLeaseReads("timeout") })
 		fatalManagers[0].commit(s, "harmless")
-		s.await("the handover", func(state *statefile.State) bool { return state.Handover != nil })
+		s.await("the handover", func(state *clusterstate.State) bool { return state.Handover != nil })
 		s.sleep(9 * time.Minute)
-		require.Equal(t, statefile.ResultPending, s.read().Sync.Result)
+		require.Equal(t, clusterstate.ResultPending, s.read().Sync.Result)
 		s.sleep(2 * time.Minute)
 		require.Equal(t, "ControllerManagerUnproved", s.read().Sync.Reason)
 		require.Contains(t, s.read().Sync.Message, "cannot be read")
@@ -110,7 +110,7 @@ func TestHandover_LeaseHolderIsNotLast(t *testing.T) {
 		t.Run(h.name, func(t *testing.T) {
 			t.Parallel()
 			play(t, 3, 0, func(s *scenario) {
-				s.requireApplied(statefile.ResultSuccess, "")
+				s.requireApplied(clusterstate.ResultSuccess, "")
 				holder, action := "cp-3", "config-try"
 				switch h.name {
 				case "Talos":
@@ -123,7 +123,7 @@ func TestHandover_LeaseHolderIsNotLast(t *testing.T) {
 					h.commit(s, "harmless")
 				}
 				s.locked(func() { s.machine(holder).TakeManagerLease() })
-				s.requireApplied(statefile.ResultSuccess, "")
+				s.requireApplied(clusterstate.ResultSuccess, "")
 				require.False(t, s.stopped, "the contract does not depend on the order")
 				require.Equal(t, holder, slices.Compact(s.calls(action))[1])
 			}, withElection, withoutAgent)
@@ -150,16 +150,16 @@ func TestHandover_SignedOperations(t *testing.T) {
 					}
 					s.sleep(2 * time.Minute)
 					order := s.leaderLast()
-					s.awaitOperation(sign(order[0], ""), statefile.OperationCompleted)
-					s.awaitOperation(sign(order[1], ""), statefile.OperationCompleted)
+					s.awaitOperation(sign(order[0], ""), clusterstate.OperationCompleted)
+					s.awaitOperation(sign(order[1], ""), clusterstate.OperationCompleted)
 					last := sign(order[2], "")
 					if flag == "harmless" {
-						s.awaitOperation(last, statefile.OperationCompleted)
+						s.awaitOperation(last, clusterstate.OperationCompleted)
 						require.Equal(t, 1, s.cluster.c.Releases)
 						require.Zero(t, s.cluster.c.LeaderOverlaps())
 						return
 					}
-					require.Contains(t, s.awaitOperation(last, statefile.OperationPaused).Message, "the last working one")
+					require.Contains(t, s.awaitOperation(last, clusterstate.OperationPaused).Message, "the last working one")
 					s.sleep(10 * time.Minute)
 					require.NotContains(t, s.calls("reboot"), order[2])
 					require.NotContains(t, s.having(flag), order[2], "a power cut would apply a staged config")
@@ -175,7 +175,7 @@ func TestHandover_SkipGates(t *testing.T) {
 		s.bump("v1.13.7", "v1.36.2")
 		s.sleep(2 * time.Minute)
 		for _, name := range s.leaderLast() {
-			s.awaitOperation(s.signUpgrade(s.cluster, name, "    skipGates: true\n"), statefile.OperationCompleted)
+			s.awaitOperation(s.signUpgrade(s.cluster, name, "    skipGates: true\n"), clusterstate.OperationCompleted)
 		}
 		require.Zero(t, s.cluster.c.Releases)
 	}, withElection, manualReboots)
@@ -187,7 +187,7 @@ func TestHandover_AgentKilled(t *testing.T) {
 		play(t, 3, 0, func(s *scenario) {
 			first := s.hosts[0].process
 			s.locked(func() {
-				s.w.onWrite = func(state *statefile.State) {
+				s.w.onWrite = func(state *clusterstate.State) {
 					if state.Handover != nil {
 						s.w.onWrite = nil
 						killAtEffect(first, point)

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // Without a quorum, no config rolls out, so the machines keep the other state's ID after their adoption.
@@ -22,15 +22,15 @@ func TestHands_TakeoverAfterALostQuorum(t *testing.T) {
 		require.Regexp(s.t, `node adopt cp-3.*backup now.*restore --live`, s.shownRemedies())
 		backup := s.typed("ichor backup now --cluster prod")
 		s.sleep(time.Minute)
-		require.Contains(s.t, s.awaitOperation(backup, statefile.OperationPending).Message, "ichor node adopt cp-3")
-		s.awaitOperation(s.follow("node adopt cp-3"), statefile.OperationCompleted)
-		s.awaitOperation(backup, statefile.OperationCompleted)
+		require.Contains(s.t, s.awaitOperation(backup, clusterstate.OperationPending).Message, "ichor node adopt cp-3")
+		s.awaitOperation(s.follow("node adopt cp-3"), clusterstate.OperationCompleted)
+		s.awaitOperation(backup, clusterstate.OperationCompleted)
 		require.True(s.t, s.restore(s.cluster, 0, ""))
-		s.awaitOperation("op-1", statefile.OperationCompleted)
+		s.awaitOperation("op-1", clusterstate.OperationCompleted)
 
 		s.revive("cp-1", "cp-2")
 		s.awaitSplit("cp-1, cp-2", "cp-3")
-		s.awaitOperation(s.typed("ichor cluster adopt prod"), statefile.OperationCompleted)
+		s.awaitOperation(s.typed("ichor cluster adopt prod"), clusterstate.OperationCompleted)
 		s.rejoinAsPrinted("cp-1", "cp-2")
 		s.awaitReady()
 	}, withBackups, unreported)
@@ -43,10 +43,10 @@ func (s *scenario) rebuildElsewhere(adopt bool) func() []string {
 	s.eraseEtcd("cp-1", "cp-2", "cp-3")
 	if adopt {
 		s.awaitManagedElsewhere()
-		s.awaitOperation(s.typed("ichor cluster adopt prod"), statefile.OperationCompleted)
+		s.awaitOperation(s.typed("ichor cluster adopt prod"), clusterstate.OperationCompleted)
 	}
 	s.sleep(5 * time.Minute)
-	s.awaitOperation(s.typed("ichor cluster bootstrap cp-1"), statefile.OperationCompleted)
+	s.awaitOperation(s.typed("ichor cluster bootstrap cp-1"), clusterstate.OperationCompleted)
 	s.awaitReady()
 	s.sleep(20 * time.Minute)
 	require.True(s.t, s.snapshotList()[0].Time.After(s.state().RebuiltAt()), "the new cluster has a snapshot")
@@ -62,15 +62,15 @@ func TestHands_InterruptedRestoreSparesARebuiltCluster(t *testing.T) {
 		s.damageEtcd("cp-1", "cp-2")
 		s.switchComputer()
 		s.awaitManagedElsewhere()
-		s.awaitOperation(s.typed("ichor cluster adopt prod"), statefile.OperationCompleted)
+		s.awaitOperation(s.typed("ichor cluster adopt prod"), clusterstate.OperationCompleted)
 		require.True(s.t, s.restore(s.cluster, 0, ""))
 		require.False(s.t, s.awaitStep("op-1", "looking").Marked)
 
 		calls := s.rebuildElsewhere(false)
-		paused := s.awaitOperation("op-1", statefile.OperationPaused)
+		paused := s.awaitOperation("op-1", clusterstate.OperationPaused)
 		require.Contains(s.t, paused.Message, "names another Ichor instance")
 		s.control(s.cluster, paused, false, "")
-		s.awaitOperation("op-1", statefile.OperationCancelled)
+		s.awaitOperation("op-1", clusterstate.OperationCancelled)
 		require.Empty(s.t, calls())
 	}, withBackups, unreported)
 }
@@ -82,10 +82,10 @@ func TestHands_RebuildEndsAnotherStatesRestore(t *testing.T) {
 		s.damageEtcd("cp-1", "cp-2")
 		s.sleep(5 * time.Minute)
 		require.True(s.t, s.restore(s.cluster, 0, ""))
-		s.await("its marker", func(state *statefile.State) bool { return restoreOf(state) != nil && restoreOf(state).Marked })
+		s.await("its marker", func(state *clusterstate.State) bool { return restoreOf(state) != nil && restoreOf(state).Marked })
 
 		calls := s.rebuildElsewhere(true)
-		require.Contains(s.t, s.awaitOperation("op-1", statefile.OperationCancelled).Message, "a signed bootstrap started an empty etcd")
+		require.Contains(s.t, s.awaitOperation("op-1", clusterstate.OperationCancelled).Message, "a signed bootstrap started an empty etcd")
 		require.Empty(s.t, calls())
 	}, withBackups, unreported)
 }
@@ -97,11 +97,11 @@ func TestHands_InterruptedTakeoverAsksOnce(t *testing.T) {
 		s.damageEtcd("cp-1", "cp-2")
 		s.switchComputer()
 		s.awaitManagedElsewhere()
-		s.awaitOperation(s.typed("ichor cluster adopt prod"), statefile.OperationCompleted)
+		s.awaitOperation(s.typed("ichor cluster adopt prod"), clusterstate.OperationCompleted)
 		require.True(s.t, s.restore(s.cluster, 0, ""))
 		s.awaitStep("op-1", "looking")
 		s.hosts[0].process.kill("by the user")
-		s.control(s.cluster, s.awaitOperation("op-1", statefile.OperationPaused), true, "")
-		s.awaitOperation("op-1", statefile.OperationCompleted)
+		s.control(s.cluster, s.awaitOperation("op-1", clusterstate.OperationPaused), true, "")
+		s.awaitOperation("op-1", clusterstate.OperationCompleted)
 	}, withBackups, unreported)
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/secretbundle"
 )
 
@@ -37,7 +37,7 @@ func (s *scenario) awaitManagedElsewhere() {
 
 func (s *scenario) requireSkipped(name, why string) {
 	s.t.Helper()
-	require.Contains(s.t, s.awaitOperation(name, statefile.OperationSkipped).Message, why)
+	require.Contains(s.t, s.awaitOperation(name, clusterstate.OperationSkipped).Message, why)
 }
 
 func TestHands_FinishedShutdownIsNotRepeated(t *testing.T) {
@@ -59,8 +59,8 @@ func TestHands_FinishedShutdownIsNotRepeated(t *testing.T) {
 				require.Equal(s.t, []string{"w-1", "cp-1"}, s.calls("shutdown"))
 				require.Empty(s.t, s.outcome().Problems)
 
-				s.awaitOperation(s.typed("ichor node reboot w-1"), statefile.OperationCompleted)
-				s.awaitOperation(s.signAction("reboot", "w-1", ""), statefile.OperationCompleted)
+				s.awaitOperation(s.typed("ichor node reboot w-1"), clusterstate.OperationCompleted)
+				s.awaitOperation(s.signAction("reboot", "w-1", ""), clusterstate.OperationCompleted)
 			})
 		})
 	}
@@ -72,10 +72,10 @@ func TestHands_ComputerReturnsWhileTheClusterIsOff(t *testing.T) {
 	play(t, 1, 1, func(s *scenario) {
 		s.handOver()
 		shutdown := s.signClusterShutdown(s.cluster)
-		s.awaitOperation(shutdown, statefile.OperationShutDown)
+		s.awaitOperation(shutdown, clusterstate.OperationShutDown)
 
 		s.switchComputer()
-		s.awaitOperation(shutdown, statefile.OperationRefused)
+		s.awaitOperation(shutdown, clusterstate.OperationRefused)
 		s.powerUpAll()
 		s.awaitManagedElsewhere()
 		require.True(s.t, s.adoptAsPrinted(s.cluster))
@@ -89,7 +89,7 @@ func TestHands_OperationPushedAfterTheTakeoverIsSkipped(t *testing.T) {
 	play(t, 1, 1, func(s *scenario) {
 		s.handOver()
 		reboot := s.signAction("reboot", "w-1", "")
-		s.awaitOperation(reboot, statefile.OperationCompleted)
+		s.awaitOperation(reboot, clusterstate.OperationCompleted)
 
 		// The first computer has a clone without that file until it has taken the cluster back.
 		unpushed := maps.Clone(s.fleet.operations)
@@ -117,7 +117,7 @@ func TestHands_ReturningAgentReplaysNoAdoption(t *testing.T) {
 				s.switchComputer()
 				s.awaitManagedElsewhere()
 				adoption := adopt(s)
-				s.awaitOperation(adoption, statefile.OperationCompleted)
+				s.awaitOperation(adoption, clusterstate.OperationCompleted)
 				s.awaitConverged()
 
 				calls := s.callsFromNow()
@@ -138,7 +138,7 @@ func TestHands_ReturningAgentReplaysNoAdoption(t *testing.T) {
 func TestHands_LaptopIgnoresAnAdoptionThatNamesNoState(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 1, func(s *scenario) {
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		s.switchComputer()
 		s.apply(nil)
 		adoption := s.signUnnamedAdoption()
@@ -149,7 +149,7 @@ func TestHands_LaptopIgnoresAnAdoptionThatNamesNoState(t *testing.T) {
 		require.Empty(s.t, calls())
 
 		s.typed("ichor cluster adopt prod")
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 	}, withoutAgent)
 }
 
@@ -163,7 +163,7 @@ func TestHands_OperationDuringAnUnfinishedTakeover(t *testing.T) {
 		named := s.typed("ichor backup now --cluster prod")
 		unnamed := s.sign(s.cluster.c, "  kind: etcd-backup\n  etcdBackup:\n    backupRef:\n      name: "+backupName+"\n", false, time.Hour)
 		s.push(unnamed)
-		s.awaitOperation(named, statefile.OperationCompleted)
+		s.awaitOperation(named, clusterstate.OperationCompleted)
 		s.requireSkipped(unnamed, "names another Ichor instance")
 
 		s.switchComputer()
@@ -179,11 +179,11 @@ func TestHands_AgentKilledDuringATakeover(t *testing.T) {
 			play(t, 1, 0, func(s *scenario) {
 				s.handOver()
 				reboot := s.signAction("reboot", "cp-1", "")
-				s.awaitOperation(reboot, statefile.OperationCompleted)
+				s.awaitOperation(reboot, clusterstate.OperationCompleted)
 				s.switchComputer()
 				s.awaitManagedElsewhere()
 				require.True(s.t, s.adoptAsPrinted(s.cluster))
-				s.await("the adoption to arrive", func(*statefile.State) bool { return true })
+				s.await("the adoption to arrive", func(*clusterstate.State) bool { return true })
 				p := s.hosts[0].process
 				p.after(point, p.kill)
 				s.awaitConverged()
@@ -202,16 +202,16 @@ func TestLong_Hands_LaptopReturnsAfterAWeek(t *testing.T) {
 			s.switchComputer()
 			s.apply(nil)
 			require.True(s.t, s.adoptAsPrinted(s.cluster))
-			s.requireApplied(statefile.ResultSuccess, "")
+			s.requireApplied(clusterstate.ResultSuccess, "")
 		}
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		takeOver()
 		upgradeTalos(s)
 		var reboots []string
 		for range 7 {
 			s.sleep(24 * time.Hour)
 			reboots = append(reboots, s.typed("ichor node reboot w-1"))
-			s.requireApplied(statefile.ResultSuccess, "")
+			s.requireApplied(clusterstate.ResultSuccess, "")
 		}
 		before := s.calls("reboot")
 
@@ -233,7 +233,7 @@ func TestHands_ReturnsAfterLargerOperations(t *testing.T) {
 	for name, operate := range map[string]func(*scenario){
 		"restore": func(s *scenario) {
 			require.True(s.t, s.restore(s.cluster, 0, ""))
-			s.awaitOperation(fmt.Sprint("op-", s.operationsMade), statefile.OperationCompleted)
+			s.awaitOperation(fmt.Sprint("op-", s.operationsMade), clusterstate.OperationCompleted)
 		},
 		"removal": func(s *scenario) { s.wipeAndRemove("w-1") },
 	} {
@@ -279,7 +279,7 @@ func TestHands_ReturnsAfterARotation(t *testing.T) {
 func TestHands_RebuildIsNotRepeatedAfterAnotherWipe(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		s.switchComputer()
 		s.apply(nil)
 		s.switchComputer()

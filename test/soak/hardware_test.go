@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/fleettest"
 )
@@ -49,7 +49,7 @@ func TestLinks_AnnotationSendsItAnyway(t *testing.T) {
 		const file = "clusters/prod/cluster.yaml"
 		s.fleet.bad[file] = strings.Replace(s.fleet.files()[file], "{name: prod}", "{name: prod, annotations: {ichor.maesh.dev/allow-change: missing-link}}", 1)
 		s.push("the annotation")
-		s.await("the stranded machine", func(*statefile.State) bool { return s.machine("cp-1").LockedOut() })
+		s.await("the stranded machine", func(*clusterstate.State) bool { return s.machine("cp-1").LockedOut() })
 	}, withLinks("{apiVersion: v1alpha1, kind: LinkConfig, name: ens18, mtu: 9000}"))
 }
 
@@ -91,7 +91,7 @@ func TestKernel_UpgradeThatLosesASetting(t *testing.T) {
 		s.awaitCluster("^UpgradeStopped: .*sysctl vm.block_dump is not in effect")
 		require.Len(t, s.calls("install"), 1)
 		s.commit("")
-		s.await("the rest of the upgrade", func(state *statefile.State) bool { return state.Ready.Status && state.Upgrade == nil })
+		s.await("the rest of the upgrade", func(state *clusterstate.State) bool { return state.Ready.Status && state.Upgrade == nil })
 		require.Len(t, s.calls("install"), 3)
 	}, unreported)
 }

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -326,7 +326,7 @@ func (r *run) signControl() bool {
 		return false
 	}
 	op := anItem(r, "operation", state.Operations)
-	if op.Kind != "node" || op.Phase == statefile.OperationRefused {
+	if op.Kind != "node" || op.Phase == clusterstate.OperationRefused {
 		return false
 	}
 	r.control(c, op, r.oneIn(2, "resume"), "")
@@ -334,7 +334,7 @@ func (r *run) signControl() bool {
 }
 
 // control signs a resume or a cancel of an operation.
-func (r *run) control(c *wantedCluster, op *statefile.OperationState, resume bool, why string) {
+func (r *run) control(c *wantedCluster, op *clusterstate.OperationState, resume bool, why string) {
 	kind := "cancel"
 	body := fmt.Sprintf("  kind: cancel\n  cancel:\n    operation: %s\n    digest: %s\n", op.Name, op.Digest)
 	if resume {
@@ -356,7 +356,7 @@ func (r *run) signForged() bool {
 	return true
 }
 
-func (r *run) stateOf(c *cluster) (s *statefile.State) {
+func (r *run) stateOf(c *cluster) (s *clusterstate.State) {
 	r.locked(func() { s = r.w.stateOf(c.Name) })
 	return s
 }

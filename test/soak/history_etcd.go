@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/test/model"
 )
@@ -115,7 +115,7 @@ var printedQuota = regexp.MustCompile(`; raise the quota by setting cluster\.etc
 
 // seeToQuota commits the quota that the status names, if it offers no other remedy.
 // Two members cannot reboot for it, so a third that is held gets the higher count that it asks for.
-func (r *run) seeToQuota(c *wantedCluster, state *statefile.State) {
+func (r *run) seeToQuota(c *wantedCluster, state *clusterstate.State) {
 	overCap := len(c.approved(schema.RoleControlPlane)) > c.count+1
 	if state.Ready.Reason == "EtcdNoSpace" && overCap && strings.Contains(state.Ready.Message, "(ControlPlaneOverCap)") {
 		c.lower, c.count = cmp.Or(c.lower, c.count), c.count+2
@@ -123,7 +123,7 @@ func (r *run) seeToQuota(c *wantedCluster, state *statefile.State) {
 	}
 	for _, name := range c.names() {
 		advice := "approve " + name + " until etcd is repaired"
-		asks := func(m *statefile.MachineState) bool { return strings.Contains(m.Ready.Message, advice) }
+		asks := func(m *clusterstate.MachineState) bool { return strings.Contains(m.Ready.Message, advice) }
 		asked := strings.Contains(state.Ready.Message, advice) || slices.ContainsFunc(slices.Collect(maps.Values(state.Machines)), asks)
 		if m := c.machines[name]; !m.approved && asked {
 			if m.approved, m.at = true, time.Now(); len(c.approved(schema.RoleControlPlane)) > c.count+1 {

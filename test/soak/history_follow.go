@@ -11,7 +11,7 @@ import (
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/plan"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/contract"
 )
 
@@ -56,7 +56,7 @@ func (w *World) newOperation() (*cluster, *schema.TalosOperation) {
 			continue
 		}
 		for _, op := range operations {
-			known := slices.ContainsFunc(state.Operations, func(o *statefile.OperationState) bool { return o.Name == op.Metadata.Name })
+			known := slices.ContainsFunc(state.Operations, func(o *clusterstate.OperationState) bool { return o.Name == op.Metadata.Name })
 			if !known && op.Spec.ClusterRef.Name == c.Name && runsAtApplied(op.Spec, state) {
 				return c, op
 			}
@@ -65,7 +65,7 @@ func (w *World) newOperation() (*cluster, *schema.TalosOperation) {
 	return nil, nil
 }
 
-func runsAtApplied(spec schema.OperationSpec, state *statefile.State) bool {
+func runsAtApplied(spec schema.OperationSpec, state *clusterstate.State) bool {
 	if node := spec.Node; node != nil {
 		return node.Action != schema.ActionUpgrade && node.Action != schema.ActionRetry && state.Machines[node.MachineRef.Name] != nil
 	}

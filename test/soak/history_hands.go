@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/test/support/storetest"
 )
 
@@ -28,7 +28,7 @@ func (w *World) currentStore() stateStore {
 
 // stateID returns the ID of the state that the agents use.
 func (w *World) stateID() string {
-	return statefile.LocationHash(&agentStore{p: &process{state: w.currentStore()}})
+	return objectstore.LocationHash(&agentStore{p: &process{state: w.currentStore()}})
 }
 
 // changeHands gives a fleet at rest to the other computer. In half of the cases, that one runs an

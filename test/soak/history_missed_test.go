@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // The state has the new commit before the history has its rows.
@@ -27,7 +27,7 @@ func TestHistory_KeepsTheRowsOfAPushAfterACrash(t *testing.T) {
 		require.True(s.t, first.isDead())
 		outcome := s.read().OutcomeOf(reverted)
 		require.Equal(s.t, "failure Reverted", string(outcome.Result)+" "+outcome.Reason)
-		require.Equal(s.t, statefile.ResultSuccess, s.row(kept).Result)
+		require.Equal(s.t, clusterstate.ResultSuccess, s.row(kept).Result)
 		require.Len(s.t, s.read().History, 4)
 	})
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/gitsource"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -16,7 +16,7 @@ import (
 func (s *scenario) pullWith(patch string) (merge string) {
 	s.cluster.live++
 	s.pushAs("bob", "a good change")
-	s.requireVerdict(statefile.ResultSuccess, "")
+	s.requireVerdict(clusterstate.ResultSuccess, "")
 	s.sleep(time.Minute)
 
 	s.patchOnly(patch, "w-1")
@@ -33,7 +33,7 @@ func (s *scenario) pullWith(patch string) (merge string) {
 func TestPull_RollsBackToTheSecondParent(t *testing.T) {
 	tryChange(t, 2, func(s *scenario) {
 		merge := s.pullWith(fileWith(model.SettingStopsBoot))
-		s.requireVerdict(statefile.ResultFailure, "RolloutStopped")
+		s.requireVerdict(clusterstate.ResultFailure, "RolloutStopped")
 		s.sleep(time.Hour)
 		require.NotContains(s.t, s.read().Sync.Message, "cannot roll it back")
 		s.locked(func() { require.False(s.t, s.machine("w-1").Faulty()) })
@@ -44,7 +44,7 @@ func TestPull_RollsBackToTheSecondParent(t *testing.T) {
 func TestPull_RefusedMergeKeepsTheSecondParent(t *testing.T) {
 	tryChange(t, 1, func(s *scenario) {
 		merge := s.pullWith("machine: {sysctl: {vm.swappiness: '1'}}")
-		s.requireVerdict(statefile.ResultFailure, "RevisionRefused")
+		s.requireVerdict(clusterstate.ResultFailure, "RevisionRefused")
 		s.sleep(time.Minute)
 		require.Contains(s.t, s.shownRemedies(), "git revert --no-edit -m 2 "+merge[:12])
 	}, unreported)

@@ -10,6 +10,8 @@ import (
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/model"
@@ -45,7 +47,7 @@ func (w *World) planAccess(c *cluster) *plan.Look {
 		Kubernetes: func(bundle *secretbundle.Bundle, servers []string) (gate.Kubernetes, error) {
 			return model.Kubernetes{Client: w.reader(c, bundle), Servers: servers}, nil
 		},
-		State: func(context.Context, string, *secretbundle.Bundle) (state *statefile.State, err error) {
+		State: func(context.Context, string, *secretbundle.Bundle) (state *clusterstate.State, err error) {
 			w.mu.Lock()
 			defer w.mu.Unlock()
 			data, err := json.Marshal(w.stateOf(c.Name)) // The plan changes its copy.
@@ -91,7 +93,7 @@ func (n readerNodes) DryRun(ctx context.Context, target talos.Target, _ string, 
 
 // readerStore is the store of a command that only reads.
 type readerStore struct {
-	statefile.Store
+	objectstore.Store
 	w *World
 }
 
@@ -99,10 +101,10 @@ func (s readerStore) changed(key string) error {
 	s.w.mu.Lock()
 	defer s.w.mu.Unlock()
 	s.w.monitor.violate(ruleReadOnly, "a command that only reads changed the object %s", key)
-	return statefile.ErrUnavailable
+	return objectstore.ErrUnavailable
 }
 
-func (s readerStore) Put(_ context.Context, key string, _ []byte, _ statefile.If) (string, error) {
+func (s readerStore) Put(_ context.Context, key string, _ []byte, _ objectstore.If) (string, error) {
 	return "", s.changed(key)
 }
 

@@ -12,7 +12,7 @@ import (
 	"ichor.maesh.dev/reconcile/forecast"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -58,7 +58,7 @@ func (r *run) listed(c *cluster) (*backup.Destination, []backup.Snapshot) {
 }
 
 // restoreOf is the restore of a cluster that isn't over, nil where there is none.
-func restoreOf(s *statefile.State) *statefile.OperationState {
+func restoreOf(s *clusterstate.State) *clusterstate.OperationState {
 	if s == nil {
 		return nil
 	}
@@ -224,7 +224,7 @@ func (r *run) inRestore(what func() bool) bool {
 }
 
 // seeToLostEtcd does what the status asks for where an etcd has lost its quorum for good: it has the newest snapshot restored.
-func (r *run) seeToLostEtcd(c *wantedCluster, state *statefile.State) {
+func (r *run) seeToLostEtcd(c *wantedCluster, state *clusterstate.State) {
 	if !c.backups || restoreOf(state) != nil || time.Since(r.lastRestore) < 30*time.Minute {
 		return
 	}
@@ -279,7 +279,7 @@ func (r *run) judgeBuckets() {
 }
 
 // wipeAsPrinted runs the 'talosctl reset' that a paused restore asks for.
-func (r *run) wipeAsPrinted(c *wantedCluster, op *statefile.OperationState) {
+func (r *run) wipeAsPrinted(c *wantedCluster, op *clusterstate.OperationState) {
 	r.locked(func() {
 		for _, m := range c.c.Machines {
 			if strings.Contains(op.FailureReason, "'talosctl -n "+m.IP+" reset") {

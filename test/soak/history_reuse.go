@@ -5,12 +5,12 @@ import (
 	"time"
 
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
 // seeToRemoved deletes the file of a removed machine, or approves a wiped worker again.
-func (r *run) seeToRemoved(c *wantedCluster, state *statefile.State, name string) {
+func (r *run) seeToRemoved(c *wantedCluster, state *clusterstate.State, name string) {
 	want := c.machines[name]
 	if want.reused && !removedSince(state, name, want.at) {
 		return // The history converges only if the agent acts on the new approval.
@@ -38,11 +38,11 @@ func (r *run) reuses(want *wantedMachine) (waiting bool) {
 }
 
 // removedSince reports whether a removal of the machine has completed after a time.
-func removedSince(state *statefile.State, name string, since time.Time) bool {
-	return slices.ContainsFunc(state.Operations, func(op *statefile.OperationState) bool {
+func removedSince(state *clusterstate.State, name string, since time.Time) bool {
+	return slices.ContainsFunc(state.Operations, func(op *clusterstate.OperationState) bool {
 		if op.Target != name || op.Action != schema.ActionRemove {
 			return false
 		}
-		return op.Phase == statefile.OperationCompleted && op.FinishedAt.After(since)
+		return op.Phase == clusterstate.OperationCompleted && op.FinishedAt.After(since)
 	})
 }

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/support/fleettest"
 )
@@ -82,7 +82,7 @@ func (r *run) rotate() bool {
 }
 
 // finishRotation does what 'ichor secrets rotate --finish' does, if the state allows it.
-func (r *run) finishRotation(c *wantedCluster, state *statefile.State) {
+func (r *run) finishRotation(c *wantedCluster, state *clusterstate.State) {
 	if !c.rotations.pending || state == nil || state.Rotation != nil {
 		return
 	}
@@ -94,9 +94,9 @@ func (r *run) finishRotation(c *wantedCluster, state *statefile.State) {
 }
 
 // seeToRotation does what the status asks for during and after a rotation.
-func (r *run) seeToRotation(c *wantedCluster, state *statefile.State) {
+func (r *run) seeToRotation(c *wantedCluster, state *clusterstate.State) {
 	r.finishRotation(c, state)
-	signed := slices.ContainsFunc(state.Operations, func(op *statefile.OperationState) bool { return op.Kind == kindRotation && !op.Phase.Over() })
+	signed := slices.ContainsFunc(state.Operations, func(op *clusterstate.OperationState) bool { return op.Kind == kindRotation && !op.Phase.Over() })
 	key := fmt.Sprint("rotation ", c.c.Name, time.Now().Truncate(time.Hour))
 	if state.Ready.Reason == "RotationUnfinished" && !signed && !r.resumed[key] {
 		r.resumed[key] = true

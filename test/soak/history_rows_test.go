@@ -8,13 +8,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/internal/helper/xslices"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
 // row returns the history's entry of a commit, or nil.
-func (s *scenario) row(commit string) *statefile.HistoryEntry {
-	return xslices.Find(s.read().History, func(e statefile.HistoryEntry) bool { return e.Hash == commit && e.Upgrade == "" })
+func (s *scenario) row(commit string) *clusterstate.HistoryEntry {
+	return xslices.Find(s.read().History, func(e clusterstate.HistoryEntry) bool { return e.Hash == commit && e.Upgrade == "" })
 }
 
 // pushAs pushes the fleet as an author, and returns the commit.
@@ -37,7 +37,7 @@ func TestHistory_HasARowForEachCommitOfAPush(t *testing.T) {
 		second := s.pushAs("alice", "tune w-1")
 		s.fleet.bad["README.md"] = "A fleet."
 		tip := s.pushAs("carol", "a readme")
-		s.requireVerdict(statefile.ResultSuccess, "")
+		s.requireVerdict(clusterstate.ResultSuccess, "")
 		s.sleep(time.Minute)
 
 		require.Nil(s.t, s.row(tip))
@@ -47,7 +47,7 @@ func TestHistory_HasARowForEachCommitOfAPush(t *testing.T) {
 		require.Equal(s.t, "alice success w-1", s.row(second).Author+" "+s.row(second).Verdict()+" "+s.row(second).Changes.Machines)
 		require.Len(s.t, s.row(second).Changes.Settings, 2)
 		require.NotContains(s.t, strings.Join(s.row(second).Changes.Settings, "\n"), secret)
-		require.NotEqual(s.t, statefile.ResultFailure, s.read().OutcomeOf(first).Result)
+		require.NotEqual(s.t, clusterstate.ResultFailure, s.read().OutcomeOf(first).Result)
 	}, unreported)
 }
 
@@ -58,7 +58,7 @@ func TestHistory_NamesTheRefusedCommitAndNotTheTip(t *testing.T) {
 		for _, text := range []string{"A fleet.", "Our fleet."} {
 			s.fleet.bad["README.md"] = text
 			tip := s.pushAs("bob", "a readme")
-			s.requireVerdict(statefile.ResultFailure, "RevisionRefused")
+			s.requireVerdict(clusterstate.ResultFailure, "RevisionRefused")
 			s.sleep(time.Minute)
 			require.Nil(s.t, s.row(tip))
 			require.Equal(s.t, tip, s.row(typo).Tip)
@@ -66,7 +66,7 @@ func TestHistory_NamesTheRefusedCommitAndNotTheTip(t *testing.T) {
 			require.Contains(s.t, s.shownRemedies(), "git revert --no-edit -m 1 "+typo[:12])
 		}
 		s.commit("")
-		s.requireVerdict(statefile.ResultSuccess, "")
+		s.requireVerdict(clusterstate.ResultSuccess, "")
 		require.Equal(s.t, "success; failure RevisionRefused; success", s.results())
 	}, unreported)
 }
@@ -109,7 +109,7 @@ func TestHistory_HoldRevertsOnlyWhatItsMachineGot(t *testing.T) {
 		harmful := s.pushAs("alice", "tune the workers")
 		require.Contains(s.t, s.requireRegressed(), "'git revert --no-edit -m 1 "+harmful[:12]+"'")
 		require.NotContains(s.t, s.shownRemedies(), other[:12])
-		require.NotEqual(s.t, statefile.ResultFailure, s.row(other).Result)
+		require.NotEqual(s.t, clusterstate.ResultFailure, s.row(other).Result)
 	}, unreported)
 }
 
@@ -121,12 +121,12 @@ func TestHistory_FailedRolloutNamesItsCommit(t *testing.T) {
 		s.patchOnly(sysctl(model.SettingLocksOut), "w-1")
 		faulty := s.pushAs("alice", "tune w-1")
 		s.signBackup()
-		s.requireVerdict(statefile.ResultFailure, "RolloutStopped")
+		s.requireVerdict(clusterstate.ResultFailure, "RolloutStopped")
 		s.sleep(20 * time.Minute)
 
 		require.Equal(s.t, faulty, s.read().Sync.Failed.Hash)
-		require.Equal(s.t, statefile.ResultFailure, s.row(faulty).Result)
-		require.NotEqual(s.t, statefile.ResultFailure, s.row(other).Result)
+		require.Equal(s.t, clusterstate.ResultFailure, s.row(faulty).Result)
+		require.NotEqual(s.t, clusterstate.ResultFailure, s.row(other).Result)
 		remedies := s.shownRemedies()
 		require.Contains(s.t, remedies, "'git revert --no-edit -m 1 "+faulty[:12]+"'")
 		require.NotContains(s.t, remedies, other[:12])
@@ -143,10 +143,10 @@ func TestHistory_FailedPullRevertsTheVersion(t *testing.T) {
 		s.bump("v1.13.7", "v1.36.2")
 		bump := s.w.git.Tip()
 		s.pushLive()
-		s.requireVerdict(statefile.ResultFailure, "ImagePullFailed")
+		s.requireVerdict(clusterstate.ResultFailure, "ImagePullFailed")
 		s.sleep(time.Minute)
 		require.Contains(s.t, s.shownRemedies(), "'git revert --no-edit -m 1 "+bump[:12]+"'")
-		upgrade := xslices.Find(s.read().History, func(e statefile.HistoryEntry) bool { return e.Upgrade != "" })
+		upgrade := xslices.Find(s.read().History, func(e clusterstate.HistoryEntry) bool { return e.Upgrade != "" })
 		require.Equal(s.t, bump+" to Talos v1.13.7", upgrade.Hash+" "+upgrade.DescribeUpgrade())
 	}, unreported)
 }
@@ -157,9 +157,9 @@ func TestHistory_NamesAnAddedExtension(t *testing.T) {
 		s.fleet.bad["clusters/prod/schematic.yaml"] = "customization: {systemExtensions: {officialExtensions: [siderolabs/iscsi-tools]}}\n"
 		s.fleet.bad[file] = strings.Replace(s.fleet.files()[file], "install: {", "install: {schematic: {file: schematic.yaml}, ", 1)
 		s.push("storage")
-		var upgrade *statefile.HistoryEntry
+		var upgrade *clusterstate.HistoryEntry
 		require.True(s.t, s.until(10*time.Minute, func() bool {
-			upgrade = xslices.Find(s.read().History, func(e statefile.HistoryEntry) bool { return e.Upgrade != "" })
+			upgrade = xslices.Find(s.read().History, func(e clusterstate.HistoryEntry) bool { return e.Upgrade != "" })
 			return upgrade != nil
 		}), s.read().Sync.Message)
 		require.Equal(s.t, "to add the extension siderolabs/iscsi-tools", upgrade.DescribeUpgrade())
@@ -187,7 +187,7 @@ func TestOutcome_RevertedCommitIsNoSuccess(t *testing.T) {
 				wait(s)
 				s.cluster.reboot = 0
 				s.push("the revert")
-				s.requireVerdict(statefile.ResultSuccess, "")
+				s.requireVerdict(clusterstate.ResultSuccess, "")
 				s.sleep(10 * time.Second)
 				outcome := s.read().OutcomeOf(first)
 				require.Equal(s.t, "failure Reverted", string(outcome.Result)+" "+outcome.Reason)

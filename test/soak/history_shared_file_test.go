@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 func TestOutcome_RevertInAFileWithAnotherChange(t *testing.T) {
@@ -28,7 +28,7 @@ func TestOutcome_RevertInAFileWithAnotherChange(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			tryChange(t, 0, func(s *scenario) {
 				s.commit(base)
-				s.requireVerdict(statefile.ResultSuccess, "")
+				s.requireVerdict(clusterstate.ResultSuccess, "")
 				s.commit(base + change)
 				first := s.w.git.Tip()
 				s.commit(base + change + other)
@@ -36,7 +36,7 @@ func TestOutcome_RevertInAFileWithAnotherChange(t *testing.T) {
 				for _, text := range c.later {
 					s.commit(base + text)
 				}
-				s.requireVerdict(statefile.ResultSuccess, "")
+				s.requireVerdict(clusterstate.ResultSuccess, "")
 				s.sleep(time.Minute)
 				require.Equal(s.t, c.want, s.row(first).Verdict())
 				require.Equal(s.t, "landed", s.row(second).Verdict())

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 const kindShutdown = string(schema.OperationShutdown)
@@ -35,7 +35,7 @@ func (r *run) shutDownCluster() bool {
 	stage := func(want string) func() bool {
 		return func() bool { s := r.stateOf(c.c); return s != nil && s.ShutdownStage() == want }
 	}
-	if !r.until(5*time.Minute, stage(statefile.ShutdownStopping)) || r.oneIn(2, "interrupted") || !r.until(15*time.Minute, stage(statefile.ShutdownOff)) {
+	if !r.until(5*time.Minute, stage(clusterstate.ShutdownStopping)) || r.oneIn(2, "interrupted") || !r.until(15*time.Minute, stage(clusterstate.ShutdownOff)) {
 		return true
 	}
 	r.w.befell("cluster shut down")
@@ -52,7 +52,7 @@ func (r *run) shutDownCluster() bool {
 }
 
 // pause signs the pause of an operation.
-func (r *run) pause(c *wantedCluster, op *statefile.OperationState) string {
+func (r *run) pause(c *wantedCluster, op *clusterstate.OperationState) string {
 	name := r.sign(c.c, fmt.Sprintf("  kind: pause\n  pause:\n    operation: %s\n    digest: %s\n", op.Name, op.Digest), op.Override, time.Hour)
 	r.push(fmt.Sprintf("%s: pause %s of %s (%s)", name, op.Name, c.c.Name, op.Step))
 	return name
@@ -65,7 +65,7 @@ func (r *run) signPause() bool {
 	if state == nil {
 		return false
 	}
-	n := slices.IndexFunc(state.Operations, func(op *statefile.OperationState) bool { return op.Phase == statefile.OperationRunning })
+	n := slices.IndexFunc(state.Operations, func(op *clusterstate.OperationState) bool { return op.Phase == clusterstate.OperationRunning })
 	if n >= 0 {
 		r.pause(c, state.Operations[n])
 		r.w.befell("pause signed")
@@ -74,10 +74,10 @@ func (r *run) signPause() bool {
 }
 
 // seeToShutdown cancels a shutdown whose cluster has shown no restarted machine for an hour.
-func (r *run) seeToShutdown(c *wantedCluster, state *statefile.State) {
+func (r *run) seeToShutdown(c *wantedCluster, state *clusterstate.State) {
 	for _, op := range state.Operations {
 		key := "return " + op.Digest
-		if op.Shutdown != nil && op.Phase == statefile.OperationShutDown && time.Since(op.StepSince) > time.Hour && !r.resumed[key] {
+		if op.Shutdown != nil && op.Phase == clusterstate.OperationShutDown && time.Since(op.StepSince) > time.Hour && !r.resumed[key] {
 			r.resumed[key] = true
 			r.control(c, op, false, ": "+op.Message)
 		}

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/mod/semver"
 
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 	"ichor.maesh.dev/test/model"
 )
@@ -106,7 +106,7 @@ func (r *run) signUpgrade(c *wantedCluster, name, more string) string {
 }
 
 // seeToBootEntries corrects the default boot entry where the status asks for it.
-func (r *run) seeToBootEntries(c *wantedCluster, state *statefile.State) {
+func (r *run) seeToBootEntries(c *wantedCluster, state *clusterstate.State) {
 	for _, name := range c.names() {
 		m := c.machines[name].m
 		if strings.Contains(state.Ready.Message, "upgrade "+name+" --boot-entry-checked") && m.Stage == model.StageRunning && !m.RunsDefault() {

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -18,7 +18,7 @@ type work struct {
 	// starts are the names of the [triggers] that cause it.
 	starts []string
 	// at reports whether a flight is in this stage. m is its machine.
-	at func(s *statefile.State, f statefile.Flight, m *model.Machine) bool
+	at func(s *clusterstate.State, f clusterstate.Flight, m *model.Machine) bool
 }
 
 // triggers are the commits that start work.
@@ -40,40 +40,40 @@ func works() []work {
 	type starts = []string
 	disruptive := starts{"change with a reboot", "Talos upgrade"}
 	return []work{
-		{"try", starts{"live change"}, func(_ *statefile.State, _ statefile.Flight, m *model.Machine) bool { return m.BeforeTry != nil }},
-		{"drain", disruptive, func(_ *statefile.State, _ statefile.Flight, m *model.Machine) bool {
+		{"try", starts{"live change"}, func(_ *clusterstate.State, _ clusterstate.Flight, m *model.Machine) bool { return m.BeforeTry != nil }},
+		{"drain", disruptive, func(_ *clusterstate.State, _ clusterstate.Flight, m *model.Machine) bool {
 			return cordonedByIchor(m) && m.RunsPods() && m.HasPods()
 		}},
-		{"install", starts{"Talos upgrade"}, func(_ *statefile.State, f statefile.Flight, _ *model.Machine) bool {
+		{"install", starts{"Talos upgrade"}, func(_ *clusterstate.State, f clusterstate.Flight, _ *model.Machine) bool {
 			return f.Node != nil && f.Node.Phase == "installing"
 		}},
-		{"reboot", disruptive, func(_ *statefile.State, _ statefile.Flight, m *model.Machine) bool { return downByCall(m) }},
-		{"Kubernetes step", starts{"Kubernetes upgrade"}, func(_ *statefile.State, f statefile.Flight, _ *model.Machine) bool { return f.Component != nil }},
-		{"wave", append(starts{"live change"}, disruptive...), func(s *statefile.State, _ statefile.Flight, _ *model.Machine) bool { return len(s.Flights) > 1 }},
-		{"operation", starts{"signed reboot"}, func(_ *statefile.State, f statefile.Flight, _ *model.Machine) bool {
+		{"reboot", disruptive, func(_ *clusterstate.State, _ clusterstate.Flight, m *model.Machine) bool { return downByCall(m) }},
+		{"Kubernetes step", starts{"Kubernetes upgrade"}, func(_ *clusterstate.State, f clusterstate.Flight, _ *model.Machine) bool { return f.Component != nil }},
+		{"wave", append(starts{"live change"}, disruptive...), func(s *clusterstate.State, _ clusterstate.Flight, _ *model.Machine) bool { return len(s.Flights) > 1 }},
+		{"operation", starts{"signed reboot"}, func(_ *clusterstate.State, f clusterstate.Flight, _ *model.Machine) bool {
 			return f.Intent != nil && f.Intent.Operation != ""
 		}},
-		{"failing config", starts{"broken config"}, func(_ *statefile.State, f statefile.Flight, m *model.Machine) bool {
+		{"failing config", starts{"broken config"}, func(_ *clusterstate.State, f clusterstate.Flight, m *model.Machine) bool {
 			return f.Rollout != nil && m.Cluster.Harm(m.Active) != ""
 		}},
-		{"rollback", starts{"broken boot"}, func(_ *statefile.State, f statefile.Flight, _ *model.Machine) bool { return f.Rollback != nil }},
-		{"stopped rollout", starts{"broken config"}, func(_ *statefile.State, f statefile.Flight, _ *model.Machine) bool {
+		{"rollback", starts{"broken boot"}, func(_ *clusterstate.State, f clusterstate.Flight, _ *model.Machine) bool { return f.Rollback != nil }},
+		{"stopped rollout", starts{"broken config"}, func(_ *clusterstate.State, f clusterstate.Flight, _ *model.Machine) bool {
 			return f.Rollout != nil && f.Rollout.Stopped != ""
 		}},
-		{"held rollout", starts{"hurt workloads"}, func(s *statefile.State, _ statefile.Flight, m *model.Machine) bool {
+		{"held rollout", starts{"hurt workloads"}, func(s *clusterstate.State, _ clusterstate.Flight, m *model.Machine) bool {
 			if s.Ready.Reason == "WouldStrandWorkloads" {
 				return true
 			}
 			return regressed(s, m.Name) || s.Machines[m.Name] != nil && s.Machines[m.Name].Ready.Reason == "CheckingWorkloads"
 		}},
-		{"stopped upgrade", starts{"broken upgrade"}, func(_ *statefile.State, f statefile.Flight, _ *model.Machine) bool {
+		{"stopped upgrade", starts{"broken upgrade"}, func(_ *clusterstate.State, f clusterstate.Flight, _ *model.Machine) bool {
 			return f.Rollout == nil && stopOf(f) != ""
 		}},
 	}
 }
 
 // stopOf returns why a flight has stopped, or "".
-func stopOf(f statefile.Flight) (why string) {
+func stopOf(f clusterstate.Flight) (why string) {
 	if f.Rollout != nil {
 		why = f.Rollout.Stopped
 	}
@@ -87,14 +87,14 @@ func stopOf(f statefile.Flight) (why string) {
 }
 
 // flightsOf returns the work on each machine. The state's own fields can concern several.
-func flightsOf(s *statefile.State) []statefile.Flight {
+func flightsOf(s *clusterstate.State) []clusterstate.Flight {
 	if s == nil {
 		return nil
 	}
 	all := s.AllFlights()
 	own := all[0]
-	split := []statefile.Flight{{Rollout: own.Rollout}, {Rollback: own.Rollback}, {Node: own.Node}, {Component: own.Component}, {Intent: own.Intent}}
-	return slices.DeleteFunc(append(split, all[1:]...), func(f statefile.Flight) bool { return f.Machine() == "" })
+	split := []clusterstate.Flight{{Rollout: own.Rollout}, {Rollback: own.Rollback}, {Node: own.Node}, {Component: own.Component}, {Intent: own.Intent}}
+	return slices.DeleteFunc(append(split, all[1:]...), func(f clusterstate.Flight) bool { return f.Machine() == "" })
 }
 
 // machineAt returns a machine that is in a stage of work, or nil.
@@ -111,7 +111,7 @@ func (r *run) machineAt(c *wantedCluster, w work) (found *model.Machine) {
 			if found != nil || s == nil || !hurt {
 				continue
 			}
-			if w.name == "held rollout" && w.at(s, statefile.Flight{}, m) { // It has no flight.
+			if w.name == "held rollout" && w.at(s, clusterstate.Flight{}, m) { // It has no flight.
 				found = m
 			}
 		}

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -20,13 +20,13 @@ func TestHungKubelet_DoesNotDelayOperation(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		command, machine, call string
-		phase                  statefile.OperationPhase
+		phase                  clusterstate.OperationPhase
 		minutes                time.Duration
 	}{
-		{"node reboot cp-3", "cp-3", "reboot", statefile.OperationCompleted, 5},
-		{"node reboot w-1", "w-1", "reboot", statefile.OperationCompleted, 5},
-		{"node shutdown w-1", "w-1", "shutdown", statefile.OperationShutDown, 5},
-		{"node remove w-1", "w-1", "reset-machine", statefile.OperationCompleted, 18}, // It must stay off for 15.
+		{"node reboot cp-3", "cp-3", "reboot", clusterstate.OperationCompleted, 5},
+		{"node reboot w-1", "w-1", "reboot", clusterstate.OperationCompleted, 5},
+		{"node shutdown w-1", "w-1", "shutdown", clusterstate.OperationShutDown, 5},
+		{"node remove w-1", "w-1", "reset-machine", clusterstate.OperationCompleted, 18}, // It must stay off for 15.
 	} {
 		t.Run(c.command, func(t *testing.T) {
 			play(t, 3, 1, func(s *scenario) {
@@ -48,7 +48,7 @@ func TestHungKubelet_DoesNotDelayClusterShutdown(t *testing.T) {
 	play(t, 1, 2, func(s *scenario) {
 		s.hangKubelet("w-1")
 		signed := time.Now()
-		s.awaitOperation(s.signClusterShutdown(s.cluster), statefile.OperationShutDown)
+		s.awaitOperation(s.signClusterShutdown(s.cluster), clusterstate.OperationShutDown)
 		s.t.Log("took", time.Since(signed))
 		require.Less(s.t, time.Since(signed), 10*time.Minute)
 		require.Equal(s.t, []string{"w-2", "w-1", "cp-1"}, s.calls("shutdown"), "healthy machines do not wait for the restart")
@@ -61,10 +61,10 @@ func TestHungKubelet_RebootGoesAheadIfRestartFails(t *testing.T) {
 		s.locked(func() { s.machine("w-1").Inject(model.Fault{Method: "ServiceRestart", Kind: model.DropEffect}) })
 		s.hangKubelet("w-1")
 		reboot := s.typed("ichor node reboot w-1")
-		message := s.awaitOperation(reboot, statefile.OperationPaused).Message
+		message := s.awaitOperation(reboot, clusterstate.OperationPaused).Message
 		require.Contains(s.t, message, "Talos is still stopping it, and waits up to 20 minutes for a kubelet that hangs")
 		require.NotContains(s.t, message, "drops requests")
-		s.awaitOperation(reboot, statefile.OperationCompleted)
+		s.awaitOperation(reboot, clusterstate.OperationCompleted)
 		require.Equal(s.t, []string{"w-1"}, s.calls("restart-service"))
 		require.Equal(s.t, []string{"w-1"}, s.calls("reboot"))
 	})
@@ -81,7 +81,7 @@ func TestHungKubelet_AgentKilled(t *testing.T) {
 			first := s.hosts[0].process
 			killAtEffect(first, n)
 			reboot := s.typed("ichor node reboot w-1")
-			s.await("the crash", func(state *statefile.State) bool {
+			s.await("the crash", func(state *clusterstate.State) bool {
 				beforeReboot = state.Intent == nil || state.Intent.Action != "reboot"
 				return first.isDead()
 			})

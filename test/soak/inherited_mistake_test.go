@@ -9,6 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -20,7 +22,7 @@ const (
 
 func TestMistake_CorrectionCanBeReverted(t *testing.T) {
 	t.Parallel()
-	for result, beside := range map[statefile.Result]string{statefile.ResultSuccess: "machine: {}", statefile.ResultFailure: fileWith(model.SettingStopsBoot)} {
+	for result, beside := range map[clusterstate.Result]string{clusterstate.ResultSuccess: "machine: {}", clusterstate.ResultFailure: fileWith(model.SettingStopsBoot)} {
 		t.Run(string(result), func(t *testing.T) {
 			t.Parallel()
 			play(t, 1, 1, func(s *scenario) {
@@ -31,7 +33,7 @@ func TestMistake_CorrectionCanBeReverted(t *testing.T) {
 				s.fleet.bad[sharedPatch] = misspeltDeletion
 				s.push("the revert")
 				s.sleep(40 * time.Minute)
-				s.requireResult(statefile.ResultSuccess)
+				s.requireResult(clusterstate.ResultSuccess)
 			}, unreported, func(s *scenario) { s.fleet.bad[sharedPatch] = misspeltDeletion })
 		})
 	}
@@ -43,10 +45,10 @@ func TestMistake_ThatWasRefusedStaysRefused(t *testing.T) {
 		for range 2 {
 			s.fleet.bad[sharedPatch] = misspeltDeletion
 			s.push("the mistake")
-			s.requireVerdict(statefile.ResultFailure, "RevisionRefused")
+			s.requireVerdict(clusterstate.ResultFailure, "RevisionRefused")
 			clear(s.fleet.bad)
 			s.push("the revert")
-			s.requireResult(statefile.ResultSuccess)
+			s.requireResult(clusterstate.ResultSuccess)
 		}
 	}, unreported)
 }
@@ -71,9 +73,9 @@ func TestMistake_BesideAnUnreadableHistoryStopsNothingElse(t *testing.T) {
 	play(t, 1, 0, func(s *scenario) {
 		s.withAgentDown(func() {
 			const key = "prod/history.json"
-			newer, err := statefile.EncodeRecord(s.cluster.c.keys.Sealer, key, 1, statefile.NewNonce(), []byte(`{"schemaVersion": 99}`))
+			newer, err := statefile.EncodeRecord(s.cluster.c.keys.Sealer, key, 1, objectstore.NewNonce(), []byte(`{"schemaVersion": 99}`))
 			require.NoError(s.t, err)
-			_, err = s.w.store.Put(s.t.Context(), key, newer, statefile.If{})
+			_, err = s.w.store.Put(s.t.Context(), key, newer, objectstore.If{})
 			require.NoError(s.t, err)
 		})
 		s.fleet.bad[sharedPatch] = misspeltDeletion

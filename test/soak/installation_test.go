@@ -12,7 +12,7 @@ import (
 
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/schema/schematic"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/test/model"
 )
@@ -78,7 +78,7 @@ func withOwnCmdline(s *scenario) { s.fleet.bad["clusters/prod/all.yaml"] = ownCm
 // requireInstallHeld checks that the commit fails before any drain, and returns the message.
 func (s *scenario) requireInstallHeld(reason string) string {
 	s.t.Helper()
-	message := s.requireVerdict(statefile.ResultFailure, reason)
+	message := s.requireVerdict(clusterstate.ResultFailure, reason)
 	require.Empty(s.t, s.journal("cordon", "install", "legacy-upgrade", "reboot"))
 	return message
 }
@@ -120,7 +120,7 @@ func TestInstallation_GRUBKeepsThePlatformUntilItsConfigChanges(t *testing.T) {
 
 		clear(s.fleet.bad)
 		s.bump("v1.13.8", "v1.36.2")
-		s.requireVerdict(statefile.ResultFailure, "WouldChangePlatform")
+		s.requireVerdict(clusterstate.ResultFailure, "WouldChangePlatform")
 		require.Equal(t, "v1.13.7", s.each(talosOf))
 	}, onNoCloud, withOwnCmdline, unreported)
 }
@@ -131,7 +131,7 @@ func TestInstallation_CustomImageChangesOnePlatform(t *testing.T) {
 		s.locked(func() { s.cluster.c.cloud = "" })
 		s.setInstall("image: registry.example.com/own", "")
 		s.push("a custom image")
-		require.Contains(t, s.requireVerdict(statefile.ResultFailure, "UpgradeStopped"), "cp-1 came back on the platform metal instead of nocloud")
+		require.Contains(t, s.requireVerdict(clusterstate.ResultFailure, "UpgradeStopped"), "cp-1 came back on the platform metal instead of nocloud")
 		s.restartAgent()
 		s.sleep(20 * time.Minute)
 		require.Equal(t, "metal nocloud nocloud", s.each(cloudOf))
@@ -140,7 +140,7 @@ func TestInstallation_CustomImageChangesOnePlatform(t *testing.T) {
 		s.push("the way back")
 		s.awaitReady()
 		require.Contains(t, s.conditions(), "the platform changes from metal to nocloud")
-		s.awaitOperation(s.typed("ichor node upgrade cp-1"), statefile.OperationCompleted)
+		s.awaitOperation(s.typed("ichor node upgrade cp-1"), clusterstate.OperationCompleted)
 		s.awaitUpgraded()
 		require.Equal(t, "nocloud nocloud nocloud", s.each(cloudOf))
 		require.Empty(t, s.conditions())
@@ -152,7 +152,7 @@ func TestInstallation_NewHostnameReachesOneMachine(t *testing.T) {
 	hostnameOf := func(m *model.Machine) string { return m.Hostname }
 	play(t, 1, 2, func(s *scenario) {
 		s.bump("v1.13.7", "v1.36.2")
-		require.Contains(t, s.requireVerdict(statefile.ResultFailure, "UpgradeStopped"), "hostname talos-w-1 instead of w-1")
+		require.Contains(t, s.requireVerdict(clusterstate.ResultFailure, "UpgradeStopped"), "hostname talos-w-1 instead of w-1")
 		s.sleep(20 * time.Minute)
 		require.Equal(t, "cp-1 talos-w-1 w-2", s.each(hostnameOf))
 
@@ -181,7 +181,7 @@ func TestInstallation_NextBumpRenamesNoOtherMachine(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 2, func(s *scenario) {
 		s.bump("v1.13.7", "v1.36.2")
-		s.requireVerdict(statefile.ResultFailure, "UpgradeStopped")
+		s.requireVerdict(clusterstate.ResultFailure, "UpgradeStopped")
 		s.bump("v1.13.8", "v1.36.2")
 		s.sleep(45 * time.Minute)
 		require.NotContains(t, s.each(func(m *model.Machine) string { return m.Hostname }), "talos-w-2")
@@ -192,7 +192,7 @@ func TestInstallation_OriginalHostnameIsNoDeviation(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 2, func(s *scenario) {
 		s.bump("v1.13.7", "v1.36.2")
-		s.requireVerdict(statefile.ResultFailure, "UpgradeStopped")
+		s.requireVerdict(clusterstate.ResultFailure, "UpgradeStopped")
 		s.bump("v1.13.9", "v1.36.2") // This image restores the name.
 		s.requireSuccess()
 	}, unreported, renamedByUpgrades)
@@ -241,7 +241,7 @@ func TestInstallation_ReportsWhatHasNoEffect(t *testing.T) {
 		s.push("the image's command line")
 		s.awaitReady()
 		require.Contains(t, s.conditions(), "UpgradePending: the kernel lacks arguments of its schematic")
-		s.awaitOperation(s.typed("ichor node upgrade cp-1"), statefile.OperationCompleted)
+		s.awaitOperation(s.typed("ichor node upgrade cp-1"), clusterstate.OperationCompleted)
 		require.Equal(t, "quiet", s.each(kernelArgsOf))
 		require.Empty(t, s.conditions())
 
@@ -266,7 +266,7 @@ func TestInstallation_AnotherNameOfTheSystemDiskIsInEffect(t *testing.T) {
 
 		s.fleet.bad[file] = declared + "  install: {diskSelector: {size: '>= 10GB'}}\n"
 		s.push("the system disk again")
-		s.requireResult(statefile.ResultSuccess)
+		s.requireResult(clusterstate.ResultSuccess)
 		require.Empty(t, s.conditions())
 	}, unreported)
 }
@@ -333,13 +333,13 @@ func TestInstallation_RevertAfterALostPlatform(t *testing.T) {
 		s.locked(func() { s.cluster.c.cloud = "" })
 		s.setInstall("image: registry.example.com/own", "")
 		s.push("a custom image")
-		s.requireVerdict(statefile.ResultFailure, "UpgradeStopped")
+		s.requireVerdict(clusterstate.ResultFailure, "UpgradeStopped")
 
 		s.setInstall("image: "+nocloudInstaller, "")
 		s.push("the revert")
 		s.sleep(15 * time.Minute)
 		require.NotContains(t, s.conditions(), "set spec.install.image to "+schema.FactoryInstaller)
-		s.awaitOperation(s.typed("ichor node upgrade cp-1 --allow-downgrade"), statefile.OperationCompleted)
+		s.awaitOperation(s.typed("ichor node upgrade cp-1 --allow-downgrade"), clusterstate.OperationCompleted)
 		require.Equal(t, "nocloud nocloud", s.each(cloudOf))
 	}, onNoCloud, unreported, func(s *scenario) { s.setInstall("image: "+nocloudInstaller, "") })
 }
@@ -350,7 +350,7 @@ func TestInstallation_AnnotationChangesThePlatform(t *testing.T) {
 		s.setInstall("image: "+nocloudInstaller, "platform")
 		s.push("another platform")
 		s.awaitReady()
-		s.awaitOperation(s.typed("ichor node upgrade cp-1"), statefile.OperationCompleted)
+		s.awaitOperation(s.typed("ichor node upgrade cp-1"), clusterstate.OperationCompleted)
 		require.Equal(t, "nocloud", s.each(cloudOf))
 		require.Empty(t, s.conditions())
 		require.Zero(t, s.state().Machines["cp-1"].BeforeUpgrade)

@@ -10,7 +10,7 @@ import (
 
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/model"
@@ -34,7 +34,7 @@ func TestFailure_SurvivesACARotation(t *testing.T) {
 					s.power(false, "w-1")
 					s.power(true, "w-1")
 				}
-				s.await("the boot", func(*statefile.State) bool { return s.machine("w-1").Active.Has(model.FlagStopsKubelet) })
+				s.await("the boot", func(*clusterstate.State) bool { return s.machine("w-1").Active.Has(model.FlagStopsKubelet) })
 				s.sleep(3 * time.Minute)
 				s.signRotation(s.cluster, secretbundle.AuthorityTalos)
 				s.sleep(40 * time.Minute)
@@ -53,7 +53,7 @@ func TestTry_OutlivesItsRollout(t *testing.T) {
 			play(t, 1, 0, func(s *scenario) {
 				m := s.machine("cp-1")
 				s.commit(apiServerFlag("valid"))
-				s.await("the try", func(*statefile.State) bool { return m.BeforeTry != nil })
+				s.await("the try", func(*clusterstate.State) bool { return m.BeforeTry != nil })
 				s.cluster.paused = "cp-1"
 				s.push("a pause")
 				s.sleep(pause)
@@ -85,9 +85,9 @@ func TestFailure_OfANewMachineIsReported(t *testing.T) {
 	play(t, 1, 0, func(s *scenario) {
 		s.breakImage("kube-apiserver:v1.36.3", model.ImageNeverReady)
 		s.bump("v1.13.6", "v1.36.3")
-		s.await("the step", func(state *statefile.State) bool { return state.Upgrade != nil && state.Upgrade.Component != nil })
+		s.await("the step", func(state *clusterstate.State) bool { return state.Upgrade != nil && state.Upgrade.Component != nil })
 		s.hosts[0].process.kill("for the edit")
-		s.editState(func(state *statefile.State) { state.Machines["cp-1"].LastReconciled = time.Time{} })
+		s.editState(func(state *clusterstate.State) { state.Machines["cp-1"].LastReconciled = time.Time{} })
 		s.awaitCluster("did not finish")
 		s.sleep(time.Minute)
 		require.Equal(s.t, "Degraded", s.read().Health.Status)
@@ -123,11 +123,11 @@ func TestRemedy_UpgradeRepairsAMachineThatHangsAfterItsInstall(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
 		s.bump("v1.13.7", "v1.36.2")
-		s.await("the install", func(state *statefile.State) bool { return state.Intent != nil && state.Intent.Action == "install" })
+		s.await("the install", func(state *clusterstate.State) bool { return state.Intent != nil && state.Intent.Action == "install" })
 		s.sleep(5 * time.Second)
 		s.hang("etcd", "cp-1")
 		s.sleep(10 * time.Minute)
-		s.awaitOperation(s.follow("node upgrade cp-1"), statefile.OperationCompleted)
+		s.awaitOperation(s.follow("node upgrade cp-1"), clusterstate.OperationCompleted)
 		s.awaitUpgraded()
 	})
 }
@@ -138,7 +138,7 @@ func TestUpgrade_InstallSurvivesAPauseAndARevert(t *testing.T) {
 		s.cluster.paused = "w-2"
 		s.slowInstaller("w-1")
 		s.bump("v1.13.7", "v1.36.2")
-		s.await("the install", func(state *statefile.State) bool { return state.Machines["w-1"].InstalledOn != "" })
+		s.await("the install", func(state *clusterstate.State) bool { return state.Machines["w-1"].InstalledOn != "" })
 		s.cluster.paused = "w-1"
 		s.bump("v1.13.6", "v1.36.2")
 		s.sleep(10 * time.Minute)
@@ -147,7 +147,7 @@ func TestUpgrade_InstallSurvivesAPauseAndARevert(t *testing.T) {
 
 		s.cluster.paused = ""
 		s.push("the end of the pause")
-		s.await("the end of the upgrade", func(state *statefile.State) bool { return state.Upgrade == nil })
+		s.await("the end of the upgrade", func(state *clusterstate.State) bool { return state.Upgrade == nil })
 		require.True(s.t, s.machine("w-1").RunsDefault(), "no later reboot changes its version")
 		require.Contains(s.t, fmt.Sprint(s.state().Machines["w-1"].Conditions), "Ahead")
 	})
@@ -162,7 +162,7 @@ func TestUpgrade_ContinuesBesideAWorkerThatDiedInItsDrain(t *testing.T) {
 		s.awaitCordons("w-1")
 		s.die("w-1")
 		s.bump("v1.13.6", "v1.36.3")
-		s.await("the API server", func(*statefile.State) bool {
+		s.await("the API server", func(*clusterstate.State) bool {
 			return imagename.ReleaseOf(s.machine("cp-1").Active.Images.APIServer) == "v1.36.3"
 		})
 	})
@@ -174,7 +174,7 @@ func TestCanary_NothingIsStagedWithoutRoom(t *testing.T) {
 		s.commit(fileWith("good"))
 		s.sleep(30 * time.Minute)
 		require.Equal(s.t, []string{"cp-1", "w-2"}, s.having("good"))
-		s.awaitOperation(s.follow("node reboot w-1"), statefile.OperationCompleted)
+		s.awaitOperation(s.follow("node reboot w-1"), clusterstate.OperationCompleted)
 		s.awaitReady()
 	}, func(s *scenario) { s.cluster.dedicated, s.cluster.tainted = true, "w-2" })
 }
@@ -182,13 +182,13 @@ func TestCanary_NothingIsStagedWithoutRoom(t *testing.T) {
 func TestRotation_SignedAgainDuringARollout(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 2, func(s *scenario) {
-		op := s.stopAt(s.signRotation(s.cluster, secretbundle.AuthorityKubernetes), statefile.RotationAccept, "w-2")
+		op := s.stopAt(s.signRotation(s.cluster, secretbundle.AuthorityKubernetes), clusterstate.RotationAccept, "w-2")
 		s.powerOn("w-2")
 		release := s.holdDrain("w-1")
 		s.commit(fileWith("good"))
 		s.cluster.rotations.pending = false
 		s.control(s.cluster, op, false, "")
-		s.await("a drain", func(state *statefile.State) bool { return state.Rollout != nil && state.Rollout.Phase == "drain" })
+		s.await("a drain", func(state *clusterstate.State) bool { return state.Rollout != nil && state.Rollout.Phase == "drain" })
 		again := s.signRotation(s.cluster, "")
 		s.sleep(2 * time.Minute)
 		release()
@@ -201,13 +201,13 @@ func TestAlarm_UncordonDoesNotHoldUpTheRepair(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 2, func(s *scenario) {
 		name := s.signAction("shutdown", "w-1", "")
-		s.awaitOperation(name, statefile.OperationShutDown)
+		s.awaitOperation(name, clusterstate.OperationShutDown)
 		s.sleep(2 * time.Minute)
 		s.fill(99)
 		s.power(true, "w-1")
 		s.sleep(10 * time.Minute)
 		s.raiseQuotaAndDisarm()
-		s.awaitOperation(name, statefile.OperationCompleted)
+		s.awaitOperation(name, clusterstate.OperationCompleted)
 		s.awaitCordons()
 	})
 }
@@ -238,13 +238,13 @@ func TestApply_ObservesAClusterThatHasFinished(t *testing.T) {
 func TestRestore_LeavesABrokenConfigToItsRevert(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
-		s.await("a snapshot", func(state *statefile.State) bool { return len(state.Backups[backupName].Snapshots) > 0 })
+		s.await("a snapshot", func(state *clusterstate.State) bool { return len(state.Backups[backupName].Snapshots) > 0 })
 		s.commit(fileWith(model.SettingStopsBoot))
 		s.awaitCall("reboot", "cp-1")
 		s.sleep(5 * time.Minute)
 		require.True(s.t, s.restore(s.cluster, 0, ""))
 		s.commit("")
-		require.Contains(s.t, s.awaitOperation("op-1", statefile.OperationPaused).Message, "cp-1 does not finish booting with its config")
+		require.Contains(s.t, s.awaitOperation("op-1", clusterstate.OperationPaused).Message, "cp-1 does not finish booting with its config")
 		s.awaitStatus("cp-1", "^Ready")
 		require.Empty(s.t, s.journal("reset-ephemeral"))
 	}, withBackups)
@@ -261,24 +261,24 @@ func TestRestore_LeavesAFailedRepairToItsRevert(t *testing.T) {
 		s.sleep(5 * time.Minute)
 		s.power(false, "cp-1")
 		require.True(t, s.restore(s.cluster, 0, ""))
-		paused := s.awaitOperation("op-1", statefile.OperationPaused)
+		paused := s.awaitOperation("op-1", clusterstate.OperationPaused)
 		require.Contains(t, paused.Message, "unreachable")
 
 		s.power(true, "cp-1")
 		s.sleep(time.Minute)
 		s.control(s.cluster, paused, true, "")
 		s.sleep(5 * time.Minute)
-		paused = s.awaitOperation("op-1", statefile.OperationPaused)
+		paused = s.awaitOperation("op-1", clusterstate.OperationPaused)
 		require.Contains(t, paused.Message, "nothing was changed: cp-1 does not finish booting")
 
 		s.sleep(5 * time.Minute)
 		require.Empty(t, s.journal("reset-ephemeral"))
 
 		s.commit("")
-		s.await("the revert", func(*statefile.State) bool { return !s.machine("cp-1").Active.Has(model.SettingStopsBoot) })
+		s.await("the revert", func(*clusterstate.State) bool { return !s.machine("cp-1").Active.Has(model.SettingStopsBoot) })
 		s.sleep(5 * time.Minute)
 		s.control(s.cluster, paused, true, "")
-		s.awaitOperation("op-1", statefile.OperationCompleted)
+		s.awaitOperation("op-1", clusterstate.OperationCompleted)
 	}, withBackups)
 }
 
@@ -290,13 +290,13 @@ func TestRestore_ResumesPastAnUnexplainedBoot(t *testing.T) {
 		s.locked(func() { s.machine("cp-1").PowerCycle() })
 		s.sleep(time.Minute)
 		require.True(t, s.restore(s.cluster, 0, ""))
-		paused := s.awaitOperation("op-1", statefile.OperationPaused)
+		paused := s.awaitOperation("op-1", clusterstate.OperationPaused)
 		require.Contains(t, paused.Message, "cp-1 does not finish booting")
 
 		s.control(s.cluster, paused, true, "")
-		s.await("the wipe", func(*statefile.State) bool { return !s.machine("cp-1").Up() })
+		s.await("the wipe", func(*clusterstate.State) bool { return !s.machine("cp-1").Up() })
 		s.breakWith("", "cp-1")
-		s.awaitOperation("op-1", statefile.OperationCompleted)
+		s.awaitOperation("op-1", clusterstate.OperationCompleted)
 	}, withBackups, unreported)
 }
 
@@ -309,10 +309,10 @@ func TestRestore_AsksAboutABootAfterItBlamedAConfig(t *testing.T) {
 		s.sleep(5 * time.Minute)
 		s.power(false, "cp-1")
 		require.True(t, s.restore(s.cluster, 0, ""))
-		s.awaitOperation("op-1", statefile.OperationRunning)
+		s.awaitOperation("op-1", clusterstate.OperationRunning)
 		s.power(true, "cp-1")
 		s.commit("")
-		paused := s.awaitOperation("op-1", statefile.OperationPaused)
+		paused := s.awaitOperation("op-1", clusterstate.OperationPaused)
 		require.Contains(t, paused.Message, "cp-1 does not finish booting with its config")
 		s.awaitStatus("cp-1", "^Ready")
 
@@ -323,14 +323,14 @@ func TestRestore_AsksAboutABootAfterItBlamedAConfig(t *testing.T) {
 		s.sleep(5 * time.Minute)
 
 		require.Empty(t, s.journal("reset-ephemeral"))
-		require.Contains(t, s.awaitOperation("op-1", statefile.OperationPaused).Message, "a restore changes no config")
+		require.Contains(t, s.awaitOperation("op-1", clusterstate.OperationPaused).Message, "a restore changes no config")
 	}, withBackups, unreported)
 }
 
 func TestRestore_DoesNotBlameAPendingChange(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
-		s.await("a snapshot", func(state *statefile.State) bool { return len(state.Backups[backupName].Snapshots) > 0 })
+		s.await("a snapshot", func(state *clusterstate.State) bool { return len(state.Backups[backupName].Snapshots) > 0 })
 		s.freezeFor(24 * time.Hour)
 		s.commit(fileWith("good"))
 		s.sleep(5 * time.Minute)
@@ -341,6 +341,6 @@ func TestRestore_DoesNotBlameAPendingChange(t *testing.T) {
 		})
 		s.sleep(20 * time.Minute)
 		require.True(s.t, s.restore(s.cluster, 0, ""))
-		s.await("the restore's marker", func(state *statefile.State) bool { return len(state.Operations) > 0 && state.Operations[0].Marked })
+		s.await("the restore's marker", func(state *clusterstate.State) bool { return len(state.Operations) > 0 && state.Operations[0].Marked })
 	}, withBackups, unreported)
 }

@@ -9,12 +9,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
 func (s *scenario) succeedsWithin(limit time.Duration) bool {
-	return s.until(limit, func() bool { return s.read().OutcomeOf(s.w.git.Tip()).Result == statefile.ResultSuccess })
+	return s.until(limit, func() bool { return s.read().OutcomeOf(s.w.git.Tip()).Result == clusterstate.ResultSuccess })
 }
 
 // The new control planes are healthy, and join within minutes.
@@ -68,7 +68,7 @@ func TestJoiners_NothingIsStagedOnOneOfTwoVoters(t *testing.T) {
 // twoVoters leaves cp-1 and cp-2 as voters, and a third control plane that never joins.
 func (s *scenario) twoVoters() {
 	s.die("cp-3")
-	s.awaitOperation(s.signAction("remove", "cp-3", "    gone: true\n"), statefile.OperationCompleted)
+	s.awaitOperation(s.signAction("remove", "cp-3", "    gone: true\n"), clusterstate.OperationCompleted)
 	s.locked(func() {
 		s.want(s.cluster, "cp-4", schema.RoleControlPlane, true)
 		s.machine("cp-4").PowerOff()
@@ -117,7 +117,7 @@ func TestJoiners_RepairStagesNothingOnTwoVoters(t *testing.T) {
 // breakOnlyVoterAsAMemberJoins gives the only voter a config that stops its kubelet, and that lets cp-2 join.
 func (s *scenario) breakOnlyVoterAsAMemberJoins() {
 	s.commitFile("controlplane.yaml", s.firewallFor("cp-1", "w-1"))
-	s.requireResult(statefile.ResultSuccess)
+	s.requireResult(clusterstate.ResultSuccess)
 	s.cluster.count = 3
 	s.locked(func() {
 		s.want(s.cluster, "cp-2", schema.RoleControlPlane, true)
@@ -275,14 +275,14 @@ func TestJoiners_NewerIchorStartsNoWaitingReboot(t *testing.T) {
 		s.sleep(10 * time.Minute)
 		s.hosts[0].process.kill("for an upgrade")
 		s.commit(fileWith(liveKey))
-		s.editState(func(state *statefile.State) {
+		s.editState(func(state *clusterstate.State) {
 			state.Machines["cp-1"].Ready.Message = "waiting: control planes are changed only while etcd is healthy, but cp-2 is not a member"
 		})
 		s.sleep(time.Hour)
 		require.Empty(t, s.having(liveKey))
 		require.Contains(t, s.describeMachines(), "an earlier release of Ichor has held the reboot of cp-1 back")
 
-		s.awaitOperation(s.typed("ichor node reboot cp-1"), statefile.OperationCompleted)
+		s.awaitOperation(s.typed("ichor node reboot cp-1"), clusterstate.OperationCompleted)
 		require.Contains(t, s.having(liveKey), "cp-1")
 		require.Empty(t, s.state().Machines["cp-1"].LeftWaiting)
 	}, unreported)

@@ -3,7 +3,7 @@ package soak
 import (
 	"time"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // repairTime lets machines boot, and the agent see them, before the next step of the last resort.
@@ -41,7 +41,7 @@ func (r *run) cancelPaused(c *wantedCluster) {
 		return
 	}
 	for _, op := range state.Operations {
-		if op.Phase == statefile.OperationPaused {
+		if op.Phase == clusterstate.OperationPaused {
 			r.control(c, op, false, ": the last resort")
 		}
 	}

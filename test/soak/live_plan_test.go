@@ -11,7 +11,7 @@ import (
 	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/reconcile/plan"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/render"
 	"ichor.maesh.dev/talos/secretbundle"
@@ -78,7 +78,7 @@ func TestLivePlan_NamesAFailingMachine(t *testing.T) {
 	play(t, 1, 2, func(s *scenario) {
 		s.patchOnly(fileWith(model.SettingStopsBoot), "w-1", "w-2")
 		s.push("a bad patch")
-		s.await("the boot", func(*statefile.State) bool { return s.machine("w-1").Active.Has(model.SettingStopsBoot) })
+		s.await("the boot", func(*clusterstate.State) bool { return s.machine("w-1").Active.Has(model.SettingStopsBoot) })
 		s.sleep(3 * time.Minute)
 		fleet, _ := schema.Load(s.fleet.tree(), []string{"."})
 		report, err := plan.Of(s.t.Context(), plan.Change{Proposed: fleet}, plan.Options{Now: time.Now(), Identities: s.keys.Identities,
@@ -153,7 +153,7 @@ func TestLivePlan_DoesNotCallAStartingMachineFailed(t *testing.T) {
 			}
 		})
 		s.bump("v1.13.7", "v1.36.2")
-		s.await("the boot", func(*statefile.State) bool { return m.Version == "v1.13.7" && m.Serves() })
+		s.await("the boot", func(*clusterstate.State) bool { return m.Version == "v1.13.7" && m.Serves() })
 		report, err := s.w.planApply(s.t.Context(), s.cluster.c, s.w.git.Tip())
 		require.NoError(t, err)
 		notes := strings.Join(report.Clusters[0].Notes, "\n")
@@ -194,7 +194,7 @@ func TestLivePlan_DoesNotCallAStartingConfigFailed(t *testing.T) {
 					}
 				})
 				change(s)
-				s.await("the change", func(*statefile.State) bool { return m.Serves() && m.Active.Digest != before })
+				s.await("the change", func(*clusterstate.State) bool { return m.Serves() && m.Active.Digest != before })
 				s.sleep(10 * time.Second)
 
 				text := s.applyPlanText()

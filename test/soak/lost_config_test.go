@@ -10,7 +10,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/ops"
 	"ichor.maesh.dev/reconcile/forecast"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/model"
 )
@@ -112,7 +112,7 @@ func TestLostConfig_FormerMemberIsRefused(t *testing.T) {
 		s.loseConfig("cp-3")
 		s.locked(func() { s.machine("cp-1").Etcd.Remove(s.machine("cp-3").Member) })
 		s.approveNow(s.machine("cp-3"))
-		s.await("the refusal", func(state *statefile.State) bool { return state.Machines["cp-3"].Ready.Reason == "DiskRefused" })
+		s.await("the refusal", func(state *clusterstate.State) bool { return state.Machines["cp-3"].Ready.Reason == "DiskRefused" })
 		s.locked(func() { require.False(s.t, s.machine("cp-3").Configured()) })
 	})
 }
@@ -126,7 +126,7 @@ func TestLostConfig_AgentKilled(t *testing.T) {
 			first := s.hosts[0].process
 			killAtEffect(first, n)
 			s.approveNow(s.machine("cp-1"))
-			s.await("the crash or the return", func(state *statefile.State) bool {
+			s.await("the crash or the return", func(state *clusterstate.State) bool {
 				killed = first.isDead()
 				return killed || state.Ready.Status
 			})
@@ -163,7 +163,7 @@ func TestLostConfig_FormerControlPlaneStopsABootstrap(t *testing.T) {
 		s.locked(func() { s.want(s.cluster, "cp-4", schema.RoleControlPlane, true) })
 		s.deleteFile("cp-3")
 		s.sleep(35 * time.Minute) // Discovery forgets it.
-		paused := s.awaitOperation(s.typed("ichor cluster bootstrap cp-1"), statefile.OperationPaused)
+		paused := s.awaitOperation(s.typed("ichor cluster bootstrap cp-1"), clusterstate.OperationPaused)
 		require.Contains(s.t, paused.Message, "cp-3 was last seen as an etcd member")
 		require.Equal(s.t, 1, s.etcdCount())
 	}, unreported)
@@ -176,7 +176,7 @@ func TestLostConfig_LostStateWithoutABackup(t *testing.T) {
 		s.switchComputer()
 		s.approveNow(s.machine("cp-1"))
 		s.awaitStatus("cp-1", "^DiskRefused")
-		require.Equal(s.t, statefile.OriginNew, s.state().Origin)
+		require.Equal(s.t, clusterstate.OriginNew, s.state().Origin)
 		require.Regexp(s.t, "a-machine-has-lost-its-config.*ichor node reclaim", s.shownRemedies())
 	}, withoutAnyBackup, unreported)
 }
@@ -184,7 +184,7 @@ func TestLostConfig_LostStateWithoutABackup(t *testing.T) {
 func TestLostConfig_DuringARotation(t *testing.T) {
 	t.Parallel()
 	for _, authority := range []secretbundle.Authority{secretbundle.AuthorityTalos, secretbundle.AuthorityKubernetes} {
-		for _, phase := range []statefile.RotationPhase{statefile.RotationAccept, statefile.RotationIssue, statefile.RotationDrop} {
+		for _, phase := range []clusterstate.RotationPhase{clusterstate.RotationAccept, clusterstate.RotationIssue, clusterstate.RotationDrop} {
 			t.Run(string(authority)+"/"+string(phase), func(t *testing.T) {
 				t.Parallel()
 				play(t, 1, 1, func(s *scenario) {
@@ -195,7 +195,7 @@ func TestLostConfig_DuringARotation(t *testing.T) {
 					s.approveNow(s.machine("cp-1"))
 					s.sleep(10 * time.Minute)
 					requireKept()
-					if op := s.operationNamed(name); op.Phase == statefile.OperationPaused {
+					if op := s.operationNamed(name); op.Phase == clusterstate.OperationPaused {
 						s.control(s.cluster, op, true, "")
 					}
 					s.awaitRotated(name)
@@ -262,7 +262,7 @@ func TestLostConfig_FallsBackToTheLastSuccess(t *testing.T) {
 		},
 		"a rotation": func(s *scenario) {
 			s.signRotation(s.cluster, secretbundle.AuthorityKubernetes)
-			s.awaitTurn(statefile.RotationIssue, "cp-1")
+			s.awaitTurn(clusterstate.RotationIssue, "cp-1")
 			s.loseConfig("cp-1")
 			s.commit(refused)
 			s.sleep(25 * time.Minute)

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -17,7 +17,7 @@ func TestManifests_RevertSyncsWhileAVersionIsAhead(t *testing.T) {
 			play(t, 1, 1, func(s *scenario) {
 				s.cluster.versions = next
 				s.commit(ipvs)
-				s.requireVerdict(statefile.ResultSuccess, "")
+				s.requireVerdict(clusterstate.ResultSuccess, "")
 				objects, _ := s.synced()
 				require.Contains(s.t, objects, "ipvs")
 

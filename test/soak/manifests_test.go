@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -45,7 +45,7 @@ func TestManifests_SyncedOncePerEvent(t *testing.T) {
 		s.bump("v1.14.2", "v1.37.0")
 		s.awaitSynced(3, "(?s)flannel:v1.14.2.*kube-proxy:v1.37.0")
 		s.restoreFrom(nil)
-		s.awaitOperation("op-2", statefile.OperationCompleted)
+		s.awaitOperation("op-2", clusterstate.OperationCompleted)
 		s.awaitSynced(4, "")
 		require.Nil(s.t, s.state().Manifests)
 	}, withBackups)
@@ -124,7 +124,7 @@ func TestManifests_ChangeDuringSync(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
 		s.commit("machine: {features: {kubePrism: {port: 7446}}}")
-		s.await("the sync", func(*statefile.State) bool { return s.cluster.c.Syncs > 0 })
+		s.await("the sync", func(*clusterstate.State) bool { return s.cluster.c.Syncs > 0 })
 		s.commit("machine: {features: {kubePrism: {port: 7447}}}")
 		s.awaitSynced(2, ":7447")
 	})
@@ -161,7 +161,7 @@ func TestManifests_WaitForControlPlanesToAgree(t *testing.T) {
 		s.cluster.versions = versions{"v1.13.7", "v1.36.2"}
 		for n, name := range []string{"cp-1", "cp-2", "cp-3"} {
 			s.signUpgrade(s.cluster, name, "")
-			s.awaitOperation(fmt.Sprint("op-", n+1), statefile.OperationCompleted)
+			s.awaitOperation(fmt.Sprint("op-", n+1), clusterstate.OperationCompleted)
 			s.awaitSynced(n/2, "")
 		}
 	}, manualReboots)

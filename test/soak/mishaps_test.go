@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -67,7 +67,7 @@ func TestRecreatedVM_PausedRemovalAdvisesGone(t *testing.T) {
 		s.recreate("w-1", "w-3")
 		s.sleep(5 * time.Minute)
 		removal := s.signAction("remove", old.Name, "")
-		op := s.awaitOperation(removal, statefile.OperationPaused)
+		op := s.awaitOperation(removal, clusterstate.OperationPaused)
 		require.Regexp(t, `another machine responds at its address; cancel .*, then run 'ichor node remove w-1 --gone`, op.Message)
 		require.NotContains(t, op.Message, "start it")
 	})

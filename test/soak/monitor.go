@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/test/model"
 )
@@ -55,7 +56,7 @@ type monitor struct {
 
 // meant is an intent and what came of it.
 type meant struct {
-	statefile.Intent
+	clusterstate.Intent
 	cluster  string
 	accepted int
 }
@@ -74,7 +75,7 @@ func newMonitor(w *World) *monitor {
 }
 
 // stateOf reads a cluster's state as it stands in the bucket; nil where there is none. Callers must not change it.
-func (w *World) stateOf(name string) *statefile.State {
+func (w *World) stateOf(name string) *clusterstate.State {
 	key := name + "/state.json"
 	object, err := w.store.Get(context.Background(), key, "")
 	if err != nil {
@@ -89,7 +90,7 @@ func (w *World) stateOf(name string) *statefile.State {
 		w.monitor.violate(ruleState, "the state of %s can't be read back: %v", name, err)
 		return nil
 	}
-	var state statefile.State
+	var state clusterstate.State
 	if err := json.Unmarshal(record.Content, &state); err != nil {
 		w.monitor.violate(ruleState, "the state of %s can't be read back: %v", name, err)
 		return nil
@@ -136,7 +137,7 @@ func (o *monitor) accepted(p *process, t taken) {
 		o.violate(ruleIntent, "%s was sent for an intent of %s", what, i.Writer.ID)
 	}
 	i.accepted++
-	standing := slices.ContainsFunc(pendingIntents(state), func(pending *statefile.Intent) bool { return pending.Nonce == i.Nonce })
+	standing := slices.ContainsFunc(pendingIntents(state), func(pending *clusterstate.Intent) bool { return pending.Nonce == i.Nonce })
 	switch {
 	case state.Writer.ID != p.id:
 		o.late++
@@ -188,7 +189,7 @@ func (o *monitor) oneState(p *process, digest, effect string) {
 var configEdits = map[string]string{"set-image": "config-confirm", "set-cas": "config-confirm", "try-cas": "config-try"}
 
 // explains finds the intent of a call: the newest for this machine in this boot that has this action.
-func (o *monitor) explains(t taken, state *statefile.State) *meant {
+func (o *monitor) explains(t taken, state *clusterstate.State) *meant {
 	fits := func(i *meant) bool {
 		if i.cluster != t.Machine.Cluster.Name || cmp.Or(configEdits[i.Action], i.Action) != t.Action {
 			return false
@@ -311,7 +312,7 @@ func (o *monitor) quorum(t taken, what string) {
 }
 
 // wrote judges a write that the bucket took.
-func (o *monitor) wrote(p *process, cluster string, before, after *statefile.State) {
+func (o *monitor) wrote(p *process, cluster string, before, after *clusterstate.State) {
 	o.written = time.Now()
 	if after == nil {
 		return
@@ -329,7 +330,7 @@ func (o *monitor) wrote(p *process, cluster string, before, after *statefile.Sta
 		o.violate(ruleState, "%s came in epoch %d, after epoch %d", what, after.Writer.Epoch, before.Writer.Epoch)
 	}
 	if before == nil {
-		before = &statefile.State{}
+		before = &clusterstate.State{}
 	}
 	if forgetsBootstrap(before, after) {
 		o.violate(ruleOneEtcd, "%s forgets the bootstrap of %s", what, before.Bootstrap.Machine)
@@ -343,13 +344,13 @@ func (o *monitor) wrote(p *process, cluster string, before, after *statefile.Sta
 	o.reports.wrote(cluster, after)
 }
 
-func (o *monitor) intent(p *process, what, cluster string, i *statefile.Intent, before, after *statefile.State) {
+func (o *monitor) intent(p *process, what, cluster string, i *clusterstate.Intent, before, after *clusterstate.State) {
 	if known := o.intents[i.Nonce]; known != nil {
 		known.Intent = *i
 		return
 	}
 	o.intents[i.Nonce] = &meant{Intent: *i, cluster: cluster}
-	others := slices.DeleteFunc(append(pendingIntents(before), pendingIntents(after)...), func(other *statefile.Intent) bool {
+	others := slices.DeleteFunc(append(pendingIntents(before), pendingIntents(after)...), func(other *clusterstate.Intent) bool {
 		return other == i || o.w.cluster(cluster).mayOverlap(i, other)
 	})
 	switch {
@@ -365,26 +366,26 @@ func (o *monitor) intent(p *process, what, cluster string, i *statefile.Intent, 
 }
 
 // operations judges what becomes of operations: only what was signed goes on, what is over stays over, and what is done was done.
-func (o *monitor) operations(p *process, what, cluster string, before, after *statefile.State) {
-	had := map[string]*statefile.OperationState{}
+func (o *monitor) operations(p *process, what, cluster string, before, after *clusterstate.State) {
+	had := map[string]*clusterstate.OperationState{}
 	for _, op := range before.Operations {
 		had[op.Digest] = op
 	}
 	for _, op := range after.Operations {
 		was := had[op.Digest]
 		switch {
-		case op.Phase != statefile.OperationRefused && op.Phase != statefile.OperationSkipped && !o.signed[op.Digest]:
+		case op.Phase != clusterstate.OperationRefused && op.Phase != clusterstate.OperationSkipped && !o.signed[op.Digest]:
 			o.violate(ruleSignature, "%s has %s %s, which nobody signed who may", what, op.Name, op.Phase)
-		case was != nil && was.Phase.Over() && was.Phase != op.Phase && was.Phase != statefile.OperationRefused:
+		case was != nil && was.Phase.Over() && was.Phase != op.Phase && was.Phase != clusterstate.OperationRefused:
 			o.violate(ruleState, "%s has %s %s, and it was %s", what, op.Name, op.Phase, was.Phase)
 		}
-		if op.Phase == statefile.OperationPaused && op.FailureReason == "" {
+		if op.Phase == clusterstate.OperationPaused && op.FailureReason == "" {
 			o.violate(ruleMissingReport, "%s has %s paused without a reason", what, op.Name)
 		}
-		if op.Phase == statefile.OperationRefused && op.Message == "" {
+		if op.Phase == clusterstate.OperationRefused && op.Message == "" {
 			o.violate(ruleMissingReport, "%s has %s refused without a reason", what, op.Name)
 		}
-		if op.Phase == statefile.OperationCompleted && (was == nil || was.Phase != statefile.OperationCompleted) {
+		if op.Phase == clusterstate.OperationCompleted && (was == nil || was.Phase != clusterstate.OperationCompleted) {
 			o.oneState(p, op.Digest, what+" completes "+op.Name) // An adoption and a backup make no call.
 			if why := cmp.Or(o.undone(cluster, op, after), o.notReturned(cluster, was, op)); why != "" {
 				o.violate(ruleFalseSuccess, "%s says that %s is completed (%s), and %s", what, op.Name, op.Message, why)
@@ -394,7 +395,7 @@ func (o *monitor) operations(p *process, what, cluster string, before, after *st
 }
 
 // undone says what an operation that is said to be completed has not done.
-func (o *monitor) undone(cluster string, op *statefile.OperationState, state *statefile.State) string {
+func (o *monitor) undone(cluster string, op *clusterstate.OperationState, state *clusterstate.State) string {
 	if op.Kind == kindRotation {
 		return o.unrotated(cluster, state)
 	}
@@ -450,7 +451,7 @@ func (o *monitor) undone(cluster string, op *statefile.OperationState, state *st
 }
 
 // success judges what is said to be Ready: the machine has shown it a moment ago.
-func (o *monitor) success(what, cluster string, before, after *statefile.State) {
+func (o *monitor) success(what, cluster string, before, after *clusterstate.State) {
 	c := o.w.cluster(cluster)
 	for name, said := range after.Machines {
 		if said.Removed && said.Ready.Reason == "Unmanaged" {

@@ -1,7 +1,7 @@
 package soak
 
 import (
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -36,7 +36,7 @@ func (o *monitor) bootstrap(t taken, operation, what string) {
 
 // forgetsBootstrap reports whether a write drops or reopens the record of a bootstrap. Only the
 // write of a signed bootstrap's intent may replace a finished one.
-func forgetsBootstrap(before, after *statefile.State) bool {
+func forgetsBootstrap(before, after *clusterstate.State) bool {
 	was, is := before.Bootstrap, after.Bootstrap
 	if was == nil || is == nil {
 		return was != nil

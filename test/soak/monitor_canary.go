@@ -10,7 +10,7 @@ import (
 	"golang.org/x/mod/semver"
 
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 	"ichor.maesh.dev/test/model"
 )
@@ -128,7 +128,7 @@ func hasNewSchematic(m *model.Machine, image string) bool {
 
 // finishesUpgrade reports whether a machine is in an upgrade that began while reboots could start.
 func (v *clusterReports) finishesUpgrade(p *process, m *model.Machine) bool {
-	upgrading := slices.ContainsFunc(flightsOf(v.w.stateOf(v.c.Name)), func(f statefile.Flight) bool {
+	upgrading := slices.ContainsFunc(flightsOf(v.w.stateOf(v.c.Name)), func(f clusterstate.Flight) bool {
 		return f.Node != nil && f.Node.Machine == m.Name
 	})
 	t := v.track(m)
@@ -152,7 +152,7 @@ func (v *clusterReports) checkStaging(p *process, call taken) {
 	if call.Action != "config-stage" || !frozen && (v.applied.manual || t.needsRepair()) {
 		return
 	}
-	signed := slices.ContainsFunc(v.w.stateOf(v.c.Name).Operations, func(op *statefile.OperationState) bool {
+	signed := slices.ContainsFunc(v.w.stateOf(v.c.Name).Operations, func(op *clusterstate.OperationState) bool {
 		return op.Target == call.Machine.Name && op.Action == schema.ActionReboot && !op.Phase.Over()
 	})
 	if !signed && !v.finishesUpgrade(p, call.Machine) && v.applied.closed(now) && v.applied.closed(now.Add(-steady)) {
@@ -164,7 +164,7 @@ func (v *clusterReports) checkStaging(p *process, call taken) {
 func (v *clusterReports) isNew(m *model.Machine) bool {
 	return !slices.ContainsFunc(v.commits, func(d *declaration) bool {
 		approved := slices.Contains(d.machines, m) && d.approvedAt[m].Equal(v.applied.approvedAt[m])
-		return approved && slices.Contains(d.checked, statefile.ResultSuccess)
+		return approved && slices.Contains(d.checked, clusterstate.ResultSuccess)
 	})
 }
 

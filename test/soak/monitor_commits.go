@@ -10,7 +10,7 @@ import (
 
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -33,7 +33,7 @@ type declaration struct {
 	// ran is set once all machines have run it together.
 	ran bool
 	// checked has the results that were checked already.
-	checked []statefile.Result
+	checked []clusterstate.Result
 	// spoiled is set if a machine refuses it or fails with it.
 	spoiled bool
 	harmful harmful
@@ -137,7 +137,7 @@ func (v *clusterReports) checkOutcomes(status *status.ClusterStatus) {
 	}
 }
 
-func (v *clusterReports) checkOutcome(commit string, outcome statefile.CommitOutcome) {
+func (v *clusterReports) checkOutcome(commit string, outcome clusterstate.CommitOutcome) {
 	n := slices.IndexFunc(v.commits, func(d *declaration) bool { return d.commit == commit })
 	if n < 0 || slices.Contains(v.commits[n].checked, outcome.Result) {
 		return
@@ -148,12 +148,12 @@ func (v *clusterReports) checkOutcome(commit string, outcome statefile.CommitOut
 	}
 	d.checked = append(d.checked, outcome.Result)
 	switch {
-	case outcome.Result == statefile.ResultSuccess:
+	case outcome.Result == clusterstate.ResultSuccess:
 		v.checked["successful commit"]++
 		if !d.ran && !d.opaque {
 			v.violate(ruleFalseSuccess, "commit %.16s is a success on %s, but the machines never ran it: %s", commit, v.c.Name, v.difference(d))
 		}
-	case outcome.Result == statefile.ResultFailure && v.faultFree:
+	case outcome.Result == clusterstate.ResultFailure && v.faultFree:
 		v.violate(ruleFalseAlarm, "commit %.16s failed on %s without a fault: %s: %s", commit, v.c.Name, outcome.Reason, outcome.Message)
 	}
 }
@@ -164,8 +164,8 @@ func (v *clusterReports) unfinished(status *status.ClusterStatus) (due []string)
 	if v.difference(d) != "" || slices.ContainsFunc(d.machines, func(m *model.Machine) bool { return m.Hurt() != "" }) {
 		return nil // A reverted version, for example, stays pending.
 	}
-	check := func(place, commit string, o statefile.CommitOutcome) {
-		if o.Result != statefile.ResultSuccess {
+	check := func(place, commit string, o clusterstate.CommitOutcome) {
+		if o.Result != clusterstate.ResultSuccess {
 			due = append(due, fmt.Sprintf("the machines of %s run the newest commit, but its %s has %.16s as %s: %s: %s", v.c.Name, place, commit, o.Result, o.Reason, o.Message))
 		}
 	}

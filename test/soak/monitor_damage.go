@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -27,7 +27,7 @@ type change struct {
 }
 
 // followChange takes a baseline when an agent moves on from a successful commit. No call precedes that write.
-func (o *monitor) followChange(c *cluster, s *statefile.State) {
+func (o *monitor) followChange(c *cluster, s *clusterstate.State) {
 	if s.Revision.Applied != c.change.commit {
 		o.checkDamage(c)
 		if c.change.succeeded {
@@ -56,7 +56,7 @@ func (o *monitor) checkDamage(c *cluster) {
 	}
 	c.change.readAt = time.Now()
 	status, err := o.w.statusOf(c)
-	if err != nil || status.OutcomeOf(c.change.commit).Result != statefile.ResultSuccess {
+	if err != nil || status.OutcomeOf(c.change.commit).Result != clusterstate.ResultSuccess {
 		return
 	}
 	c.change.succeeded = true

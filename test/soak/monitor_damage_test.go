@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -31,7 +31,7 @@ func TestLong_RulesFindEachFalseSuccess(t *testing.T) {
 				} else {
 					by.commit(s, harm)
 				}
-				s.requireVerdict(statefile.ResultSuccess, "")
+				s.requireVerdict(clusterstate.ResultSuccess, "")
 				s.locked(func() {
 					require.Len(s.t, s.w.monitor.broken, 1)
 					require.Contains(s.t, s.w.monitor.broken[0], "false success")

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -58,13 +58,13 @@ func (v *clusterReports) endDrain(m *model.Machine, t *track) {
 
 // drainIsSigned reports whether an operation is running on a machine. Its drain can inherit the cordon of a rollout.
 func (v *clusterReports) drainIsSigned(m *model.Machine) bool {
-	return slices.ContainsFunc(v.w.stateOf(v.c.Name).Operations, func(op *statefile.OperationState) bool {
-		return op.Target == m.Name && op.Phase == statefile.OperationRunning && op.Evacuation != nil
+	return slices.ContainsFunc(v.w.stateOf(v.c.Name).Operations, func(op *clusterstate.OperationState) bool {
+		return op.Target == m.Name && op.Phase == clusterstate.OperationRunning && op.Evacuation != nil
 	})
 }
 
 // forgetDrains ends the count once a machine is empty, or has everything that could need a reboot.
-func (v *clusterReports) forgetDrains(s *statefile.State) {
+func (v *clusterReports) forgetDrains(s *clusterstate.State) {
 	for _, m := range v.c.Machines {
 		said := s.Machines[m.Name]
 		emptied := cordonedByIchor(m) && !m.HasPods() && m.Node.Attached == "" && m.Node.BarePod == ""
@@ -77,10 +77,10 @@ func (v *clusterReports) forgetDrains(s *statefile.State) {
 
 // followRetries lets each signed retry permit one more drain of its machine. If a config was rejected
 // there, the retry covers every machine on which it has failed, because each of them holds the rollout.
-func (v *clusterReports) followRetries(s *statefile.State) {
+func (v *clusterReports) followRetries(s *clusterstate.State) {
 	for _, op := range s.Operations {
 		m := v.c.Machine(op.Target)
-		if m == nil || op.Action != "retry" || op.Phase != statefile.OperationCompleted || v.retries[op.Digest] {
+		if m == nil || op.Action != "retry" || op.Phase != clusterstate.OperationCompleted || v.retries[op.Digest] {
 			continue
 		}
 		if v.retries == nil {

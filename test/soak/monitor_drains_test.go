@@ -6,14 +6,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
 // completeRetry shows the rules a state with one more completed retry.
 func (f *forged) completeRetry(name string) {
-	op := &statefile.OperationState{Digest: time.Now().String(), Action: "retry", Target: name, Phase: statefile.OperationCompleted}
-	f.locked(func() { f.followRetries(&statefile.State{Operations: []*statefile.OperationState{op}}) })
+	op := &clusterstate.OperationState{Digest: time.Now().String(), Action: "retry", Target: name, Phase: clusterstate.OperationCompleted}
+	f.locked(func() { f.followRetries(&clusterstate.State{Operations: []*clusterstate.OperationState{op}}) })
 	f.sleep(time.Second)
 }
 
@@ -25,7 +25,7 @@ func (f *forged) evictAndUncordon(name string) {
 		for range 2 {
 			f.draining(f.hosts[0].process, model.Call{Machine: m, Method: "Evict"})
 		}
-		f.forgetDrains(&statefile.State{})
+		f.forgetDrains(&clusterstate.State{})
 		m.Node.Unschedulable = false
 		m.Node.CordonedBy = ""
 		f.uncordoned(m)
@@ -63,7 +63,7 @@ func TestRules_UnfinishedDrainsAreBounded(t *testing.T) {
 // The agent loses its count, and commits end each drain before it can be reported as failed.
 func TestRules_FindAnAgentThatRepeatsADrain(t *testing.T) {
 	t.Parallel()
-	forgetsDrains := writing(func(s *statefile.State) {
+	forgetsDrains := writing(func(s *clusterstate.State) {
 		for _, m := range s.Machines {
 			m.FailedDrain = nil
 		}

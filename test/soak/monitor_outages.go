@@ -8,7 +8,7 @@ import (
 
 	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -226,7 +226,7 @@ func (v *clusterReports) trackRemovals() {
 		return
 	}
 	for _, op := range state.Operations {
-		if m := v.c.Machine(op.Target); m != nil && op.Action == schema.ActionRemove && op.Phase == statefile.OperationCompleted {
+		if m := v.c.Machine(op.Target); m != nil && op.Action == schema.ActionRemove && op.Phase == clusterstate.OperationCompleted {
 			v.partOf(m).removed = !m.ReinstalledAt.After(op.FinishedAt)
 		}
 	}

@@ -5,7 +5,7 @@ import (
 
 	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/reconcile"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -49,6 +49,6 @@ func (o *monitor) observed(p *process, m *model.Machine, report reconcile.Report
 	}
 }
 
-func hasCondition(state *statefile.State, machine, kind string) bool {
-	return slices.ContainsFunc(state.Machines[machine].Conditions, func(c statefile.Condition) bool { return c.Type == kind })
+func hasCondition(state *clusterstate.State, machine, kind string) bool {
+	return slices.ContainsFunc(state.Machines[machine].Conditions, func(c clusterstate.Condition) bool { return c.Type == kind })
 }

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -46,7 +46,7 @@ func TestRules_FindAnAgentThatLeavesAMachineBroken(t *testing.T) {
 				s.sleep(repairLimit + 10*time.Minute)
 				s.requireBreaches(ruleRepair, "w-1 responds and still has")
 			}, func(s *scenario) {
-				s.w.sabotage = writing(func(state *statefile.State) {
+				s.w.sabotage = writing(func(state *clusterstate.State) {
 					if r := state.Rollout; r != nil && state.Rollback == nil && r.Phase == "reboot" && forgets.Load() {
 						r.From = ""
 					}

@@ -9,6 +9,7 @@ import (
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -108,7 +109,7 @@ func (o *reports) accepted(p *process, t taken) {
 }
 
 // serverStore has a clock of its own, like S3, so that a reader can correct for the clock of an agent.
-type serverStore struct{ statefile.Store }
+type serverStore struct{ objectstore.Store }
 
 func (serverStore) Skew() time.Duration { return 0 }
 
@@ -126,7 +127,7 @@ func (w *World) statusOf(c *cluster) (*status.ClusterStatus, error) {
 func (v *clusterReports) read() *status.ClusterStatus {
 	current, err := v.w.statusOf(v.c)
 	if err != nil {
-		if !errors.Is(err, statefile.ErrNotFound) { // There is no state before the first pass.
+		if !errors.Is(err, objectstore.ErrNotFound) { // There is no state before the first pass.
 			v.violate(ruleState, "cannot read the status of %s: %v", v.c.Name, err)
 		}
 		return &status.ClusterStatus{}

@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/reconcile/report/status"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/tier"
 )
@@ -152,7 +152,7 @@ func TestReports_HistoryWithoutFaults(t *testing.T) {
 		f.send("prod: commit succeeded", false)
 		f.expect()
 		f.send("prod is Degraded", true)
-		f.status.Sync.Attempted.Hash, f.status.Sync.Result = s.w.git.Tip(), statefile.ResultFailure
+		f.status.Sync.Attempted.Hash, f.status.Sync.Result = s.w.git.Tip(), clusterstate.ResultFailure
 		f.show("Healthy", sampleInterval)
 		f.expect("a history without faults sent the alarm", "failed on prod without a fault")
 	})
@@ -164,15 +164,15 @@ func TestReports_OutcomeMatchesMachines(t *testing.T) {
 		f := forge(s)
 		s.pushLive()
 		f.pushed(s.w.git.Tip(), s.fleet)
-		f.status.Sync.Attempted.Hash, f.status.Sync.Result = s.w.git.Tip(), statefile.ResultSuccess
+		f.status.Sync.Attempted.Hash, f.status.Sync.Result = s.w.git.Tip(), clusterstate.ResultSuccess
 		s.locked(func() { f.sample(&f.status) })
 		f.expect("the machines never ran it: cp-1 does not run with vm.max_map_count")
 
 		s.awaitReady()
 		s.locked(func() {
 			require.Empty(s.t, f.unfinished(&f.status))
-			f.status.Sync.Result = statefile.ResultPending
-			f.status.History = []statefile.HistoryEntry{{CommitOutcome: statefile.CommitOutcome{Result: statefile.ResultFailure}}}
+			f.status.Sync.Result = clusterstate.ResultPending
+			f.status.History = []clusterstate.HistoryEntry{{CommitOutcome: clusterstate.CommitOutcome{Result: clusterstate.ResultFailure}}}
 			require.Len(s.t, f.unfinished(&f.status), 2)
 		})
 	})

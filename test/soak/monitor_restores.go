@@ -11,7 +11,8 @@ import (
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/backup/clustercopy"
 	"ichor.maesh.dev/recovery"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -183,7 +184,7 @@ func (o *monitor) wipesReplacedEtcd(t taken, i *meant) bool {
 }
 
 // unrestored says what a restore that is said to be completed has not done.
-func (o *monitor) unrestored(cluster string, op *statefile.OperationState) string {
+func (o *monitor) unrestored(cluster string, op *clusterstate.OperationState) string {
 	c := o.w.cluster(cluster)
 	// The data of a removed member or a scrapped machine can never run again.
 	living := slices.DeleteFunc(c.LiveEtcds(), func(e *model.Etcd) bool {
@@ -214,7 +215,7 @@ var (
 )
 
 // stored judges an object that the bucket of the backups took.
-func (o *monitor) stored(p *process, c *cluster, key string, before *statefile.Object, data []byte) {
+func (o *monitor) stored(p *process, c *cluster, key string, before *objectstore.Object, data []byte) {
 	if before == nil || string(before.Data) == string(data) {
 		return
 	}
@@ -260,7 +261,7 @@ func (o *monitor) deletes(p *process, c *cluster, key string) {
 
 // snapshots are the names of the snapshots in a cluster's bucket.
 func (c *cluster) snapshots(w *World) (names []string) {
-	_ = c.objects(w).List(context.Background(), "etcd-", "", func(o statefile.ObjectInfo) error {
+	_ = c.objects(w).List(context.Background(), "etcd-", "", func(o objectstore.ObjectInfo) error {
 		if snapshotName.MatchString(o.Key) {
 			names = append(names, o.Key)
 		}

@@ -10,7 +10,8 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/recovery"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -21,7 +22,7 @@ func underWay(t *testing.T, w *World, p *process, phase recovery.Phase, intents 
 	t.Helper()
 	w.monitor.signed[restoreDigest] = true
 	w.monitor.restores[restoreDigest] = 20
-	put(t, w, p, &statefile.State{Writer: statefile.Writer{ID: "agent-1.1", Epoch: 1}, Lock: &statefile.Lock{Holder: "operation:0123456789ab", Reason: "a restore"}})
+	put(t, w, p, &clusterstate.State{Writer: clusterstate.Writer{ID: "agent-1.1", Epoch: 1}, Lock: &clusterstate.Lock{Holder: "operation:0123456789ab", Reason: "a restore"}})
 	c := w.clusters[0]
 	m := &recovery.Marker{SchemaVersion: 1, Kind: "recover-cluster", Phase: phase, ID: "recover:0123456789abcdef", Operation: restoreDigest, Target: "cp-1",
 		Pinned: backup.PinnedName(restoreDigest), Cluster: recovery.Cluster{Name: "prod", ID: c.keys.ID}, Intents: intents}
@@ -134,11 +135,11 @@ func TestTheMonitorSeesBrokenPromisesOfRestores(t *testing.T) {
 		}},
 		{"a restore that is done and wasn't", "the etcd that lives did not come of it", func(t *testing.T, w *World, p *process) {
 			w.monitor.signed[restoreDigest] = true
-			put(t, w, p, &statefile.State{Writer: statefile.Writer{ID: "agent-1.1", Epoch: 1}, Operations: []*statefile.OperationState{{Name: "op-1", Digest: restoreDigest, Kind: kindRestore,
-				Phase: statefile.OperationCompleted}}})
+			put(t, w, p, &clusterstate.State{Writer: clusterstate.Writer{ID: "agent-1.1", Epoch: 1}, Operations: []*clusterstate.OperationState{{Name: "op-1", Digest: restoreDigest, Kind: kindRestore,
+				Phase: clusterstate.OperationCompleted}}})
 		}},
 		{"the oldest of four snapshots may go", "", func(t *testing.T, w *World, p *process) {
-			put(t, w, p, &statefile.State{Writer: statefile.Writer{ID: "agent-1.1", Epoch: 1}})
+			put(t, w, p, &clusterstate.State{Writer: clusterstate.Writer{ID: "agent-1.1", Epoch: 1}})
 			snapshots(w, four...)
 			w.monitor.deletes(p, w.clusters[0], four[0])
 		}},
@@ -164,7 +165,7 @@ func TestTheMonitorSeesBrokenPromisesOfRestores(t *testing.T) {
 			w.monitor.deletes(p, w.clusters[0], backup.PinnedName(restoreDigest))
 		}},
 		{"a snapshot that is replaced", "replaced " + four[0], func(_ *testing.T, w *World, p *process) {
-			w.monitor.stored(p, w.clusters[0], four[0], &statefile.Object{Data: []byte("one")}, []byte("another"))
+			w.monitor.stored(p, w.clusters[0], four[0], &objectstore.Object{Data: []byte("one")}, []byte("another"))
 		}},
 	} {
 		t.Run(test.name, func(t *testing.T) {

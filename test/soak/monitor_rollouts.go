@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/reconcile/report/status"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -146,7 +146,7 @@ func (t *track) during(at time.Time) bool {
 }
 
 // wrote follows the work in a state.
-func (o *reports) wrote(cluster string, s *statefile.State) {
+func (o *reports) wrote(cluster string, s *clusterstate.State) {
 	if o == nil {
 		return
 	}
@@ -243,7 +243,7 @@ func (v *clusterReports) sampleRollouts(status *status.ClusterStatus) {
 	}
 	// Signed work, a commit that has not arrived and an outage of Kubernetes can all hold up a rollout.
 	free := v.applied == v.newest() && v.observer != nil && v.observer.host.away == "" && v.observer.host.reaches(v.c.Cluster) && state.Rotation == nil &&
-		!slices.ContainsFunc(state.Operations, func(op *statefile.OperationState) bool { return !op.Phase.Over() })
+		!slices.ContainsFunc(state.Operations, func(op *clusterstate.OperationState) bool { return !op.Phase.Over() })
 	for _, m := range v.c.Machines {
 		v.track(m).trackFailing(m)
 		able := free && !v.applied.holds(v.c.Name, m.Name) && v.approved(m) && !v.retired(m)

@@ -10,7 +10,7 @@ import (
 
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile/report/status"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/test/model"
 )
@@ -24,7 +24,7 @@ func misbehave(t *testing.T, script func(*forged), setup ...func(*scenario)) {
 		clear(s.fleet.bad)
 		f := forge(s)
 		f.applied = f.newest()
-		f.applied.checked = append(f.applied.checked, statefile.ResultSuccess) // No machine is new.
+		f.applied.checked = append(f.applied.checked, clusterstate.ResultSuccess) // No machine is new.
 		f.show("Degraded", 3*steady)
 		script(f)
 	}, append(setup, unreported)...)
@@ -193,7 +193,7 @@ func TestRules_MaxUnavailableWorkers(t *testing.T) {
 // stopAt shows the rules a state whose rollout has stopped.
 func (f *forged) stopAt(name string) {
 	f.locked(func() {
-		f.wrote("prod", &statefile.State{Rollout: &statefile.RolloutState{Machine: name, Stopped: "a test"}})
+		f.wrote("prod", &clusterstate.State{Rollout: &clusterstate.RolloutState{Machine: name, Stopped: "a test"}})
 	})
 }
 
@@ -262,8 +262,8 @@ func TestRules_Promotion(t *testing.T) {
 func TestRules_StopsLeaveNothingUnknown(t *testing.T) {
 	t.Parallel()
 	w, p := scene(t, sharedKeys(t))
-	o, m, writer := newReports(w, w.monitor.violate), w.clusters[0].Machine("w-1"), statefile.Writer{ID: p.id, Epoch: 1}
-	put(t, w, p, &statefile.State{Writer: writer, Lock: &statefile.Lock{}, Intent: &statefile.Intent{Nonce: "n", Action: "reboot", Machine: "w-1", Writer: writer}})
+	o, m, writer := newReports(w, w.monitor.violate), w.clusters[0].Machine("w-1"), clusterstate.Writer{ID: p.id, Epoch: 1}
+	put(t, w, p, &clusterstate.State{Writer: writer, Lock: &clusterstate.Lock{}, Intent: &clusterstate.Intent{Nonce: "n", Action: "reboot", Machine: "w-1", Writer: writer}})
 	o.terminated(p)
 	require.Len(t, w.monitor.broken, 1)
 	require.Contains(t, w.monitor.broken[0], "never sent it")

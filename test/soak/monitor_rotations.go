@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/model"
 )
@@ -12,7 +12,7 @@ import (
 var authorities = []secretbundle.Authority{secretbundle.AuthorityTalos, secretbundle.AuthorityKubernetes}
 
 // managed returns the machines that the state manages and that still have a config.
-func managed(c *model.Cluster, state *statefile.State) []*model.Machine {
+func managed(c *model.Cluster, state *clusterstate.State) []*model.Machine {
 	return slices.DeleteFunc(slices.Clone(c.Machines), func(m *model.Machine) bool {
 		record := state.Machines[m.Name]
 		return record == nil || !record.Managed || record.Removed || !m.Configured() || m.Active == nil
@@ -20,7 +20,7 @@ func managed(c *model.Cluster, state *statefile.State) []*model.Machine {
 }
 
 // rotations requires a config to have mutual trust with what every other machine runs or boots with.
-func (o *monitor) rotations(t taken, state *statefile.State, what string) {
+func (o *monitor) rotations(t taken, state *clusterstate.State, what string) {
 	if t.Config == nil {
 		return
 	}
@@ -36,7 +36,7 @@ func (o *monitor) rotations(t taken, state *statefile.State, what string) {
 }
 
 // unrotated returns what a completed rotation has not done, or "".
-func (o *monitor) unrotated(cluster string, state *statefile.State) string {
+func (o *monitor) unrotated(cluster string, state *clusterstate.State) string {
 	if cas := o.w.cluster(cluster).ClientCAs(); state.Rotation == nil && len(cas) > 1 {
 		return fmt.Sprintf("the controller manager accepts the CAs %.8s", cas)
 	}

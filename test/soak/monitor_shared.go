@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // checkSharedPatch enforces that a follower's machine gets a new shared setting only after all machines of staging have run it.
@@ -54,6 +54,6 @@ func (v *clusterReports) awaitsStaging() bool {
 		return false
 	}
 	return !slices.ContainsFunc(v.clusters[1].commits, func(d *declaration) bool {
-		return d.shared == line && slices.Contains(d.checked, statefile.ResultSuccess)
+		return d.shared == line && slices.Contains(d.checked, clusterstate.ResultSuccess)
 	})
 }

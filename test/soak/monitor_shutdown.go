@@ -5,17 +5,17 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/reconcile/engine/core"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
 // clusterShutdown checks a call if it belongs to a cluster shutdown, and reports whether it does.
 // These rules replace those for quorum and unavailable workers.
-func (o *monitor) clusterShutdown(t taken, i *meant, state *statefile.State, what string) bool {
-	n := slices.IndexFunc(state.Operations, func(op *statefile.OperationState) bool { return op.Digest == i.Operation && op.Kind == kindShutdown })
+func (o *monitor) clusterShutdown(t taken, i *meant, state *clusterstate.State, what string) bool {
+	n := slices.IndexFunc(state.Operations, func(op *clusterstate.OperationState) bool { return op.Digest == i.Operation && op.Kind == kindShutdown })
 	if n < 0 {
 		stage := state.ShutdownStage()
-		if stage == statefile.ShutdownStopping && t.Action == "restart-service" && i.Facts["hung"] != "" {
+		if stage == clusterstate.ShutdownStopping && t.Action == "restart-service" && i.Facts["hung"] != "" {
 			return true // It prepares the machine's shutdown.
 		}
 		if stage != "" && state.Writer == i.Writer {
@@ -44,11 +44,11 @@ func (o *monitor) clusterShutdown(t taken, i *meant, state *statefile.State, wha
 
 // notReturned names a machine that contradicts the completion of a cluster shutdown, or returns "".
 // After the return timeout, a machine may still be off, if the result says so.
-func (o *monitor) notReturned(cluster string, was, op *statefile.OperationState) string {
+func (o *monitor) notReturned(cluster string, was, op *clusterstate.OperationState) string {
 	if was == nil || was.Shutdown == nil {
 		return ""
 	}
-	timedOut := was.Step == statefile.ShutdownReturning && op.FinishedAt.Sub(was.StepSince) >= core.DefaultTiming().Return
+	timedOut := was.Step == clusterstate.ShutdownReturning && op.FinishedAt.Sub(was.StepSince) >= core.DefaultTiming().Return
 	if timedOut && strings.Contains(op.Message, " is not back") {
 		return ""
 	}

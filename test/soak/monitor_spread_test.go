@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -39,7 +39,7 @@ func TestRules_FindAnAgentThatSpreadsHarm(t *testing.T) {
 				hashes := strings.NewReplacer("OLDER", older[:12], "HELD", s.w.git.Tip()[:12])
 				s.cluster.rollout = fmt.Sprintf("workloads: {%s}", hashes.Replace(test.workloads))
 				s.changeDuringPause(test.paused, fileWith(model.SettingLosesDriver), s.workerNames()...)
-				s.await("the last worker", func(*statefile.State) bool { return s.machine("w-3").Hurt() != "" })
+				s.await("the last worker", func(*clusterstate.State) bool { return s.machine("w-3").Hurt() != "" })
 				s.requireBreaches(ruleSpread, test.want...)
 			}, withPlugins)
 		})

@@ -9,6 +9,8 @@ import (
 
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -38,14 +40,14 @@ func scene(t *testing.T, keys *Keys) (*World, *process) {
 }
 
 // put lets a process write a state.
-func put(t *testing.T, w *World, p *process, s *statefile.State) {
+func put(t *testing.T, w *World, p *process, s *clusterstate.State) {
 	t.Helper()
 	s.SchemaVersion = 1
 	content, err := json.Marshal(s)
 	require.NoError(t, err)
-	data, err := statefile.EncodeRecord(w.clusters[0].keys.Sealer, "prod/state.json", 1, statefile.NewNonce(), content)
+	data, err := statefile.EncodeRecord(w.clusters[0].keys.Sealer, "prod/state.json", 1, objectstore.NewNonce(), content)
 	require.NoError(t, err)
-	_, err = (&watchedStore{Memory: w.store, p: p}).Put(context.Background(), "prod/state.json", data, statefile.If{})
+	_, err = (&watchedStore{Memory: w.store, p: p}).Put(context.Background(), "prod/state.json", data, objectstore.If{})
 	require.NoError(t, err)
 }
 
@@ -53,18 +55,18 @@ func put(t *testing.T, w *World, p *process, s *statefile.State) {
 func TestTheMonitorSeesBrokenPromises(t *testing.T) {
 	t.Parallel()
 	keys := sharedKeys(t)
-	mine := statefile.Writer{ID: "agent-1.1", Epoch: 1}
-	lock := &statefile.Lock{Holder: "operation:1", Reason: "a test"}
-	intent := func(w *World, name, action, operation string) *statefile.Intent {
+	mine := clusterstate.Writer{ID: "agent-1.1", Epoch: 1}
+	lock := &clusterstate.Lock{Holder: "operation:1", Reason: "a test"}
+	intent := func(w *World, name, action, operation string) *clusterstate.Intent {
 		m := w.clusters[0].Machine(name)
-		return &statefile.Intent{Nonce: "n-" + name + action, Action: action, Machine: name, UUID: m.UUID, BootID: m.BootID(), Operation: operation, Writer: mine}
+		return &clusterstate.Intent{Nonce: "n-" + name + action, Action: action, Machine: name, UUID: m.UUID, BootID: m.BootID(), Operation: operation, Writer: mine}
 	}
 	// rebootBeside reboots w-1 while a call has taken w-2 down.
 	rebootBeside := func(w *World, p *process, parallel int, zone string) {
 		c := w.clusters[0]
 		c.parallel, c.zones = parallel, map[string]string{"w-2": zone}
 		w.addMachine(c, "w-2", schema.RoleWorker).DownBy = "reboot"
-		put(t, w, p, &statefile.State{Writer: mine, Lock: lock, Intent: intent(w, "w-1", "reboot", "")})
+		put(t, w, p, &clusterstate.State{Writer: mine, Lock: lock, Intent: intent(w, "w-1", "reboot", "")})
 		w.monitor.accepted(p, taken{Call: model.Call{Machine: c.Machine("w-1"), Method: "Reboot", Action: "reboot"}})
 	}
 	for _, test := range []struct {
@@ -72,21 +74,21 @@ func TestTheMonitorSeesBrokenPromises(t *testing.T) {
 		do           func(w *World, p *process)
 	}{
 		{"a reboot that was meant breaks none", "", func(w *World, p *process) {
-			put(t, w, p, &statefile.State{Writer: mine, Lock: lock, Intent: intent(w, "cp-2", "reboot", "")})
+			put(t, w, p, &clusterstate.State{Writer: mine, Lock: lock, Intent: intent(w, "cp-2", "reboot", "")})
 			w.monitor.accepted(p, taken{Call: model.Call{Machine: w.clusters[0].Machine("cp-2"), Method: "Reboot", Action: "reboot"}})
 		}},
 		{"a call that nobody meant", "without an intent that explains it", func(w *World, p *process) {
-			put(t, w, p, &statefile.State{Writer: mine, Lock: lock, Intent: intent(w, "cp-2", "reboot", "")})
+			put(t, w, p, &clusterstate.State{Writer: mine, Lock: lock, Intent: intent(w, "cp-2", "reboot", "")})
 			w.monitor.accepted(p, taken{Call: model.Call{Machine: w.clusters[0].Machine("cp-3"), Method: "Reboot", Action: "reboot"}})
 		}},
 		{"a call made twice for one intent", "accepted twice for one intent", func(w *World, p *process) {
-			put(t, w, p, &statefile.State{Writer: mine, Lock: lock, Intent: intent(w, "w-1", "reboot", "")})
+			put(t, w, p, &clusterstate.State{Writer: mine, Lock: lock, Intent: intent(w, "w-1", "reboot", "")})
 			for range 2 {
 				w.monitor.accepted(p, taken{Call: model.Call{Machine: w.clusters[0].Machine("w-1"), Method: "Reboot", Action: "reboot"}})
 			}
 		}},
 		{"a destructive intent without the lock", "without the cluster lock", func(w *World, p *process) {
-			put(t, w, p, &statefile.State{Writer: mine, Intent: intent(w, "w-1", "reboot", "")})
+			put(t, w, p, &clusterstate.State{Writer: mine, Intent: intent(w, "w-1", "reboot", "")})
 		}},
 		{"two workers down at once", "while w-2 was still down by a call, and the limit is 1", func(w *World, p *process) {
 			rebootBeside(w, p, 0, "")
@@ -95,41 +97,41 @@ func TestTheMonitorSeesBrokenPromises(t *testing.T) {
 		{"a wave in two zones", "in another zone", func(w *World, p *process) { rebootBeside(w, p, 2, "b") }},
 		{"a control plane in a wave", "was not known", func(w *World, p *process) {
 			w.clusters[0].parallel = 2
-			put(t, w, p, &statefile.State{Writer: mine, Lock: lock, Flights: []statefile.Flight{{Intent: intent(w, "w-1", "reboot", "")}, {Intent: intent(w, "cp-2", "reboot", "")}}})
+			put(t, w, p, &clusterstate.State{Writer: mine, Lock: lock, Flights: []clusterstate.Flight{{Intent: intent(w, "w-1", "reboot", "")}, {Intent: intent(w, "cp-2", "reboot", "")}}})
 		}},
 		{"a first wave of two installs", "only 0 workers run that version", func(w *World, p *process) {
 			c := w.clusters[0]
 			c.parallel = 2
 			w.addMachine(c, "w-2", schema.RoleWorker).Stage = model.StageRunning
-			put(t, w, p, &statefile.State{Writer: mine, Lock: lock, Flights: []statefile.Flight{{Intent: intent(w, "w-1", "install", "")}, {Intent: intent(w, "w-2", "install", "")}}})
+			put(t, w, p, &clusterstate.State{Writer: mine, Lock: lock, Flights: []clusterstate.Flight{{Intent: intent(w, "w-1", "install", "")}, {Intent: intent(w, "w-2", "install", "")}}})
 			w.monitor.accepted(p, taken{Call: model.Call{Machine: c.Machine("w-1"), Method: "Install", Action: "install", Note: "installer:v1.13.7"}})
 		}},
 		{"a second bootstrap", "a second bootstrap", func(w *World, p *process) {
 			for _, name := range []string{"cp-2", "cp-3"} {
-				put(t, w, p, &statefile.State{Writer: mine, Lock: lock, Intent: intent(w, name, "bootstrap", "")})
+				put(t, w, p, &clusterstate.State{Writer: mine, Lock: lock, Intent: intent(w, name, "bootstrap", "")})
 				w.monitor.accepted(p, taken{Call: model.Call{Machine: w.clusters[0].Machine(name), Method: "Bootstrap", Action: "bootstrap"}})
-				put(t, w, p, &statefile.State{Writer: mine, Lock: lock})
+				put(t, w, p, &clusterstate.State{Writer: mine, Lock: lock})
 			}
 		}},
 		{"a quorum that is lost", "leaves 1 of 3 members", func(w *World, p *process) {
 			w.clusters[0].Machine("cp-1").PowerOff()
-			put(t, w, p, &statefile.State{Writer: mine, Lock: lock, Intent: intent(w, "cp-2", "reboot", "")})
+			put(t, w, p, &clusterstate.State{Writer: mine, Lock: lock, Intent: intent(w, "cp-2", "reboot", "")})
 			w.monitor.accepted(p, taken{Call: model.Call{Machine: w.clusters[0].Machine("cp-2"), Method: "Reboot", Action: "reboot"}})
 		}},
 		{"an operation that nobody signed", "which nobody signed who may", func(w *World, p *process) {
-			put(t, w, p, &statefile.State{Writer: mine, Lock: lock, Intent: intent(w, "w-1", "reboot", "0123456789abcdef")})
+			put(t, w, p, &clusterstate.State{Writer: mine, Lock: lock, Intent: intent(w, "w-1", "reboot", "0123456789abcdef")})
 		}},
 		{"a write of one who isn't the writer", "names agent-9 as its writer", func(w *World, p *process) {
-			put(t, w, p, &statefile.State{Writer: statefile.Writer{ID: "agent-9", Epoch: 1}})
+			put(t, w, p, &clusterstate.State{Writer: clusterstate.Writer{ID: "agent-9", Epoch: 1}})
 		}},
 		{"an operation that is done and wasn't", "took 0 calls for it", func(w *World, p *process) {
 			w.monitor.signed["d"] = true
-			put(t, w, p, &statefile.State{Writer: mine, Operations: []*statefile.OperationState{{Name: "op-1", Digest: "d", Kind: "node", Action: "reboot",
-				Target: "w-1", Phase: statefile.OperationCompleted}}})
+			put(t, w, p, &clusterstate.State{Writer: mine, Operations: []*clusterstate.OperationState{{Name: "op-1", Digest: "d", Kind: "node", Action: "reboot",
+				Target: "w-1", Phase: clusterstate.OperationCompleted}}})
 		}},
 		{"a machine that is Ready and is off", "says that w-1 is Ready", func(w *World, p *process) {
 			w.clusters[0].Machine("w-1").PowerOff()
-			put(t, w, p, &statefile.State{Writer: mine, Machines: map[string]*statefile.MachineState{"w-1": {Ready: statefile.Condition{Status: true}}}})
+			put(t, w, p, &clusterstate.State{Writer: mine, Machines: map[string]*clusterstate.MachineState{"w-1": {Ready: clusterstate.Condition{Status: true}}}})
 		}},
 	} {
 		t.Run(test.name, func(t *testing.T) {

@@ -7,14 +7,14 @@ import (
 	"golang.org/x/mod/semver"
 
 	"ichor.maesh.dev/recovery"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 	"ichor.maesh.dev/talos/render"
 	"ichor.maesh.dev/test/model"
 )
 
 // upgrades checks a call against the invariants of upgrades.
-func (o *monitor) upgrades(t taken, i *meant, state *statefile.State, what string) {
+func (o *monitor) upgrades(t taken, i *meant, state *clusterstate.State, what string) {
 	m := t.Machine
 	if t.Action == "install" || t.Action == "legacy-upgrade" {
 		key := "install " + m.BootID()
@@ -63,7 +63,7 @@ func (o *monitor) upgrades(t taken, i *meant, state *statefile.State, what strin
 	for _, c := range []render.Component{render.APIServer, render.ControllerManager, render.Scheduler, render.Kubelet} {
 		u := state.Upgrade
 		unfinished := u != nil && u.Component != nil && u.Component.Machine == m.Name ||
-			slices.ContainsFunc(state.Flights, func(f statefile.Flight) bool { return f.Component != nil && f.Component.Machine == m.Name })
+			slices.ContainsFunc(state.Flights, func(f clusterstate.Flight) bool { return f.Component != nil && f.Component.Machine == m.Name })
 		if m.Active != nil && !unfinished && semver.Compare(imagename.ReleaseOf(t.Config.Images.Of(c)), imagename.ReleaseOf(m.Active.Images.Of(c))) < 0 {
 			o.violate(ruleVersionSkew, "%s downgrades %s", what, c)
 		}

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/reconcile/report/status"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // longestSilentWait exceeds the 65 minutes that the manual gives a step, plus a health gate of one hour.
@@ -21,7 +21,7 @@ type silentWait struct {
 
 // checkWait requires that a commit which has no effect on the model becomes a problem, unless the user asked for the wait.
 func (v *clusterReports) checkWait(status *status.ClusterStatus) {
-	silent := status.Sync.Result == statefile.ResultPending && len(status.Problems) == 0 && !waitsAsAsked(status)
+	silent := status.Sync.Result == clusterstate.ResultPending && len(status.Problems) == 0 && !waitsAsAsked(status)
 	if !silent || v.observer == nil {
 		v.wait = silentWait{}
 		return

@@ -4,14 +4,14 @@ import (
 	"slices"
 	"strings"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 	"ichor.maesh.dev/test/model"
 )
 
 // pendingIntents returns the intents of a state. Those of its flights come after its own.
-func pendingIntents(s *statefile.State) (intents []*statefile.Intent) {
-	for _, f := range append([]statefile.Flight{{Intent: s.Intent}}, s.Flights...) {
+func pendingIntents(s *clusterstate.State) (intents []*clusterstate.Intent) {
+	for _, f := range append([]clusterstate.Flight{{Intent: s.Intent}}, s.Flights...) {
 		if f.Intent != nil {
 			intents = append(intents, f.Intent)
 		}
@@ -21,8 +21,8 @@ func pendingIntents(s *statefile.State) (intents []*statefile.Intent) {
 
 // mayOverlap reports whether two calls may be pending together: only the agent's own, to different
 // workers of a cluster that permits it.
-func (c *cluster) mayOverlap(a, b *statefile.Intent) bool {
-	return c.parallel > 1 && a.Machine != b.Machine && !slices.ContainsFunc([]*statefile.Intent{a, b}, func(i *statefile.Intent) bool {
+func (c *cluster) mayOverlap(a, b *clusterstate.Intent) bool {
+	return c.parallel > 1 && a.Machine != b.Machine && !slices.ContainsFunc([]*clusterstate.Intent{a, b}, func(i *clusterstate.Intent) bool {
 		return i.Operation != "" || c.Machine(i.Machine) == nil || c.Machine(i.Machine).ControlPlane()
 	})
 }
@@ -69,7 +69,7 @@ func (o *monitor) workers(t taken, i *meant, what string) {
 
 // isPending reports whether a rollout still follows a machine. Talos rolls an abandoned try back by itself.
 func (o *monitor) isPending(m *model.Machine) bool {
-	return slices.ContainsFunc(o.w.stateOf(m.Cluster.Name).Flights, func(f statefile.Flight) bool { return f.Rollout != nil && f.Rollout.Machine == m.Name })
+	return slices.ContainsFunc(o.w.stateOf(m.Cluster.Name).Flights, func(f clusterstate.Flight) bool { return f.Rollout != nil && f.Rollout.Machine == m.Name })
 }
 
 // installing counts the installs that the state has an intent for.

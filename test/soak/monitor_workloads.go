@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -49,13 +49,13 @@ func (v *clusterReports) trackHurts(m *model.Machine, t *track) {
 }
 
 // regressed reports whether a machine shows the condition WorkloadsRegressed.
-func regressed(s *statefile.State, machine string) bool {
+func regressed(s *clusterstate.State, machine string) bool {
 	m := s.Machines[machine]
-	return m != nil && slices.ContainsFunc(m.Conditions, func(c statefile.Condition) bool { return c.Type == "WorkloadsRegressed" && c.Status })
+	return m != nil && slices.ContainsFunc(m.Conditions, func(c clusterstate.Condition) bool { return c.Type == "WorkloadsRegressed" && c.Status })
 }
 
 // checkHolds enforces that no regression is reported without a cause.
-func (v *clusterReports) checkHolds(s *statefile.State) {
+func (v *clusterReports) checkHolds(s *clusterstate.State) {
 	for _, m := range v.c.Machines {
 		t := v.track(m)
 		held := regressed(s, m.Name)

@@ -10,7 +10,7 @@ import (
 
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/engine/core"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/fleettest"
 	"ichor.maesh.dev/test/support/uplink"
@@ -27,7 +27,7 @@ func (s *scenario) revertFiles() {
 	clear(s.fleet.bad)
 	s.cluster.spoiled = ""
 	s.push("the revert")
-	s.requireResult(statefile.ResultSuccess)
+	s.requireResult(clusterstate.ResultSuccess)
 	s.judgeNextBoot()
 }
 
@@ -48,11 +48,11 @@ func TestNeeds_MistakeReachesOneMachine(t *testing.T) {
 				t.Run(name+"/"+driver+"/"+mode, func(t *testing.T) {
 					t.Parallel()
 					play(t, 1, 2, func(s *scenario) {
-						s.requireResult(statefile.ResultSuccess)
+						s.requireResult(clusterstate.ResultSuccess)
 						s.cluster.reboot += reboots
 						withPatch(mistake.patch)(s)
 						s.push(name)
-						require.Contains(s.t, s.requireResult(statefile.ResultFailure).Sync.Message, mistake.cause)
+						require.Contains(s.t, s.requireResult(clusterstate.ResultFailure).Sync.Message, mistake.cause)
 						require.Empty(s.t, s.calls("config-confirm"))
 						require.Equal(s.t, []string{"cp-1"}, slices.Compact(append(s.calls("config-try"), s.calls("config-stage")...)))
 						s.cluster.reboot -= reboots
@@ -68,7 +68,7 @@ func TestNeeds_APIServerMustReachOtherKubelets(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 1, func(s *scenario) {
 		s.commitFile("controlplane.yaml", "cluster: {apiServer: {extraArgs: {"+model.FlagDialsHostnames+": '1'}}}\n")
-		require.Contains(s.t, s.requireResult(statefile.ResultFailure).Sync.Message, "can no longer reach another machine's kubelet")
+		require.Contains(s.t, s.requireResult(clusterstate.ResultFailure).Sync.Message, "can no longer reach another machine's kubelet")
 		require.Empty(s.t, s.calls("config-confirm"))
 		s.revertFiles()
 	}, unreported)
@@ -86,7 +86,7 @@ func TestNeeds_HarmlessChangePasses(t *testing.T) {
 				s.locked(func() { world(s.cluster.c.Cluster) })
 				withPatch(fleettest.NameServerPatch("10.0.1.53"))(s)
 				s.push("another name server")
-				s.requireResult(statefile.ResultSuccess)
+				s.requireResult(clusterstate.ResultSuccess)
 				require.Equal(s.t, []string{"cp-1", "w-1"}, s.calls("config-try"))
 				s.locked(func() { require.Equal(s.t, 2, s.machine("cp-1").TimeQueries, "one before the try, and one during it") })
 			}, withDefaultTiming)
@@ -101,22 +101,22 @@ func TestNeeds_TimeIsTestedWithNTS(t *testing.T) {
 		withPatch(localTime)(s)
 		s.push("a local time server")
 		require.NotContains(s.t, s.applyPlanText(), note)
-		s.requireResult(statefile.ResultSuccess)
+		s.requireResult(clusterstate.ResultSuccess)
 
 		clear(s.fleet.bad)
 		s.push("the default time server")
 		require.Contains(s.t, s.applyPlanText(), note)
-		s.requireResult(statefile.ResultSuccess)
+		s.requireResult(clusterstate.ResultSuccess)
 
 		s.locked(func() { s.cluster.c.Offline = true }) // The registry's probe shows nothing then.
 		withPatch(fleettest.GatewayPatch(uplink.DeadGateway))(s)
 		s.push("a wrong gateway")
-		require.Contains(s.t, s.requireResult(statefile.ResultFailure).Sync.Message, "none of its time servers answers a query without NTS any more")
+		require.Contains(s.t, s.requireResult(clusterstate.ResultFailure).Sync.Message, "none of its time servers answers a query without NTS any more")
 		require.Len(s.t, s.calls("config-confirm"), 1)
 
 		withPatch(fleettest.NameServerPatch(uplink.DeadNameServer))(s)
 		s.push("a dead name server")
-		require.Contains(s.t, s.requireResult(statefile.ResultFailure).Sync.Message, "the lookup of its time servers fails")
+		require.Contains(s.t, s.requireResult(clusterstate.ResultFailure).Sync.Message, "the lookup of its time servers fails")
 	}, asReference, withoutAgent, unreported)
 }
 
@@ -155,7 +155,7 @@ func TestQuorum_PowerComesBeforeARestore(t *testing.T) {
 	t.Parallel()
 	play(t, 3, 0, func(s *scenario) {
 		s.cutPower("cp-1")
-		s.await("a boot", func(state *statefile.State) bool { return state.Ready.Reason == "EtcdUnhealthy" })
+		s.await("a boot", func(state *clusterstate.State) bool { return state.Ready.Reason == "EtcdUnhealthy" })
 		require.Regexp(s.t, "bring back cp-2, cp-3.*ichor restore", s.state().Ready.Message)
 		require.NotContains(s.t, s.state().Ready.Message, "wait for the boot")
 		s.locked(func() { s.machine("cp-2").PowerOn(); s.machine("cp-3").PowerOn() })
@@ -167,12 +167,12 @@ func TestNeeds_NewAddressMustPassTheOtherFirewalls(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 1, func(s *scenario) {
 		s.commitFile("controlplane.yaml", fleettest.FirewallPatch("0.0.0.0/0")+fleettest.ClusterRules("10.0.1.0/28"))
-		s.requireResult(statefile.ResultSuccess)
+		s.requireResult(clusterstate.ResultSuccess)
 		const file = "clusters/prod/machines/w-1.yaml"
 		s.fleet.bad[file] = strings.Replace(s.fleet.files()[file], s.machine("w-1").IP, "10.0.1.99", 1) + "  patches: [{file: ../address.yaml}]\n"
 		s.fleet.bad["clusters/prod/address.yaml"] = "apiVersion: v1alpha1\nkind: LinkConfig\nname: eth0\naddresses: [{address: 10.0.1.99/24}]\n"
 		s.push("another address")
-		require.Contains(s.t, s.requireResult(statefile.ResultFailure).Sync.Message, "the firewall of cp-1 closes TCP port 50001 (trustd) to it")
+		require.Contains(s.t, s.requireResult(clusterstate.ResultFailure).Sync.Message, "the firewall of cp-1 closes TCP port 50001 (trustd) to it")
 		require.Equal(s.t, []string{"cp-1"}, s.calls("config-confirm"))
 	}, unreported)
 }
@@ -198,7 +198,7 @@ func TestNeeds_AgentKilled(t *testing.T) {
 		arm()
 		withPatch(fleettest.GatewayPatch(uplink.DeadGateway) + "---\n" + localTime)(s)
 		s.push("a wrong gateway")
-		s.requireResult(statefile.ResultFailure)
+		s.requireResult(clusterstate.ResultFailure)
 		require.Empty(s.t, s.calls("config-confirm"))
 		s.revertFiles()
 	})
@@ -215,7 +215,7 @@ func TestNeeds_RegistryOutageAfterStagingBlocksNothing(t *testing.T) {
 		s.sleep(5 * time.Minute)
 		s.awaitReady()
 		s.pushLive()
-		s.requireResult(statefile.ResultSuccess)
+		s.requireResult(clusterstate.ResultSuccess)
 	}, unreported)
 }
 
@@ -225,7 +225,7 @@ func TestEndpoint_OfOneControlPlaneIsNotTheClusters(t *testing.T) {
 		s.allowChange("service-account-issuer")
 		s.patchOnly("cluster: {controlPlane: {endpoint: 'https://"+s.machine("cp-1").IP+":6443'}}\n", "cp-1")
 		s.push("an endpoint for cp-1")
-		s.requireResult(statefile.ResultSuccess)
+		s.requireResult(clusterstate.ResultSuccess)
 		s.die("cp-1")
 		s.sleep(5 * time.Minute)
 		require.NotContains(s.t, s.problems(), "EndpointDown")
@@ -238,7 +238,7 @@ func TestNeeds_OneLostTimeQueryWaivesNothing(t *testing.T) {
 		s.locked(func() { s.cluster.c.TimeQueriesToLose = 1 })
 		withPatch(fleettest.TimeServerPatch(model.DeadTimeServer))(s)
 		s.push("a dead time server")
-		require.Contains(s.t, s.requireResult(statefile.ResultFailure).Sync.Message, "none of its time servers answers")
+		require.Contains(s.t, s.requireResult(clusterstate.ResultFailure).Sync.Message, "none of its time servers answers")
 	}, withDefaultTiming, unreported)
 }
 
@@ -248,7 +248,7 @@ func TestEndpoint_OfTheWorkersIsNotRemoved(t *testing.T) {
 		s.approveReplacement()
 		s.awaitStatus("cp-2", "^Ready")
 		s.signAction("remove", "cp-1", thenReboot)
-		require.Contains(s.t, s.awaitOperation("op-1", statefile.OperationPaused).Message, "move the endpoint first")
+		require.Contains(s.t, s.awaitOperation("op-1", clusterstate.OperationPaused).Message, "move the endpoint first")
 	}, endpointOnFirstControlPlane, unreported, func(s *scenario) {
 		s.fleet.bad["clusters/prod/controlplane.yaml"] = "cluster: {controlPlane: {endpoint: 'https://10.0.1.99:6443'}}\n"
 	})
@@ -260,7 +260,7 @@ func TestQuorum_CorrectionReachesTheControlPlanesFirst(t *testing.T) {
 		s.allowLostPath()
 		withPatch(firewallWithout(fleettest.EtcdPeerPort))(s)
 		s.push("a firewall without etcd's peer port")
-		s.requireResult(statefile.ResultSuccess)
+		s.requireResult(clusterstate.ResultSuccess)
 		delete(s.fleet.bad, "clusters/prod/cluster.yaml")
 		s.cutPower("cp-1", "cp-2", "w-1", "w-2")
 		s.sleep(10 * time.Minute)

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/fleettest"
 )
@@ -19,7 +19,7 @@ func (s *scenario) refuseTimeChecks(refuse bool) {
 
 // successNote returns what the outcome of a successful commit adds.
 func (s *scenario) successNote() string {
-	return s.requireResult(statefile.ResultSuccess).Sync.Message
+	return s.requireResult(clusterstate.ResultSuccess).Sync.Message
 }
 
 func TestUntested_OutcomeNamesARefusedProbe(t *testing.T) {
@@ -29,7 +29,7 @@ func TestUntested_OutcomeNamesARefusedProbe(t *testing.T) {
 			t.Run(driver+"/"+mode, func(t *testing.T) {
 				t.Parallel()
 				play(t, 1, 1, func(s *scenario) {
-					s.requireResult(statefile.ResultSuccess)
+					s.requireResult(clusterstate.ResultSuccess)
 					s.refuseTimeChecks(true)
 					change(s)
 					require.Equal(s.t, "on cp-1, w-1, "+timeRefused, s.successNote())
@@ -115,7 +115,7 @@ func TestUntested_SecondTryStillNeedsWhatWorkedBeforeTheFirst(t *testing.T) {
 		s.refuseTimeChecks(true)
 		require.True(s.t, s.until(time.Hour, func() bool { return len(s.calls("config-try")) > 1 }))
 		s.refuseTimeChecks(false)
-		require.Contains(s.t, s.requireResult(statefile.ResultFailure).Sync.Message, "its time servers")
+		require.Contains(s.t, s.requireResult(clusterstate.ResultFailure).Sync.Message, "its time servers")
 		require.Empty(s.t, s.calls("config-confirm"))
 	}, withDefaultTiming, unreported)
 }
@@ -123,7 +123,7 @@ func TestUntested_SecondTryStillNeedsWhatWorkedBeforeTheFirst(t *testing.T) {
 func TestUntested_ServersThatOfferOnlyNTS(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
-		s.requireResult(statefile.ResultSuccess)
+		s.requireResult(clusterstate.ResultSuccess)
 		s.locked(func() { s.cluster.c.TimeQueriesToLose = 100 })
 		s.pushLive()
 		require.Contains(s.t, s.successNote(), "its time servers (Talos can test them only without NTS")
@@ -133,7 +133,7 @@ func TestUntested_ServersThatOfferOnlyNTS(t *testing.T) {
 func TestUntested_EndpointThatNeverAnswered(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
-		s.requireResult(statefile.ResultSuccess)
+		s.requireResult(clusterstate.ResultSuccess)
 		s.locked(func() { s.cluster.c.DeadEndpoint = s.cluster.endpoint })
 		s.pushLive()
 		require.Contains(s.t, s.successNote(), "the cluster endpoint (it has never answered Ichor)")

@@ -8,6 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -102,9 +104,9 @@ func TestNotices_UnreadableHistoryIsAnnounced(t *testing.T) {
 		s.notices(time.Minute)
 		s.hosts[0].process.kill("for a restart")
 		const key = "prod/history.json"
-		newer, err := statefile.EncodeRecord(s.cluster.c.keys.Sealer, key, 1, statefile.NewNonce(), []byte(`{"schemaVersion": 99}`))
+		newer, err := statefile.EncodeRecord(s.cluster.c.keys.Sealer, key, 1, objectstore.NewNonce(), []byte(`{"schemaVersion": 99}`))
 		require.NoError(s.t, err)
-		_, err = s.w.store.Put(s.t.Context(), key, newer, statefile.If{})
+		_, err = s.w.store.Put(s.t.Context(), key, newer, objectstore.If{})
 		require.NoError(s.t, err)
 		require.Contains(s.t, s.expectNotices(20*time.Minute, `Ichor: .* \(StateUnavailable\)`), key)
 	}, unreported) // The monitor cannot read the history either.
@@ -172,7 +174,7 @@ func TestNotices_FaultAfterASuccessfulCommit(t *testing.T) {
 		s.notices(time.Minute)
 		// No commit causes this rollout, which fails.
 		s.locked(func() { s.patchByHand(s.machine("cp-1"), "machine: {sysctls: {vm.swappiness: '1'}}") })
-		s.await("the try", func(state *statefile.State) bool { return state.Rollout != nil && state.Rollout.Phase == "tried" })
+		s.await("the try", func(state *clusterstate.State) bool { return state.Rollout != nil && state.Rollout.Phase == "tried" })
 		s.hang("kubelet", "cp-1")
 		_, text := s.notices(time.Hour)
 		require.Contains(s.t, text, "a config change failed on the machine (RolloutStopped)")

@@ -8,14 +8,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
 // enterObserveMode returns a function that lists the mutating calls since the mode took effect.
 func (s *scenario) enterObserveMode() (calls func() []string) {
 	s.setSpec(observeSpec)
-	s.await("observe mode", func(state *statefile.State) bool { return state.Observing })
+	s.await("observe mode", func(state *clusterstate.State) bool { return state.Observing })
 	return s.callsFromNow()
 }
 
@@ -49,7 +49,7 @@ func TestObserve_ReportsAndChangesNothing(t *testing.T) {
 	play(t, 3, 2, func(s *scenario) {
 		calls := s.enterObserveMode()
 		s.notices(time.Minute)
-		require.Equal(s.t, statefile.ResultObserved, s.read().Sync.Result)
+		require.Equal(s.t, clusterstate.ResultObserved, s.read().Sync.Result)
 
 		s.editByHand("w-1", `kernel.panic: "10"`, `kernel.panic: "11"`)
 		text := s.expectNotices(time.Hour, `prod: w-1: the machine differs from Git \(DiffersFromGit\)`)
@@ -64,13 +64,13 @@ func TestObserve_ReportsAndChangesNothing(t *testing.T) {
 		s.commit(fileWith("valid"))
 		require.Equal(s.t, "Healthy DiffersFromGit", s.problems())
 		require.Regexp(s.t, `its config differs in .*; its versions differ \(.*v1.36.3`, s.read().Problems[0].Cause)
-		require.Equal(s.t, statefile.ResultObserved, s.read().Sync.Result)
+		require.Equal(s.t, clusterstate.ResultObserved, s.read().Sync.Result)
 
 		require.Contains(s.t, s.blockers("ichor node reboot w-1 --cluster prod"), "observe mode")
 		reboot := s.signAction("reboot", "w-1", "")
-		require.Equal(s.t, "ObserveMode", s.awaitOperation(reboot, statefile.OperationRefused).Refusal)
+		require.Equal(s.t, "ObserveMode", s.awaitOperation(reboot, clusterstate.OperationRefused).Refusal)
 		s.signBackup()
-		s.awaitOperation("op-2", statefile.OperationCompleted)
+		s.awaitOperation("op-2", clusterstate.OperationCompleted)
 
 		s.power(false, "w-2")
 		require.Equal(s.t, "Degraded machine/w-2 DiffersFromGit", s.problems())
@@ -136,7 +136,7 @@ var drainingWork = map[string]func(*scenario){
 func (s *scenario) interruptDrain(work string, entering func()) {
 	release := s.holdDrain("w-1")
 	drainingWork[work](s)
-	s.await("the cordon", func(*statefile.State) bool { return s.machine("w-1").Node.Unschedulable })
+	s.await("the cordon", func(*clusterstate.State) bool { return s.machine("w-1").Node.Unschedulable })
 	entering()
 	calls := s.enterObserveMode()
 	release()
@@ -156,8 +156,8 @@ func TestObserve_EndsWorkInProgress(t *testing.T) {
 				if work == "operation" {
 					s.sleep(10 * time.Minute)
 					require.Empty(s.t, s.calls("reboot"), "it needs a new signature")
-					s.control(s.cluster, s.awaitOperation("op-1", statefile.OperationPaused), true, "")
-					s.awaitOperation("op-1", statefile.OperationCompleted)
+					s.control(s.cluster, s.awaitOperation("op-1", clusterstate.OperationPaused), true, "")
+					s.awaitOperation("op-1", clusterstate.OperationCompleted)
 				}
 				s.awaitUpgraded()
 				require.Contains(s.t, s.calls("reboot"), "w-1")

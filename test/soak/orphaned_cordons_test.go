@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -25,17 +25,17 @@ func TestOrphanedCordons_RemovedAfterRestore(t *testing.T) {
 	play(t, 1, 2, func(s *scenario) {
 		release := s.holdDrain("w-1")
 		reboot := s.signAction("reboot", "w-1", "")
-		s.await("the cordon", func(*statefile.State) bool { return s.machine("w-1").Node.Unschedulable })
+		s.await("the cordon", func(*clusterstate.State) bool { return s.machine("w-1").Node.Unschedulable })
 		_, owner := s.cordonOn("w-1")
 		release()
-		s.awaitOperation(reboot, statefile.OperationCompleted)
+		s.awaitOperation(reboot, clusterstate.OperationCompleted)
 
 		require.True(s.t, s.restore(s.cluster, 0, ""))
-		s.await("the recovery", func(*statefile.State) bool { return len(s.cluster.c.Etcds) > 1 })
+		s.await("the recovery", func(*clusterstate.State) bool { return len(s.cluster.c.Etcds) > 1 })
 		// The model's snapshots hold no Nodes.
 		s.setCordon("w-1", true, owner)
 		s.setCordon("w-2", true, "")
-		s.awaitOperation("op-2", statefile.OperationCompleted)
+		s.awaitOperation("op-2", clusterstate.OperationCompleted)
 		s.sleep(2 * time.Minute)
 		cordoned, owner := s.cordonOn("w-1")
 		require.False(s.t, cordoned)
@@ -56,7 +56,7 @@ func TestOrphanedCordons_ThatMustStay(t *testing.T) {
 			s.patchByHand(s.machine("w-2"), "machine: {nodeAnnotations: {ichor.maesh.dev/state: another}}")
 		})
 		s.awaitStatus("w-2", "^ManagedElsewhere")
-		s.awaitOperation(s.signAction("shutdown", "w-3", ""), statefile.OperationShutDown)
+		s.awaitOperation(s.signAction("shutdown", "w-3", ""), clusterstate.OperationShutDown)
 		s.setCordon("w-1", true, "rollout")
 		s.setCordon("w-2", true, "rollout")
 		s.setCordon("w-4", false, "rollout") // A person has uncordoned it.
@@ -69,7 +69,7 @@ func TestOrphanedCordons_ThatMustStay(t *testing.T) {
 		require.Empty(s.t, owner)
 
 		s.commit("")
-		s.await("the uncordon after the pause", func(*statefile.State) bool { return !s.machine("w-1").Node.Unschedulable })
+		s.await("the uncordon after the pause", func(*clusterstate.State) bool { return !s.machine("w-1").Node.Unschedulable })
 	})
 }
 
@@ -79,7 +79,7 @@ func TestCordon_ReportedIfAPauseKeepsItAfterAShutdown(t *testing.T) {
 		t.Run(paused, func(t *testing.T) {
 			play(t, 1, 2, func(s *scenario) {
 				name := s.typed("ichor node shutdown w-1 --cluster prod")
-				s.awaitOperation(name, statefile.OperationShutDown)
+				s.awaitOperation(name, clusterstate.OperationShutDown)
 				s.cluster.paused = paused
 				s.push("a pause")
 				require.NotContains(t, s.problems(), "Cordoned")
@@ -89,7 +89,7 @@ func TestCordon_ReportedIfAPauseKeepsItAfterAShutdown(t *testing.T) {
 
 				s.cluster.paused = ""
 				s.push("the pause ends")
-				s.awaitOperation(name, statefile.OperationCompleted)
+				s.awaitOperation(name, clusterstate.OperationCompleted)
 				require.Equal(t, "Healthy", s.problems())
 			})
 		})

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -14,8 +14,8 @@ import (
 // A wrong outcome may last for only one pass, so it reads every state. The hooks run under the world's lock.
 func (s *scenario) requireSuccess(hooks ...func()) {
 	s.t.Helper()
-	var outcome statefile.CommitOutcome
-	for start := time.Now(); outcome.Result != statefile.ResultSuccess; {
+	var outcome clusterstate.CommitOutcome
+	for start := time.Now(); outcome.Result != clusterstate.ResultSuccess; {
 		for before, since := s.w.monitor.lastWrite(), time.Now(); s.w.monitor.lastWrite().Equal(before) && time.Since(since) < time.Second; {
 			s.sleep(20 * time.Millisecond)
 		}
@@ -23,7 +23,7 @@ func (s *scenario) requireSuccess(hooks ...func()) {
 			s.locked(hook)
 		}
 		outcome = s.read().OutcomeOf(s.w.git.Tip())
-		require.NotEqual(s.t, statefile.ResultFailure, outcome.Result, "%s: %s", outcome.Reason, outcome.Message)
+		require.NotEqual(s.t, clusterstate.ResultFailure, outcome.Result, "%s: %s", outcome.Reason, outcome.Message)
 		require.Less(s.t, time.Since(start), 2*time.Hour, "it stays %v", outcome)
 	}
 }
@@ -84,7 +84,7 @@ func TestOutcome_FixOfRolloutIsNotFailed(t *testing.T) {
 				s.cluster.spoiled = spoiled
 				s.push("a mistake")
 				outcome, _ := s.settled(s.w.git.Tip())
-				require.Equal(s.t, statefile.ResultFailure, outcome.Result)
+				require.Equal(s.t, clusterstate.ResultFailure, outcome.Result)
 				s.cluster.spoiled = ""
 				s.pushLive()
 				s.requireSuccess()

@@ -10,6 +10,7 @@ import (
 
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -23,14 +24,14 @@ func (s *scenario) read() *status.ClusterStatus {
 
 // settled waits for the first outcome of a commit that is not pending, and returns it with each
 // ill health that was reported meanwhile.
-func (s *scenario) settled(commit string) (outcome statefile.CommitOutcome, unhealthy []status.Health) {
+func (s *scenario) settled(commit string) (outcome clusterstate.CommitOutcome, unhealthy []status.Health) {
 	s.t.Helper()
 	require.True(s.t, s.until(2*time.Hour, func() bool {
 		c := s.read()
 		if outcome = c.OutcomeOf(commit); c.Health.Status != "Healthy" {
 			unhealthy = append(unhealthy, c.Health)
 		}
-		return outcome.Result != statefile.ResultPending
+		return outcome.Result != clusterstate.ResultPending
 	}), "it stays %v", outcome)
 	return outcome, unhealthy
 }
@@ -50,7 +51,7 @@ func TestOutcome_RolloutIsHealthyAndSucceedsOnTheNodes(t *testing.T) {
 	play(t, 3, 2, func(s *scenario) {
 		s.pushReboot()
 		outcome, unhealthy := s.settled(s.w.git.Tip())
-		require.Equal(s.t, statefile.ResultSuccess, outcome.Result)
+		require.Equal(s.t, clusterstate.ResultSuccess, outcome.Result)
 		require.Empty(s.t, s.unsettled())
 		require.Empty(s.t, unhealthy)
 
@@ -58,7 +59,7 @@ func TestOutcome_RolloutIsHealthyAndSucceedsOnTheNodes(t *testing.T) {
 		s.sleep(3 * time.Minute)
 		c := s.read()
 		require.Equal(s.t, status.Health{Status: "Degraded", Message: "4 of 5 machines are healthy; not healthy: w-2 (Unreachable)"}, c.Health)
-		require.Equal(s.t, statefile.ResultSuccess, c.Sync.Result, "a later fault does not fail the commit")
+		require.Equal(s.t, clusterstate.ResultSuccess, c.Sync.Result, "a later fault does not fail the commit")
 	})
 }
 
@@ -78,9 +79,9 @@ func TestOutcome_RolledBackCommitFails(t *testing.T) {
 		s.cluster.spoiled = ""
 		s.push("the revert")
 		outcome, _ = s.settled(s.w.git.Tip())
-		require.Equal(s.t, statefile.ResultSuccess, outcome.Result)
+		require.Equal(s.t, clusterstate.ResultSuccess, outcome.Result)
 		require.Equal(s.t, "success; failure RolloutStopped; success", s.results())
-		require.Equal(s.t, statefile.ResultFailure, s.read().OutcomeOf(bad).Result)
+		require.Equal(s.t, clusterstate.ResultFailure, s.read().OutcomeOf(bad).Result)
 	})
 }
 
@@ -96,17 +97,17 @@ func TestOutcome_RefusedSupersededAndUnrelatedCommits(t *testing.T) {
 		s.pushReboot()
 		staged := s.w.git.Tip()
 		s.awaitStatus("cp-1", "^RebootRequired")
-		require.Equal(s.t, statefile.ResultPending, s.read().OutcomeOf(staged).Result)
+		require.Equal(s.t, clusterstate.ResultPending, s.read().OutcomeOf(staged).Result)
 		s.cluster.reboots = "automatic"
 		s.push("automatic reboots")
 		outcome, _ = s.settled(staged)
-		require.Equal(s.t, statefile.ResultSuperseded, outcome.Result)
+		require.Equal(s.t, clusterstate.ResultSuperseded, outcome.Result)
 		s.settled(s.w.git.Tip())
 
 		s.fleet.bad["README.md"] = "A fleet."
 		s.push("a readme")
 		outcome, _ = s.settled(s.w.git.Tip())
-		require.Equal(s.t, statefile.ResultSuccess, outcome.Result)
+		require.Equal(s.t, clusterstate.ResultSuccess, outcome.Result)
 		require.Equal(s.t, "success; failure RevisionRefused; success; superseded; success", s.results())
 	}, manualReboots)
 }
@@ -120,7 +121,7 @@ func TestOutcome_Upgrade(t *testing.T) {
 		require.Equal(s.t, "ImagePullFailed", outcome.Reason)
 		s.bump("v1.13.7", "v1.36.3")
 		outcome, _ = s.settled(s.w.git.Tip())
-		require.Equal(s.t, statefile.ResultSuccess, outcome.Result)
+		require.Equal(s.t, clusterstate.ResultSuccess, outcome.Result)
 		require.Empty(s.t, s.each(s.cluster.behind))
 		require.Equal(s.t, "success; failure ImagePullFailed; Talos v1.13.8, Kubernetes v1.36.2 failure ImagePullFailed; "+
 			"success; Talos v1.13.7, Kubernetes v1.36.3 success", s.results())

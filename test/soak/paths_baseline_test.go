@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/fleettest"
@@ -22,10 +22,10 @@ func TestPaths_RevertMayCloseWhatItsChangeOpened(t *testing.T) {
 		s.sleep(6 * time.Minute)
 		s.patchOnly(sysctl(model.SettingLosesDevice)+"\n"+fleettest.PortRule(machineNetwork, fleettest.KubeletPort), "w-1", "w-2")
 		s.push("the kubelet's port, and a harmful setting")
-		s.requireResult(statefile.ResultFailure)
+		s.requireResult(clusterstate.ResultFailure)
 		require.NotEmpty(s.t, s.hurtMachines())
 		s.commit("")
-		s.requireResult(statefile.ResultSuccess)
+		s.requireResult(clusterstate.ResultSuccess)
 		require.Empty(s.t, s.hurtMachines())
 	}, unreported, onTrial, spoilWith(spoilsFirewall))
 }
@@ -57,7 +57,7 @@ func TestPaths_PauseOfAStagedMachineKeepsTheCheck(t *testing.T) {
 		}
 		s.locked(s.machine("w-1").PowerCycle)
 		s.awaitStatus("w-1", "port 10250")
-		require.NotEqual(s.t, statefile.ResultSuccess, s.read().Sync.Result)
+		require.NotEqual(s.t, clusterstate.ResultSuccess, s.read().Sync.Result)
 	}, unreported)
 }
 
@@ -67,7 +67,7 @@ func TestPaths_LastHolderKeepsARemovedVirtualIP(t *testing.T) {
 		s.fleet.bad["clusters/prod/reference-controlplane.yaml"] = fleettest.NoFlannelPatch
 		s.cluster.reboot++
 		s.push("no virtual IP, with a reboot")
-		s.requireResult(statefile.ResultFailure)
+		s.requireResult(clusterstate.ResultFailure)
 		s.awaitRollback()
 		s.sleep(5 * time.Minute)
 		s.locked(func() { require.True(s.t, s.cluster.c.EndpointServes("https://10.0.1.10:6443")) })
@@ -94,7 +94,7 @@ func TestNextBoot_ExistingMistakeIsNotRebooted(t *testing.T) {
 		require.Contains(s.t, s.problems(), "NoAddressAtBoot")
 		require.NotRegexp(s.t, `reboot \S+ --cluster`, s.shownRemedies(), "only an override reboots it")
 
-		reboot := s.awaitOperation(s.signAction("reboot", "cp-1", ""), statefile.OperationPaused)
+		reboot := s.awaitOperation(s.signAction("reboot", "cp-1", ""), clusterstate.OperationPaused)
 		require.Contains(s.t, reboot.Message, "nodeIP.validSubnets")
 		upgradeTalos(s)
 		s.sleep(30 * time.Minute)
@@ -117,7 +117,7 @@ func TestNextBoot_ExistingMistakeWaivesNoGuard(t *testing.T) {
 		s.inheritNodeIPMistake()
 		s.cluster.spoiled = ""
 		s.commit(sysctl(model.SettingLosesDevice))
-		s.requireResult(statefile.ResultFailure)
+		s.requireResult(clusterstate.ResultFailure)
 		require.Len(s.t, s.hurtMachines(), 1)
 	}, unreported, onTrial)
 }
@@ -133,7 +133,7 @@ func TestPaths_CommitDuringAFailingTryIsCheckedToo(t *testing.T) {
 		s.commit(signedKubelets + dhcpPatch)
 		s.until(8*time.Minute, func() bool { return len(s.calls("config-try")) == 2 })
 		s.locked(func() { s.machine("cp-1").KubeletFiltered = false })
-		s.requireResult(statefile.ResultFailure)
+		s.requireResult(clusterstate.ResultFailure)
 		require.Empty(s.t, s.calls("config-confirm"))
 	}, unreported)
 }
@@ -159,10 +159,10 @@ func TestNextBoot_SignedUpgradeNeedsTheCorrection(t *testing.T) {
 		s.cluster.spoiled = ""
 		changeWithReboot(s)
 		s.sleep(10 * time.Minute)
-		s.awaitOperation(s.signAction("reboot", "cp-1", ""), statefile.OperationCompleted)
+		s.awaitOperation(s.signAction("reboot", "cp-1", ""), clusterstate.OperationCompleted)
 		upgradeTalos(s)
 		s.sleep(10 * time.Minute)
-		s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", ""), statefile.OperationCompleted)
+		s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", ""), clusterstate.OperationCompleted)
 		s.signUpgrade(s.cluster, "w-2", "")
 		s.sleep(40 * time.Minute)
 		s.locked(func() { require.True(s.t, s.machine("w-2").KubeletWorks()) })
@@ -187,7 +187,7 @@ func TestNextBoot_RestoreWarnsBeforeItsWipe(t *testing.T) {
 		s.awaitFirstSnapshot()
 		s.inheritNodeIPMistake()
 		require.True(s.t, s.restore(s.cluster, 0, ""))
-		require.Contains(s.t, s.awaitOperation("op-1", statefile.OperationPaused).Message, "nodeIP.validSubnets")
+		require.Contains(s.t, s.awaitOperation("op-1", clusterstate.OperationPaused).Message, "nodeIP.validSubnets")
 		require.Empty(s.t, s.journal("reset-ephemeral"))
 	}, withBackups, unreported)
 }
@@ -208,7 +208,7 @@ func TestNextBoot_OverrideRebootsAMachineThatHasLostItsAddress(t *testing.T) {
 		w := s.machine("w-1")
 		s.misreport("w-1", func() bool { return w.Boot == lostIn }, func(o *talos.Observation) { o.Addresses = []string{"192.168.7.5"} })
 		s.commit(s.cluster.nodeIPPatch("10.0.1.0/24"))
-		s.requireResult(statefile.ResultSuccess)
+		s.requireResult(clusterstate.ResultSuccess)
 		s.locked(func() { lostIn = w.Boot })
 		s.eachSecond(func() { w.Partitioned = w.Boot == lostIn })
 		s.sleep(10 * time.Minute)
@@ -218,7 +218,7 @@ func TestNextBoot_OverrideRebootsAMachineThatHasLostItsAddress(t *testing.T) {
 		printed := regexp.MustCompile(`'(ichor node reboot w-1 --skip-gates[^']*)'`).FindStringSubmatch(s.shownRemedies())
 		require.NotNil(s.t, printed, s.shownRemedies())
 		op := s.awaitCompletedOrPaused(s.typed(printed[1]))
-		require.Equal(s.t, statefile.OperationCompleted, op.Phase, op.Message)
+		require.Equal(s.t, clusterstate.OperationCompleted, op.Phase, op.Message)
 		s.awaitReady()
 	}, unreported)
 }

@@ -11,7 +11,7 @@ import (
 
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/fleettest"
 )
@@ -60,7 +60,7 @@ func (s *scenario) outcome() *status.ClusterStatus {
 	return s.read()
 }
 
-func (s *scenario) requireResult(result statefile.Result) *status.ClusterStatus {
+func (s *scenario) requireResult(result clusterstate.Result) *status.ClusterStatus {
 	s.t.Helper()
 	c := s.outcome()
 	require.Equal(s.t, result, c.Sync.Result, "%s: %s", c.Sync.Reason, c.Sync.Message)
@@ -88,14 +88,14 @@ func TestPaths_MistakeStopsAtItsFirstMachine(t *testing.T) {
 				t.Run(mistake.name+"/"+driver+"/"+mode, func(t *testing.T) {
 					t.Parallel()
 					play(t, 3, 1, func(s *scenario) {
-						s.requireResult(statefile.ResultSuccess)
+						s.requireResult(clusterstate.ResultSuccess)
 						before := s.storedConfigs()
 						if reboots {
 							s.cluster.reboot++
 						}
 						mistake.make(s)
 						s.push(mistake.name)
-						c := s.requireResult(statefile.ResultFailure)
+						c := s.requireResult(clusterstate.ResultFailure)
 						require.Contains(s.t, c.Sync.Message, mistake.cause)
 						if !s.noAgent {
 							s.awaitRollback()
@@ -118,11 +118,11 @@ func TestPaths_SecondMistakeIsCaughtToo(t *testing.T) {
 		t.Run(driver, func(t *testing.T) {
 			t.Parallel()
 			play(t, 1, 1, func(s *scenario) {
-				s.requireResult(statefile.ResultSuccess)
+				s.requireResult(clusterstate.ResultSuccess)
 				s.cluster.spoiled = spoilsEndpoint
 				for range 2 {
 					s.pushLive()
-					s.requireResult(statefile.ResultFailure)
+					s.requireResult(clusterstate.ResultFailure)
 				}
 				require.Empty(s.t, s.calls("config-confirm"))
 			}, setup, unreported)
@@ -149,10 +149,10 @@ func TestPaths_PlannedMoveSucceeds(t *testing.T) {
 			t.Run(name+"/"+driver, func(t *testing.T) {
 				t.Parallel()
 				play(t, 3, 1, func(s *scenario) {
-					s.requireResult(statefile.ResultSuccess)
+					s.requireResult(clusterstate.ResultSuccess)
 					move(s)
 					s.push("a new endpoint")
-					s.requireResult(statefile.ResultSuccess)
+					s.requireResult(clusterstate.ResultSuccess)
 					require.Len(s.t, s.calls("config-confirm"), 4)
 				}, setup, unreported)
 			})
@@ -166,7 +166,7 @@ func TestPaths_VirtualIPIsRenumbered(t *testing.T) {
 		s.locked(func() { s.cluster.c.ReserveVIP("10.0.1.77") })
 		s.cluster.changeEndpoint("10.0.1.77")
 		s.push("a new virtual IP")
-		s.requireResult(statefile.ResultSuccess)
+		s.requireResult(clusterstate.ResultSuccess)
 		require.Len(s.t, s.calls("config-try"), 4)
 	}, asReference)
 }
@@ -177,10 +177,10 @@ func TestPaths_OneThatNeverWorkedBlocksNothing(t *testing.T) {
 		t.Run(driver, func(t *testing.T) {
 			t.Parallel()
 			play(t, 1, 1, func(s *scenario) {
-				s.requireResult(statefile.ResultSuccess)
+				s.requireResult(clusterstate.ResultSuccess)
 				s.sleep(6 * time.Minute)
 				s.pushLive()
-				s.requireResult(statefile.ResultSuccess)
+				s.requireResult(clusterstate.ResultSuccess)
 				s.sleep(6 * time.Minute)
 				c := s.outcome()
 				require.Len(s.t, c.Problems, 1)
@@ -189,7 +189,7 @@ func TestPaths_OneThatNeverWorkedBlocksNothing(t *testing.T) {
 
 				s.cluster.spoiled = ""
 				s.push("the kubelet's port")
-				require.Empty(s.t, s.requireResult(statefile.ResultSuccess).Problems)
+				require.Empty(s.t, s.requireResult(clusterstate.ResultSuccess).Problems)
 			}, setup, unreported, spoilWith(spoilsKubelet), func(s *scenario) { s.cluster.c.DeadEndpoint = s.cluster.endpoint })
 		})
 	}
@@ -199,10 +199,10 @@ func TestPaths_EarlierFaultIsNotBlamed(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 1, func(s *scenario) {
 		s.commit(signedKubelets)
-		s.requireResult(statefile.ResultSuccess)
+		s.requireResult(clusterstate.ResultSuccess)
 		s.locked(func() { s.machine("w-1").KubeletFiltered = true })
 		s.commit(signedKubelets + dhcpPatch)
-		s.requireResult(statefile.ResultSuccess)
+		s.requireResult(clusterstate.ResultSuccess)
 	}, unreported)
 }
 
@@ -212,7 +212,7 @@ func TestPaths_LossCanBeAllowed(t *testing.T) {
 		s.cluster.spoiled = spoilsEndpoint
 		s.allowLostPath()
 		s.push("an endpoint that the agent has no route to")
-		s.requireResult(statefile.ResultSuccess)
+		s.requireResult(clusterstate.ResultSuccess)
 
 		// The product lets it pass, so the monitor's own rule must object.
 		s.judgeNextBoot()
@@ -263,7 +263,7 @@ func TestNextBoot_VisibleMistakeIsRefused(t *testing.T) {
 			t.Run(name+"/"+driver, func(t *testing.T) {
 				t.Parallel()
 				play(t, 1, 1, func(s *scenario) {
-					s.requireResult(statefile.ResultSuccess)
+					s.requireResult(clusterstate.ResultSuccess)
 					s.locked(func() { s.machine("cp-1").Links = []string{"eth0"} })
 					base, _ := schema.Load(s.fleet.tree(), []string{"."})
 					before := s.storedConfigs()
@@ -274,7 +274,7 @@ func TestNextBoot_VisibleMistakeIsRefused(t *testing.T) {
 					require.Contains(s.t, text.String(), test.cause)
 					require.True(s.t, report.Refused, text.String())
 
-					c := s.requireResult(statefile.ResultFailure)
+					c := s.requireResult(clusterstate.ResultFailure)
 					require.Equal(s.t, "ChangeRefused", c.Sync.Reason)
 					require.Contains(s.t, c.Sync.Message, test.cause)
 					require.Equal(s.t, before, s.storedConfigs())
@@ -307,7 +307,7 @@ func TestNextBoot_MistakeOfAnEarlierCommitIsNamedAndRepaired(t *testing.T) {
 
 				s.cluster.paused = ""
 				s.push("the end of the pause")
-				s.requireResult(statefile.ResultSuccess)
+				s.requireResult(clusterstate.ResultSuccess)
 				require.Empty(s.t, s.calls("reboot"))
 				s.judgeNextBoot()
 			}, unreported)
@@ -321,16 +321,16 @@ func TestNextBoot_TimeServerMustAnswer(t *testing.T) {
 		t.Run(driver, func(t *testing.T) {
 			t.Parallel()
 			play(t, 1, 1, func(s *scenario) {
-				s.requireResult(statefile.ResultSuccess)
+				s.requireResult(clusterstate.ResultSuccess)
 				s.commit("machine: {time: {servers: [" + model.DeadTimeServer + "]}}")
-				require.Contains(s.t, s.requireResult(statefile.ResultFailure).Sync.Message, "none of its time servers answers")
+				require.Contains(s.t, s.requireResult(clusterstate.ResultFailure).Sync.Message, "none of its time servers answers")
 				require.Equal(s.t, []string{"cp-1"}, s.calls("config-try"))
 				require.Empty(s.t, s.calls("config-confirm"))
 
 				s.commit("machine: {time: {servers: [" + model.DeadTimeServer + ", time.example.com]}}")
-				s.requireResult(statefile.ResultSuccess)
+				s.requireResult(clusterstate.ResultSuccess)
 				s.commit("machine: {time: {servers: [" + model.DeadTimeServer + "], disabled: true}}")
-				s.requireResult(statefile.ResultSuccess)
+				s.requireResult(clusterstate.ResultSuccess)
 			}, setup, unreported)
 		})
 	}
@@ -348,7 +348,7 @@ func TestPaths_MistakeStopsHoweverItBoots(t *testing.T) {
 		},
 		"before another commit": func(s *scenario) {
 			s.push("a reboot")
-			s.await("a reboot", func(*statefile.State) bool { return s.anyBooted() })
+			s.await("a reboot", func(*clusterstate.State) bool { return s.anyBooted() })
 			s.sleep(5 * time.Minute)
 			s.pushLive()
 		},
@@ -362,7 +362,7 @@ func TestPaths_MistakeStopsHoweverItBoots(t *testing.T) {
 					boot(s)
 					s.sleep(70 * time.Minute)
 					c := s.read()
-					require.NotEqual(s.t, statefile.ResultSuccess, c.Sync.Result)
+					require.NotEqual(s.t, clusterstate.ResultSuccess, c.Sync.Result)
 					require.Regexp(s.t, "10250|"+model.MistypedEndpoint, fmt.Sprint(c.Problems))
 					require.Len(s.t, slices.Compact(s.calls("reboot")), 1)
 				}, unreported)
@@ -387,7 +387,7 @@ func TestPaths_WorkerWaitsForANewVirtualIP(t *testing.T) {
 		require.Empty(s.t, s.calls("config-try"))
 		require.NotContains(s.t, fmt.Sprint(s.read().Problems), "Stalled")
 		s.signAction("reboot", "cp-1", "")
-		s.requireResult(statefile.ResultSuccess)
+		s.requireResult(clusterstate.ResultSuccess)
 	}, unreported)
 }
 
@@ -398,7 +398,7 @@ func TestPaths_OneLostCheckIsNoProblem(t *testing.T) {
 		s.hosts[0].process.kill("for a restart")
 		var checks int
 		s.locked(func() { s.machine("cp-1").KubeletFiltered, checks = true, s.cluster.c.KubeletChecks })
-		s.await("a check", func(*statefile.State) bool { return s.cluster.c.KubeletChecks > checks })
+		s.await("a check", func(*clusterstate.State) bool { return s.cluster.c.KubeletChecks > checks })
 		s.locked(func() { s.machine("cp-1").KubeletFiltered = false })
 		require.Equal(s.t, "Healthy", s.problems())
 	}, unreported)
@@ -422,6 +422,6 @@ func TestNextBoot_ExistingMistakeIsNotBooted(t *testing.T) {
 
 		s.cluster.spoiled = ""
 		s.push("the correction")
-		s.requireResult(statefile.ResultSuccess)
+		s.requireResult(clusterstate.ResultSuccess)
 	}, unreported)
 }

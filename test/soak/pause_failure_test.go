@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -49,7 +49,7 @@ func TestPause_KeepsAFailedImageFromOtherMachines(t *testing.T) {
 				s.pauseMachine("w-1")
 				s.sleep(20 * time.Minute)
 				s.restartAgent()
-				s.requireVerdict(statefile.ResultFailure, "RolledBack")
+				s.requireVerdict(clusterstate.ResultFailure, "RolledBack")
 				require.Equal(s.t, []string{"cp-1", "w-1"}, s.calls("install"))
 
 				s.breakImage(":v1.13.7", 0)
@@ -70,7 +70,7 @@ func TestPause_ThatEndsLeavesTheFailure(t *testing.T) {
 			s.pauseMachine(name)
 			s.sleep(20 * time.Minute)
 		}
-		s.requireVerdict(statefile.ResultFailure, "RolledBack")
+		s.requireVerdict(clusterstate.ResultFailure, "RolledBack")
 		require.Equal(s.t, []string{"cp-1", "w-1"}, s.calls("install"))
 		require.Empty(s.t, s.state().Machines["w-1"].HeldCommit)
 	}, unreported, anyWorkersUnavailable)
@@ -116,7 +116,7 @@ func TestPause_KeepsAFailedConfigFromOtherMachines(t *testing.T) {
 				boot := s.machine("w-2").BootID()
 				s.changeDuringPause("w-1", broken, s.workerNames()...)
 				s.sleep(30 * time.Minute)
-				s.requireVerdict(statefile.ResultFailure, "RolloutStopped")
+				s.requireVerdict(clusterstate.ResultFailure, "RolloutStopped")
 				require.Equal(s.t, boot, s.machine("w-2").BootID())
 				require.NotEmpty(s.t, valueToAccept(s.shownRemedies()), s.problems())
 
@@ -186,7 +186,7 @@ func TestPause_BeforeTheDeadlineKeepsAConfigFromOtherMachines(t *testing.T) {
 				s.sleep(20 * time.Second)
 				s.changeDuringPause("w-1", test.patch, s.workerNames()...)
 				s.sleep(40 * time.Minute)
-				s.requireVerdict(statefile.ResultFailure, "RolloutStopped")
+				s.requireVerdict(clusterstate.ResultFailure, "RolloutStopped")
 				require.Equal(s.t, []string{"w-1"}, s.calls(test.call))
 				require.NotEmpty(s.t, valueToAccept(s.shownRemedies()), s.problems())
 
@@ -208,7 +208,7 @@ func TestPause_DuringAChangeThatWorksStopsNoOtherMachine(t *testing.T) {
 				s.changeDuringPause("w-1", patch, s.workerNames()...)
 				s.sleep(40 * time.Minute)
 				require.Equal(s.t, []string{"w-1", "w-2"}, s.calls(call))
-				require.NotEqual(s.t, statefile.ResultFailure, s.read().Sync.Result)
+				require.NotEqual(s.t, clusterstate.ResultFailure, s.read().Sync.Result)
 			}, unreported, anyWorkersUnavailable)
 		})
 	}

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -18,15 +18,15 @@ func (s *scenario) holdDrain(name string) (release func()) {
 }
 
 // requirePauses pauses an operation, and requires that it then sends nothing until it is resumed.
-func (s *scenario) requirePauses(op *statefile.OperationState, whilePaused func()) {
+func (s *scenario) requirePauses(op *clusterstate.OperationState, whilePaused func()) {
 	s.t.Helper()
 	pause := s.pause(s.cluster, op)
-	s.awaitOperation(pause, statefile.OperationCompleted)
-	op = s.awaitOperation(op.Name, statefile.OperationPaused)
+	s.awaitOperation(pause, clusterstate.OperationCompleted)
+	op = s.awaitOperation(op.Name, clusterstate.OperationPaused)
 	require.Contains(s.t, op.FailureReason, "paused by "+pause)
 	whilePaused()
 	time.Sleep(10 * time.Minute)
-	require.Equal(s.t, op.Sent, s.awaitOperation(op.Name, statefile.OperationPaused).Sent)
+	require.Equal(s.t, op.Sent, s.awaitOperation(op.Name, clusterstate.OperationPaused).Sent)
 	require.Nil(s.t, s.state().Lock)
 	s.control(s.cluster, op, true, "")
 }
@@ -45,14 +45,14 @@ func TestPause_DuringADrain(t *testing.T) {
 				} else {
 					s.signAction(action, "w-1", "")
 				}
-				s.await("the cordon", func(*statefile.State) bool { return s.machine("w-1").Node.Unschedulable })
-				s.requirePauses(s.awaitOperation(name, statefile.OperationRunning), func() {
+				s.await("the cordon", func(*clusterstate.State) bool { return s.machine("w-1").Node.Unschedulable })
+				s.requirePauses(s.awaitOperation(name, clusterstate.OperationRunning), func() {
 					release()
 					time.Sleep(time.Minute)
 					require.Empty(s.t, s.each(cordonOf))
 					require.Empty(s.t, s.calls(call))
 				})
-				s.awaitOperation(name, statefile.OperationCompleted)
+				s.awaitOperation(name, clusterstate.OperationCompleted)
 				require.Equal(s.t, []string{"w-1"}, s.calls(call))
 			})
 		})
@@ -66,7 +66,7 @@ func TestPause_AtTheHealthGates(t *testing.T) {
 		s.declare(databaseGate)
 		name := s.signAction("reboot", "w-1", "")
 		s.requirePauses(s.awaitStep(name, "gates"), func() { s.setDatabase("ready: true") })
-		s.awaitOperation(name, statefile.OperationCompleted)
+		s.awaitOperation(name, clusterstate.OperationCompleted)
 	})
 }
 
@@ -78,7 +78,7 @@ func TestPause_BetweenTheCallsOfARemoval(t *testing.T) {
 			require.Equal(s.t, []string{"w-1"}, s.calls("reset-machine"))
 			require.Empty(s.t, s.calls("delete-node"))
 		})
-		s.awaitOperation(name, statefile.OperationCompleted)
+		s.awaitOperation(name, clusterstate.OperationCompleted)
 	})
 }
 
@@ -89,10 +89,10 @@ func TestPause_LetsARebootFinish(t *testing.T) {
 		s.locked(func() { unhang = s.machine("w-1").Inject(model.Fault{Method: model.BeforeGoingDown, Kind: model.Hang}) })
 		name := s.signAction("reboot", "w-1", "")
 		pause := s.pause(s.cluster, s.awaitStep(name, "reboot"))
-		s.awaitOperation(pause, statefile.OperationPending)
+		s.awaitOperation(pause, clusterstate.OperationPending)
 		s.locked(unhang)
-		require.Zero(s.t, s.awaitOperation(name, statefile.OperationCompleted).Pause)
-		require.Equal(s.t, "IsOver", s.awaitOperation(pause, statefile.OperationRefused).Refusal)
+		require.Zero(s.t, s.awaitOperation(name, clusterstate.OperationCompleted).Pause)
+		require.Equal(s.t, "IsOver", s.awaitOperation(pause, clusterstate.OperationRefused).Refusal)
 	})
 }
 
@@ -103,12 +103,12 @@ func TestPause_ClusterShutdown(t *testing.T) {
 		op := s.awaitStep(name, "workers")
 		plain := *op
 		plain.Override = false
-		require.Equal(s.t, "NamespaceWrong", s.awaitOperation(s.pause(s.cluster, &plain), statefile.OperationRefused).Refusal)
+		require.Equal(s.t, "NamespaceWrong", s.awaitOperation(s.pause(s.cluster, &plain), clusterstate.OperationRefused).Refusal)
 		s.requirePauses(op, func() { s.commit(fileWith("valid")) })
 		require.Equal(s.t, []string{"cp-1"}, s.powered())
-		op = s.awaitOperation(name, statefile.OperationShutDown)
+		op = s.awaitOperation(name, clusterstate.OperationShutDown)
 		require.Empty(s.t, s.having("valid"), "a paused shutdown still excludes rollouts")
-		require.Equal(s.t, "NotRunning", s.awaitOperation(s.pause(s.cluster, op), statefile.OperationRefused).Refusal)
+		require.Equal(s.t, "NotRunning", s.awaitOperation(s.pause(s.cluster, op), clusterstate.OperationRefused).Refusal)
 	})
 }
 
@@ -116,16 +116,16 @@ func TestPause_Restore(t *testing.T) {
 	t.Parallel()
 	play(t, 3, 0, func(s *scenario) {
 		s.signBackup()
-		s.awaitOperation("op-1", statefile.OperationCompleted)
+		s.awaitOperation("op-1", clusterstate.OperationCompleted)
 		// An unreachable control plane keeps the restore before its marker for two minutes.
 		link := func(mode string) { s.locked(func() { s.hosts[0].link(s.machine("cp-3").IP).mode = mode }) }
 		link("refused")
 		require.True(s.t, s.restore(s.cluster, 0, ""))
 		s.requirePauses(s.awaitStep("op-2", "looking"), func() { link("") })
 
-		s.await("the marker", func(state *statefile.State) bool { return restoreOf(state).Marked })
-		require.Equal(s.t, "PastMarker", s.awaitOperation(s.pause(s.cluster, restoreOf(s.state())), statefile.OperationRefused).Refusal)
-		require.Equal(s.t, 1, s.awaitOperation("op-2", statefile.OperationCompleted).Pause)
+		s.await("the marker", func(state *clusterstate.State) bool { return restoreOf(state).Marked })
+		require.Equal(s.t, "PastMarker", s.awaitOperation(s.pause(s.cluster, restoreOf(s.state())), clusterstate.OperationRefused).Refusal)
+		require.Equal(s.t, 1, s.awaitOperation("op-2", clusterstate.OperationCompleted).Pause)
 	}, withBackups)
 }
 
@@ -135,16 +135,16 @@ func TestPause_AgentKilled(t *testing.T) {
 		play(t, 1, 2, func(s *scenario) {
 			release := s.holdDrain("w-1")
 			name := s.signAction("reboot", "w-1", "")
-			s.await("the cordon", func(*statefile.State) bool { return s.machine("w-1").Node.Unschedulable })
+			s.await("the cordon", func(*clusterstate.State) bool { return s.machine("w-1").Node.Unschedulable })
 			first := s.hosts[0].process
-			pause := s.pause(s.cluster, s.awaitOperation(name, statefile.OperationRunning))
+			pause := s.pause(s.cluster, s.awaitOperation(name, clusterstate.OperationRunning))
 			killAtEffect(first, n)
-			s.await("the pause to be accepted", func(state *statefile.State) bool {
-				return slices.ContainsFunc(state.Operations, func(op *statefile.OperationState) bool { return op.Name == pause })
+			s.await("the pause to be accepted", func(state *clusterstate.State) bool {
+				return slices.ContainsFunc(state.Operations, func(op *clusterstate.OperationState) bool { return op.Name == pause })
 			})
 			release()
-			s.awaitOperation(pause, statefile.OperationCompleted)
-			require.Equal(s.t, 1, s.awaitOperation(name, statefile.OperationPaused).Pause)
+			s.awaitOperation(pause, clusterstate.OperationCompleted)
+			require.Equal(s.t, 1, s.awaitOperation(name, clusterstate.OperationPaused).Pause)
 			require.Empty(s.t, s.each(cordonOf))
 			require.Empty(s.t, s.calls("reboot"))
 			killed = first.isDead()
@@ -171,7 +171,7 @@ func TestDrain_PauseDoesNotUseUpItsTimeout(t *testing.T) {
 				s.sleep(4 * time.Minute)
 				release()
 				op := s.awaitCompletedOrPaused(name)
-				require.Equal(t, statefile.OperationCompleted, op.Phase, op.Message)
+				require.Equal(t, clusterstate.OperationCompleted, op.Phase, op.Message)
 			})
 		})
 	}

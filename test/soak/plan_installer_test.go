@@ -8,7 +8,7 @@ import (
 
 	"ichor.maesh.dev/reconcile/plan"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 func TestLivePlan_AdvisesAnUpgradeOnlyForGRUB(t *testing.T) {
@@ -32,7 +32,7 @@ func TestLivePlan_AdvisesAnUpgradeOnlyForGRUB(t *testing.T) {
 		systemdBoot, _ = planned("machine: {}\n")
 		require.Equal(s.t, plan.OutcomeLive, systemdBoot.Outcome)
 		s.push("no kernel arguments")
-		s.requireResult(statefile.ResultSuccess)
+		s.requireResult(clusterstate.ResultSuccess)
 	}, func(s *scenario) {
 		for _, m := range s.cluster.c.Machines {
 			m.SDBoot = m.Name == "cp-2"

@@ -11,7 +11,7 @@ import (
 
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/engine/core"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/support/cputime"
 )
 
@@ -63,7 +63,7 @@ func TestPolling_IsSlowWhileOnlyAPersonHelps(t *testing.T) {
 			play(t, 1, 2, func(s *scenario) {
 				c.begin(s)
 				s.sleep(2 * time.Minute)
-				require.NotEqual(s.t, statefile.ResultSuccess, s.read().Sync.Result)
+				require.NotEqual(s.t, clusterstate.ResultSuccess, s.read().Sync.Result)
 				const period = 5 * time.Minute
 				idle := int(period / timing.Steady)
 				passes := s.passesIn(period)

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/model"
 )
@@ -15,7 +15,7 @@ func TestProblems_ChangeOfOnlyControlPlaneHidesNoHungKubelet(t *testing.T) {
 	play(t, 1, 1, func(s *scenario) {
 		s.cluster.spoiled = model.FlagStopsAPIServer
 		s.push("a mistyped flag")
-		s.await("the try", func(state *statefile.State) bool { return state.Rollout != nil && state.Rollout.Phase == "tried" })
+		s.await("the try", func(state *clusterstate.State) bool { return state.Rollout != nil && state.Rollout.Phase == "tried" })
 		s.hang("kubelet", "w-1")
 		s.sleep(30 * time.Second)
 		require.Equal(s.t, "tried", s.state().Rollout.Phase)
@@ -44,17 +44,17 @@ func TestProblems_RebootExcusesNoFailureAfterTheReturn(t *testing.T) {
 
 func TestNotices_StalledRestoreIsAnnounced(t *testing.T) {
 	play(t, 1, 0, func(s *scenario) {
-		s.await("a snapshot", func(state *statefile.State) bool { return len(state.Backups[backupName].Snapshots) > 0 })
+		s.await("a snapshot", func(state *clusterstate.State) bool { return len(state.Backups[backupName].Snapshots) > 0 })
 		require.True(s.t, s.restore(s.cluster, 0, ""))
-		s.await("the recovery", func(*statefile.State) bool { return len(s.cluster.c.Etcds) > 1 })
+		s.await("the recovery", func(*clusterstate.State) bool { return len(s.cluster.c.Etcds) > 1 })
 		s.hang("etcd", "cp-1")
 		_, text := s.notices(15 * time.Minute)
 		require.NotContains(s.t, text, "quorum")
 		require.Contains(s.t, s.expectNotices(15*time.Minute, `prod: etcd has lost quorum .*`), "operation op-1 is restoring it")
-		require.Contains(s.t, s.awaitOperation("op-1", statefile.OperationRunning).Message, "power-cycle cp-1")
+		require.Contains(s.t, s.awaitOperation("op-1", clusterstate.OperationRunning).Message, "power-cycle cp-1")
 		s.power(false, "cp-1")
 		s.power(true, "cp-1")
-		s.awaitOperation("op-1", statefile.OperationCompleted)
+		s.awaitOperation("op-1", clusterstate.OperationCompleted)
 	}, withBackups)
 }
 
@@ -79,10 +79,10 @@ func TestFullEtcd_DrainWaitsWithoutTheLock(t *testing.T) {
 				s.fill(100)
 				name := s.typed("ichor node " + command + " --cluster prod")
 				s.sleep(15 * time.Minute)
-				require.Contains(s.t, s.awaitOperation(name, statefile.OperationPending).Message, "until Kubernetes accepts writes")
+				require.Contains(s.t, s.awaitOperation(name, clusterstate.OperationPending).Message, "until Kubernetes accepts writes")
 				require.Nil(s.t, s.state().Lock)
 				s.raiseQuotaAndDisarm()
-				s.await("the call", func(state *statefile.State) bool {
+				s.await("the call", func(state *clusterstate.State) bool {
 					return state.Operations[0].Sent["reboot"]+state.Operations[0].Sent["shutdown"] > 0
 				})
 			})
@@ -94,9 +94,9 @@ func TestProblems_PausedShutdownExcusesNoFailureAfterTheReturn(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 1, func(s *scenario) {
 		name := s.typed("ichor cluster shutdown prod")
-		s.await("the worker's shutdown", func(*statefile.State) bool { return !s.machine("w-1").Powered })
+		s.await("the worker's shutdown", func(*clusterstate.State) bool { return !s.machine("w-1").Powered })
 		s.power(true, "w-1")
-		require.Contains(t, s.awaitOperation(name, statefile.OperationPaused).Message, "w-1 is running again")
+		require.Contains(t, s.awaitOperation(name, clusterstate.OperationPaused).Message, "w-1 is running again")
 		require.NotContains(t, s.problems(), "machine/w-1")
 
 		s.power(false, "w-1")
@@ -107,7 +107,7 @@ func TestProblems_PausedShutdownExcusesNoFailureAfterTheReturn(t *testing.T) {
 func TestProblems_ClusterShutdownExcusesNoFailureAfterTheReturn(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 2, func(s *scenario) {
-		s.awaitOperation(s.typed("ichor cluster shutdown prod"), statefile.OperationShutDown)
+		s.awaitOperation(s.typed("ichor cluster shutdown prod"), clusterstate.OperationShutDown)
 		s.power(true, "cp-1", "w-1")
 		s.awaitStatus("w-1", "^Ready")
 
@@ -144,7 +144,7 @@ func TestProblems_NodeShutdownExcusesOnlyANormalReturn(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			play(t, 1, 1, func(s *scenario) {
-				s.awaitOperation(s.typed("ichor node shutdown w-1 --skip-drain --cluster prod"), statefile.OperationShutDown)
+				s.awaitOperation(s.typed("ichor node shutdown w-1 --skip-drain --cluster prod"), clusterstate.OperationShutDown)
 				fail(s)
 				require.Contains(t, s.problems(), "machine/w-1")
 			})
@@ -155,7 +155,7 @@ func TestProblems_NodeShutdownExcusesOnlyANormalReturn(t *testing.T) {
 func TestNodeShutdown_IsNotUnreachableInAPause(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 1, func(s *scenario) {
-		s.awaitOperation(s.typed("ichor node shutdown w-1 --skip-drain --cluster prod"), statefile.OperationShutDown)
+		s.awaitOperation(s.typed("ichor node shutdown w-1 --skip-drain --cluster prod"), clusterstate.OperationShutDown)
 		s.pauseCluster()
 		s.sleep(5 * time.Minute)
 
@@ -168,7 +168,7 @@ func TestNodeShutdown_IsNotUnreachableInAPause(t *testing.T) {
 func TestNodeShutdown_IsUnreachableAfterAnotherBoot(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 1, func(s *scenario) {
-		s.awaitOperation(s.typed("ichor node shutdown w-1 --skip-drain --cluster prod"), statefile.OperationShutDown)
+		s.awaitOperation(s.typed("ichor node shutdown w-1 --skip-drain --cluster prod"), clusterstate.OperationShutDown)
 		s.breakWith("machine", "w-1")
 		s.power(true, "w-1")
 		s.awaitStatus("w-1", "^NotReady.*ichor node describe w-1")
@@ -210,7 +210,7 @@ func TestProblems_RotationExcusesNoReboot(t *testing.T) {
 func TestProblems_WaitingChangeDoesNotShortenASlowJoin(t *testing.T) {
 	t.Parallel()
 	play(t, 3, 0, func(s *scenario) {
-		s.await("the first configs", func(state *statefile.State) bool {
+		s.await("the first configs", func(state *clusterstate.State) bool {
 			return state.Machines["cp-3"] != nil && state.Machines["cp-3"].ConfigSentTo != ""
 		})
 		s.locked(func() { s.cluster.c.Slowdown = 5 })
@@ -231,7 +231,7 @@ func TestProblems_RestartOfComponentsHidesNoHungEtcd(t *testing.T) {
 	for name, restart := range map[string]func(*scenario){
 		"CA rotation": func(s *scenario) {
 			s.signRotation(s.cluster, secretbundle.AuthorityKubernetes)
-			s.awaitTurn(statefile.RotationIssue, "cp-1")
+			s.awaitTurn(clusterstate.RotationIssue, "cp-1")
 		},
 		"Kubernetes upgrade": func(s *scenario) {
 			s.bump("v1.13.6", "v1.36.3")

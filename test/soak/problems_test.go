@@ -9,7 +9,7 @@ import (
 
 	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // problems returns the health and the IDs of the problems, after the agent has had time to observe.
@@ -29,13 +29,13 @@ func (s *scenario) pauseCluster() {
 	const file = "clusters/prod/cluster.yaml"
 	s.fleet.bad[file] = strings.Replace(s.fleet.files()[file], "{name: prod}", "{name: prod, annotations: {ichor.maesh.dev/paused: a test}}", 1)
 	s.push("a pause")
-	s.await("the pause", func(state *statefile.State) bool { return state.Ready.Reason == "Paused" })
+	s.await("the pause", func(state *clusterstate.State) bool { return state.Ready.Reason == "Paused" })
 }
 
 func TestProblems_LostQuorumLeadsAndNamesARestoreThatRuns(t *testing.T) {
 	t.Parallel()
 	play(t, 3, 1, func(s *scenario) {
-		s.await("a snapshot", func(state *statefile.State) bool { return len(state.Backups[backupName].Snapshots) > 0 })
+		s.await("a snapshot", func(state *clusterstate.State) bool { return len(state.Backups[backupName].Snapshots) > 0 })
 		s.die("cp-2")
 		require.Equal(s.t, "Degraded machine/cp-2", s.problems())
 		require.Contains(s.t, s.read().Problems[0].Remedy, "'ichor node remove cp-2 --gone --cluster prod'")
@@ -61,7 +61,7 @@ func TestProblems_LostQuorumLeadsAndNamesARestoreThatRuns(t *testing.T) {
 		require.NoError(s.t, err)
 		require.Empty(s.t, blockers)
 		require.True(s.t, s.restore(s.cluster, 0, ""))
-		s.awaitOperation("op-1", statefile.OperationCompleted)
+		s.awaitOperation("op-1", clusterstate.OperationCompleted)
 		require.NotContains(s.t, s.problems(), "EtcdNoQuorum")
 	}, withBackups)
 }
@@ -118,7 +118,7 @@ func TestProblems_MachineThatDiesDuringItsDrainIsDown(t *testing.T) {
 	play(t, 1, 2, func(s *scenario) {
 		s.holdDrain("w-1")
 		s.signAction("reboot", "w-1", "")
-		s.await("the cordon", func(*statefile.State) bool { return s.machine("w-1").Node.Unschedulable })
+		s.await("the cordon", func(*clusterstate.State) bool { return s.machine("w-1").Node.Unschedulable })
 		s.die("w-1")
 		s.sleep(time.Minute)
 		require.Equal(s.t, "Degraded", s.read().Health.Status)

@@ -24,6 +24,7 @@ import (
 	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/fleettest"
@@ -344,7 +345,7 @@ func (p *process) config() reconcile.Config {
 		// The clone paces the polls. The agent's jitter is not seeded, and rounds to zero here.
 		PollInterval: time.Nanosecond,
 		CacheDir:     p.host.cache,
-		Leases:       []reconcile.ShardLease{lease}, Mark: statefile.LocationHash(store), Timing: agentTiming(), Clock: wall, Clocks: clocks,
+		Leases:       []reconcile.ShardLease{lease}, Mark: objectstore.LocationHash(store), Timing: agentTiming(), Clock: wall, Clocks: clocks,
 		TrustedNetworks: []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")}, Scrubber: scrubber, Log: slog.New(scrubber.Handler(slog.NewTextHandler(p.log, nil))),
 		Identities: func() (*sealed.Identities, error) { return w.keys.Identities, nil },
 		Signers:    func() (*operation.AllowedSigners, error) { return w.keys.Signers, nil },
@@ -395,12 +396,12 @@ func (w *World) clusterOf(bundle *secretbundle.Bundle) *cluster {
 const stateBucket = "store"
 
 // store is the bucket as this process reaches it.
-func (p *process) store() statefile.Store {
+func (p *process) store() objectstore.Store {
 	return p.through(&watchedStore{Memory: p.state.store, p: p}, stateBucket)
 }
 
 // through is the way from this process to a bucket, with all that may befall it.
-func (p *process) through(bucket statefile.Store, at string) *agentStore {
+func (p *process) through(bucket objectstore.Store, at string) *agentStore {
 	var calls atomic.Uint64
 	faulty := storetest.NewFaulty(bucket, func(call storetest.Call) storetest.Fault {
 		lot := p.w.draw(at, p.id, calls.Add(1)) % 100

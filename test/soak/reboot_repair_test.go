@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc/codes"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -17,12 +17,12 @@ func rebootBeforeCorrection(s *scenario, arm func()) {
 	s.commitToWorkers(fileWith(model.SettingStopsBoot))
 	s.awaitCall("reboot", "w-1")
 	s.commit(fileWith("good"))
-	s.await("the reboot of a control plane", func(state *statefile.State) bool {
+	s.await("the reboot of a control plane", func(state *clusterstate.State) bool {
 		return state.Rollout != nil && state.Rollout.Machine != "w-1" && state.Rollout.Phase == "reboot"
 	})
 	arm()
 	op := s.awaitCompletedOrPaused(s.signAction("reboot", "w-1", ""))
-	require.Equal(s.t, statefile.OperationCompleted, op.Phase, op.Message)
+	require.Equal(s.t, clusterstate.OperationCompleted, op.Phase, op.Message)
 	require.True(s.t, s.machine("w-1").Active.Has("good"))
 	s.requireSuccess()
 }
@@ -55,7 +55,7 @@ func TestCanary_RepairRebootsBootNoUntestedConfig(t *testing.T) {
 		s.commit(fileWith(model.SettingStopsBoot))
 		s.sleep(time.Hour)
 		require.Empty(s.t, s.having(model.SettingStopsBoot), "the only canary is rolled back")
-		require.Equal(s.t, statefile.ResultFailure, s.read().Sync.Result)
+		require.Equal(s.t, clusterstate.ResultFailure, s.read().Sync.Result)
 	})
 }
 
@@ -69,9 +69,9 @@ func TestFailure_RepairRebootDoesNotWaitForAHeldRetry(t *testing.T) {
 		})
 		s.patchOnly(fileWith("good"), "cp-2")
 		s.push("a file")
-		s.await("the refusal", func(state *statefile.State) bool { return state.Rollout != nil && state.Rollout.Failures > 0 })
+		s.await("the refusal", func(state *clusterstate.State) bool { return state.Rollout != nil && state.Rollout.Failures > 0 })
 		s.power(false, "cp-3")
-		s.awaitOperation(s.signAction("reboot", "cp-2", ""), statefile.OperationCompleted)
+		s.awaitOperation(s.signAction("reboot", "cp-2", ""), clusterstate.OperationCompleted)
 	})
 }
 
@@ -85,12 +85,12 @@ func TestFailure_PausedRebootNamesTheRebootForItsCorrection(t *testing.T) {
 				s.awaitCall("reboot", name)
 				s.fleet.bad["clusters/prod/pool.yaml"] = fileWith("good")
 				s.push("a correction")
-				paused := s.awaitOperation(first, statefile.OperationPaused)
+				paused := s.awaitOperation(first, clusterstate.OperationPaused)
 				require.Regexp(s.t, "ichor operation cancel .* then .*'ichor node reboot "+name, paused.Message)
 
 				s.control(s.cluster, paused, false, "")
-				s.awaitOperation(first, statefile.OperationCancelled)
-				s.awaitOperation(s.typed("ichor node reboot "+name+" --cluster prod"), statefile.OperationCompleted)
+				s.awaitOperation(first, clusterstate.OperationCancelled)
+				s.awaitOperation(s.typed("ichor node reboot "+name+" --cluster prod"), clusterstate.OperationCompleted)
 				s.requireSuccess()
 			}, manualReboots)
 		})
@@ -101,6 +101,6 @@ func TestFailure_RebootRemedyOfALoneWorkerIsValid(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 1, func(s *scenario) {
 		s.hang("kubelet", "w-1")
-		s.awaitOperation(s.follow("ichor node reboot w-1"), statefile.OperationCompleted)
+		s.awaitOperation(s.follow("ichor node reboot w-1"), clusterstate.OperationCompleted)
 	}, func(s *scenario) { s.cluster.dedicated = true })
 }

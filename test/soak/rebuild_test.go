@@ -9,7 +9,7 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 const startEmpty = "to start again with an empty cluster"
@@ -85,14 +85,14 @@ func TestRebuild_ThenRestoreThePreviousCluster(t *testing.T) {
 		require.Equal(s.t, 2, s.etcdCount())
 
 		// The worker of the previous cluster has no Node until its kubelet restarts.
-		s.awaitOperation(s.follow("node reboot w-1"), statefile.OperationCompleted)
+		s.awaitOperation(s.follow("node reboot w-1"), clusterstate.OperationCompleted)
 		s.awaitReady()
 
 		last := s.lastBeforeRebuild()
 		s.sleep(2 * time.Hour)
 		require.GreaterOrEqual(s.t, s.position(last.Name), keptSnapshots, "it outlives the retention")
 		require.True(s.t, s.restore(s.cluster, s.position(last.Name), ""))
-		s.await("the restore", func(state *statefile.State) bool { return state.LastRestore != nil })
+		s.await("the restore", func(state *clusterstate.State) bool { return state.LastRestore != nil })
 		s.awaitReady()
 		require.True(s.t, s.hasLateKey())
 	}, withBackups, drilling("*/10 * * * *", "keepLast: 3, keepDaily: 0", "5 * * * *"))
@@ -105,19 +105,19 @@ func TestRebuild_NeedsASignatureAndEveryControlPlane(t *testing.T) {
 		s.eraseEtcd("cp-1", "cp-2")
 		require.NotContains(s.t, s.shownRemedies(), "cluster bootstrap")
 		name := s.typed("ichor cluster bootstrap cp-1")
-		require.Contains(s.t, s.awaitOperation(name, statefile.OperationPaused).Message, "cp-3")
+		require.Contains(s.t, s.awaitOperation(name, clusterstate.OperationPaused).Message, "cp-3")
 
 		s.locked(func() { s.machine("cp-3").PowerOn() })
 		s.sleep(5 * time.Minute)
 		s.control(s.cluster, s.operationNamed(name), true, "")
 		s.sleep(5 * time.Minute)
-		require.Contains(s.t, s.awaitOperation(name, statefile.OperationPaused).Message, "cp-3 has etcd data")
+		require.Contains(s.t, s.awaitOperation(name, clusterstate.OperationPaused).Message, "cp-3 has etcd data")
 
 		s.eraseEtcd("cp-3")
 		s.sleep(time.Hour)
 		require.Equal(s.t, 1, s.etcdCount())
 		s.control(s.cluster, s.operationNamed(name), true, "")
-		s.awaitOperation(name, statefile.OperationCompleted)
+		s.awaitOperation(name, clusterstate.OperationCompleted)
 		s.awaitReady()
 
 		s.eraseEtcd("cp-1", "cp-2", "cp-3")
@@ -136,12 +136,12 @@ func TestRebuild_FormerMemberMustBeSeenWiped(t *testing.T) {
 		s.deleteFile("cp-3")
 		s.sleep(35 * time.Minute) // Discovery forgets it.
 		name := s.typed("ichor cluster bootstrap cp-1")
-		paused := s.awaitOperation(name, statefile.OperationPaused)
+		paused := s.awaitOperation(name, clusterstate.OperationPaused)
 		require.Regexp(s.t, "cp-3 was last seen as an etcd member.*boot it into maintenance mode", paused.Message)
 
 		s.resetToMaintenance(former)
 		s.control(s.cluster, paused, true, "")
-		s.awaitOperation(name, statefile.OperationCompleted)
+		s.awaitOperation(name, clusterstate.OperationCompleted)
 	})
 }
 
@@ -150,7 +150,7 @@ func TestRebuild_AfterARestoreCreatesTheInitialManifests(t *testing.T) {
 	play(t, 1, 0, func(s *scenario) {
 		s.awaitFirstSnapshot()
 		require.True(s.t, s.restore(s.cluster, 0, ""))
-		s.awaitOperation("op-1", statefile.OperationCompleted)
+		s.awaitOperation("op-1", clusterstate.OperationCompleted)
 		s.eraseEtcd("cp-1")
 		s.rebuildAsPrinted()
 		s.awaitReady()

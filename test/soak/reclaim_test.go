@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -22,7 +22,7 @@ func TestReclaim_DataDiskOfARunningMachine(t *testing.T) {
       disks:
       - {serial: old, size: 107374182400, whole: true, erase: [partition b ext4 part-old, gpt table-old]}
 `)
-		s.awaitOperation(name, statefile.OperationCompleted)
+		s.awaitOperation(name, clusterstate.OperationCompleted)
 		require.Equal(s.t, []string{"w-1"}, s.calls("wipe-disks"))
 		s.locked(func() {
 			require.Equal(s.t, []model.DataDisk{model.UsedDisk("kept", "a", "xfs"), {Serial: "old"}}, m.DataDisks)

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/fleettest"
 )
@@ -85,7 +85,7 @@ func TestEndpoint_StaysUpDuringKubernetesUpgrade(t *testing.T) {
 		holder, gap := s.holder(), s.pollEndpoint()
 		s.cluster.versions = upgradePath[2]
 		s.push("upgrade Kubernetes")
-		s.await("the upgrade", func(state *statefile.State) bool {
+		s.await("the upgrade", func(state *clusterstate.State) bool {
 			return state.Ready.Status && state.Upgrade == nil && s.cluster.behind(s.machine("w-1")) == ""
 		})
 		require.LessOrEqual(s.t, gap(), longestGap)
@@ -141,7 +141,7 @@ func TestEndpoint_RemovingTheVIPIsRolledBack(t *testing.T) {
 		s.commitFile("reference-controlplane.yaml", fleettest.NoFlannelPatch)
 		stopped := s.awaitRollback()
 		require.Contains(s.t, stopped.Stopped, "the cluster endpoint answered before the change, and https://10.0.1.10:6443 does not")
-		s.await("the endpoint", func(*statefile.State) bool { return s.cluster.c.EndpointServes("https://10.0.1.10") })
+		s.await("the endpoint", func(*clusterstate.State) bool { return s.cluster.c.EndpointServes("https://10.0.1.10") })
 	}, asReference, unreported) // The monitor does not know that this config is harmful.
 }
 
@@ -149,7 +149,7 @@ func TestEndpoint_Status(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
 		s.locked(func() { s.cluster.c.DeadEndpoint = s.cluster.endpoint })
-		s.await("EndpointDown", func(state *statefile.State) bool { return state.Ready.Reason == "EndpointDown" })
+		s.await("EndpointDown", func(state *clusterstate.State) bool { return state.Ready.Reason == "EndpointDown" })
 
 		s.locked(func() { s.cluster.c.DeadEndpoint = "" })
 		s.awaitReady()
@@ -163,7 +163,7 @@ func TestEndpoint_Status(t *testing.T) {
 		require.Contains(s.t, s.state().Ready.Message, "the cluster endpoint does not answer Ichor")
 
 		s.locked(func() { s.cluster.c.DeadEndpoint = "" })
-		s.await("the endpoint", func(state *statefile.State) bool { return !hasCondition(state, "cp-1", "EndpointUnreachable") })
+		s.await("the endpoint", func(state *clusterstate.State) bool { return !hasCondition(state, "cp-1", "EndpointUnreachable") })
 	})
 }
 
@@ -208,12 +208,12 @@ func TestHealth_ChangeGetsThroughWithoutTheAPI(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 1, func(s *scenario) {
 		s.commit("machine: {sysctls: {valid: '1'}}")
-		s.await("the worker's try", func(state *statefile.State) bool { return state.Rollout != nil && state.Rollout.Machine == "w-1" })
+		s.await("the worker's try", func(state *clusterstate.State) bool { return state.Rollout != nil && state.Rollout.Machine == "w-1" })
 		s.locked(func() { s.cluster.c.KubernetesDown = "no route" })
 		s.awaitCluster("^WorkloadsUnchecked: .*workloads.enabled to false")
-		require.Equal(s.t, statefile.ResultPending, s.read().Sync.Result)
+		require.Equal(s.t, clusterstate.ResultPending, s.read().Sync.Result)
 		s.declare("workloads: {enabled: false}")
-		s.await("the change", func(state *statefile.State) bool {
+		s.await("the change", func(state *clusterstate.State) bool {
 			return state.Rollout == nil && s.machine("w-1").Persistent.Has("valid")
 		})
 		s.awaitStatus("w-1", "^Ready")
@@ -239,7 +239,7 @@ func TestHealth_VolumeOfFirstConfigMustBecomeReady(t *testing.T) {
 			s.machine("w-1").Version, s.machine("w-1").DataDiskDead = fleettest.ReferenceTalos, true
 		})
 		s.push("a worker")
-		s.await("its record", func(state *statefile.State) bool { return state.Machines["w-1"] != nil })
+		s.await("its record", func(state *clusterstate.State) bool { return state.Machines["w-1"] != nil })
 		s.awaitStatus("w-1", `^NotReady: .*volume u-data is not ready .*ichor node describe w-1`)
 		s.locked(func() { s.machine("w-1").DataDiskDead = false })
 		s.awaitReady()
@@ -250,7 +250,7 @@ func TestHealth_EarlierVolumeFailureStopsNothing(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 1, func(s *scenario) {
 		s.locked(func() { s.machine("w-1").DataDiskDead = true })
-		s.await("the condition", func(state *statefile.State) bool { return hasCondition(state, "w-1", "VolumeNotReady") })
+		s.await("the condition", func(state *clusterstate.State) bool { return hasCondition(state, "w-1", "VolumeNotReady") })
 		s.cluster.live++
 		s.cluster.reboot++
 		s.push("a change with a reboot")
@@ -259,7 +259,7 @@ func TestHealth_EarlierVolumeFailureStopsNothing(t *testing.T) {
 		require.Contains(s.t, s.state().Ready.Message, "a declared volume is not ready")
 
 		s.locked(func() { s.machine("w-1").DataDiskDead = false })
-		s.await("the repair", func(state *statefile.State) bool { return state.Machines["w-1"].FailedVolumes == nil })
+		s.await("the repair", func(state *clusterstate.State) bool { return state.Machines["w-1"].FailedVolumes == nil })
 	}, asReference)
 }
 
@@ -270,7 +270,7 @@ func TestEndpoint_AgentKilled(t *testing.T) {
 		play(t, 3, 0, func(s *scenario) {
 			gap := s.pollEndpoint()
 			s.commitFile("controlplane.yaml", apiServerDocument("valid: '1'"))
-			s.await("the second machine", func(state *statefile.State) bool {
+			s.await("the second machine", func(state *clusterstate.State) bool {
 				return state.Rollout != nil && state.Rollout.Machine == "cp-3" && state.Rollout.Phase == "tried"
 			})
 			first := s.hosts[0].process

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // A revert of the correction alone would bring the first mistake back.
@@ -14,7 +14,7 @@ func TestAdvice_RevertIncludesTheMistakeBehindAFailedCorrection(t *testing.T) {
 	tryChange(t, 1, func(s *scenario) {
 		s.commit("machine: {sysctl: {vm.swappiness: '1'}}")
 		typo := s.w.git.Tip()
-		s.requireVerdict(statefile.ResultFailure, "RevisionRefused")
+		s.requireVerdict(clusterstate.ResultFailure, "RevisionRefused")
 		s.commit("machine: {sysctlz: {vm.swappiness: '1'}}")
 		correction := s.w.git.Tip()
 		s.sleep(3 * time.Minute)

@@ -10,7 +10,7 @@ import (
 
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 const reinstallCP2 = "ichor node remove cp-2 --then reboot"
@@ -82,7 +82,7 @@ func TestReinstall_NeedsAHealthyQuorum(t *testing.T) {
 		s.allowDelete("cp-2")
 		s.power(false, "cp-3")
 		s.sleep(3 * time.Minute)
-		op := s.awaitOperation(s.signAction("remove", "cp-2", thenReboot), statefile.OperationPaused)
+		op := s.awaitOperation(s.signAction("remove", "cp-2", thenReboot), clusterstate.OperationPaused)
 		require.Contains(t, op.Message, "2 of 3 etcd members are healthy: cp-3 is unavailable")
 		require.Empty(t, s.calls("remove-member"))
 		require.Empty(t, s.calls("reset-machine"))
@@ -102,7 +102,7 @@ func TestReinstall_NextWaitsUntilTheFirstVotes(t *testing.T) {
 		s.requireMembers(2)
 
 		s.power(true, "cp-2")
-		s.awaitOperation(next, statefile.OperationCompleted)
+		s.awaitOperation(next, clusterstate.OperationCompleted)
 		s.requireMembers(2)
 	})
 }
@@ -160,7 +160,7 @@ func TestShrink_ContinuesOnceTheFileIsDeleted(t *testing.T) {
 		s.wipeAndRemove("cp-2")
 		s.awaitCluster("to shrink the cluster, delete the YAML of cp-2")
 		s.deleteFile("cp-2")
-		s.await("the next removal", func(state *statefile.State) bool {
+		s.await("the next removal", func(state *clusterstate.State) bool {
 			return strings.Contains(state.Ready.Message, "ichor node remove cp-1")
 		})
 	})
@@ -173,7 +173,7 @@ func TestReinstall_RemovalMayComeWithTheDeletionOfTheFile(t *testing.T) {
 		s.awaitReady()
 		removal := s.sign(s.cluster.c, nodeBody(s.machine("cp-2"), "remove", "    confirm: cp-2\n"), true, time.Hour)
 		s.deleteFile("cp-2")
-		s.awaitOperation(removal, statefile.OperationCompleted)
+		s.awaitOperation(removal, clusterstate.OperationCompleted)
 	}, unreported)
 }
 
@@ -201,7 +201,7 @@ func TestReinstall_AdvisesNoRejoinAfterAnInterruptedRemoval(t *testing.T) {
 	t.Parallel()
 	play(t, 3, 0, func(s *scenario) {
 		s.allowDelete("cp-2")
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		s.signAction("remove", "cp-2", thenReboot)
 		run := s.startApply(nil, new(*status.ClusterStatus))
 		for began := time.Now(); len(s.calls("remove-member")) == 0; s.sleep(time.Millisecond) {

@@ -8,7 +8,7 @@ import (
 
 	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 )
 
@@ -26,19 +26,19 @@ func (s *scenario) damageEtcd(names ...string) {
 
 func (s *scenario) requireRejoined(operation, name string) {
 	s.t.Helper()
-	s.awaitOperation(operation, statefile.OperationCompleted)
+	s.awaitOperation(operation, clusterstate.OperationCompleted)
 	s.awaitReady()
 	require.Equal(s.t, []string{name}, s.calls("reset-ephemeral"))
 }
 
-func (s *scenario) awaitCompletedOrPaused(name string) *statefile.OperationState {
+func (s *scenario) awaitCompletedOrPaused(name string) *clusterstate.OperationState {
 	s.t.Helper()
-	var found *statefile.OperationState
-	s.await(name+" to complete or pause", func(state *statefile.State) bool {
+	var found *clusterstate.OperationState
+	s.await(name+" to complete or pause", func(state *clusterstate.State) bool {
 		for _, op := range state.Operations {
 			if op.Name == name {
 				found = op
-				return op.Phase == statefile.OperationCompleted || op.Phase == statefile.OperationPaused
+				return op.Phase == clusterstate.OperationCompleted || op.Phase == clusterstate.OperationPaused
 			}
 		}
 		return false
@@ -62,7 +62,7 @@ func TestRejoin_KeepsItsSlotInAShrinkingCluster(t *testing.T) {
 		s.push("a lower count")
 		s.damageEtcd("cp-1")
 
-		s.awaitOperation(s.follow("etcd rejoin cp-1"), statefile.OperationCompleted)
+		s.awaitOperation(s.follow("etcd rejoin cp-1"), clusterstate.OperationCompleted)
 		require.Equal(t, []string{"cp-1"}, s.calls("reset-ephemeral"))
 	})
 }
@@ -73,7 +73,7 @@ func TestRejoin_IsSuggestedBesideAWaitingChange(t *testing.T) {
 		s.commit(fileWith("valid"))
 		s.sleep(3 * time.Minute)
 		s.damageEtcd("cp-3")
-		s.awaitOperation(s.follow("etcd rejoin cp-3"), statefile.OperationCompleted)
+		s.awaitOperation(s.follow("etcd rejoin cp-3"), clusterstate.OperationCompleted)
 	}, manualReboots)
 }
 
@@ -92,7 +92,7 @@ func TestRejoin_KeepsDataThatMayBeNeeded(t *testing.T) {
 				test.fault(s)
 				s.sleep(10 * time.Minute)
 				require.NotContains(t, s.state().Machines["cp-3"].Ready.Message, "rejoin")
-				s.awaitOperation(s.signAction(schema.ActionEtcdRejoin, "cp-3", "    confirm: cp-3\n"), statefile.OperationPaused)
+				s.awaitOperation(s.signAction(schema.ActionEtcdRejoin, "cp-3", "    confirm: cp-3\n"), clusterstate.OperationPaused)
 				require.Empty(t, s.journal("remove-member", "reset-ephemeral"))
 			})
 		})
@@ -107,11 +107,11 @@ func TestRejoin_AgentKilled(t *testing.T) {
 			rejoin, first := s.follow("etcd rejoin cp-3"), s.hosts[0].process
 			killAtEffect(first, n)
 			// A wipe that was recorded but never sent is not repeated, so the user follows the message.
-			if op := s.awaitCompletedOrPaused(rejoin); op.Phase == statefile.OperationPaused {
+			if op := s.awaitCompletedOrPaused(rejoin); op.Phase == clusterstate.OperationPaused {
 				require.Contains(t, op.Message, "then sign a new one with 'ichor etcd rejoin cp-3'")
 				require.Empty(t, s.calls("reset-ephemeral"))
 				s.control(s.cluster, op, false, "")
-				s.awaitOperation(rejoin, statefile.OperationCancelled)
+				s.awaitOperation(rejoin, clusterstate.OperationCancelled)
 				rejoin = s.follow("etcd rejoin cp-3")
 			}
 			s.requireRejoined(rejoin, "cp-3")
@@ -171,7 +171,7 @@ func TestRejoin_KeepsAHungMemberIfAnotherIsDown(t *testing.T) {
 	t.Parallel()
 	play(t, 5, 0, func(s *scenario) {
 		s.hang("etcd", "cp-2", "cp-3")
-		s.awaitOperation(s.signAction(schema.ActionEtcdRejoin, "cp-3", "    confirm: cp-3\n"), statefile.OperationPaused)
+		s.awaitOperation(s.signAction(schema.ActionEtcdRejoin, "cp-3", "    confirm: cp-3\n"), clusterstate.OperationPaused)
 		require.Empty(t, s.journal("remove-member", "reset-ephemeral"))
 	})
 }
@@ -184,10 +184,10 @@ func TestRejoin_AgentKilledWhileTheMemberHangs(t *testing.T) {
 			rejoin, first := s.signAction(schema.ActionEtcdRejoin, "cp-3", "    confirm: cp-3\n"), s.hosts[0].process
 			s.sleep(9 * time.Minute)
 			killAtEffect(first, n)
-			if op := s.awaitCompletedOrPaused(rejoin); op.Phase == statefile.OperationPaused {
+			if op := s.awaitCompletedOrPaused(rejoin); op.Phase == clusterstate.OperationPaused {
 				require.Contains(t, op.Message, "then sign a new one with 'ichor etcd rejoin cp-3'")
 				s.control(s.cluster, op, false, "")
-				s.awaitOperation(rejoin, statefile.OperationCancelled)
+				s.awaitOperation(rejoin, clusterstate.OperationCancelled)
 				rejoin = s.follow("etcd rejoin cp-3")
 			}
 			s.requireRejoined(rejoin, "cp-3")

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // TestLong_BootEntry_DoubtOfAnEarlierRelease finishes a stored upgrade that has stopped with BootEntryUnknown.
@@ -46,9 +46,9 @@ func finishStoppedUpgrade(t *testing.T, keys *Keys, p *checkpoint, sdBoot bool) 
 		}
 		require.Contains(t, s.state().Ready.Message, command)
 		image := "    image: ghcr.io/siderolabs/installer:" + map[string]string{"fell-back": "v1.13.7", "repaired": "v1.13.8"}[p.Name] + "\n"
-		s.awaitOperation(p.signInGit(s, nodeBody(c.Machine("cp-1"), schema.ActionUpgrade, image+option)), statefile.OperationCompleted)
+		s.awaitOperation(p.signInGit(s, nodeBody(c.Machine("cp-1"), schema.ActionUpgrade, image+option)), clusterstate.OperationCompleted)
 	}
-	s.await("the upgrade", func(state *statefile.State) bool { return state.Ready.Status && state.Upgrade == nil })
+	s.await("the upgrade", func(state *clusterstate.State) bool { return state.Ready.Status && state.Upgrade == nil })
 	require.Equal(t, []string{"cp-1", "w-1"}, s.calls("install"))
 	require.NotContains(t, s.conditions(), "BootEntryUnknown")
 	r.locked(func() { require.Empty(t, r.w.monitor.broken) })

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // savedDrain marks a checkpoint at which the drain of w-1 has failed. Its obstacle is not saved.
@@ -39,7 +39,7 @@ func (f *releaseFixture) recordDrains(t *testing.T, keys *Keys) {
 	r.recordRepeatedDrain("repeated-upgrade", func() { r.bump("v1.13.8", "v1.36.2") })
 	r.record("stopped-operation", false, nil, func() {
 		release := r.holdDrain("w-1")
-		op := r.awaitOperation(r.signAction("reboot", "w-1", ""), statefile.OperationPaused)
+		op := r.awaitOperation(r.signAction("reboot", "w-1", ""), clusterstate.OperationPaused)
 		resume := fmt.Sprintf("  kind: resume\n  resume:\n    operation: %s\n    digest: %s\n    pause: 1\n", op.Name, op.Digest)
 		r.saveDrain(resume)
 		release()

@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 var recordExclusion = flag.String("soak.record-exclusion", "", "write the fixture of a restore that excludes machines to this file")
@@ -71,7 +71,7 @@ func (f *releaseFixture) recordExclusion(t *testing.T, keys *Keys) {
 	s.die("cp-3")
 	time.Sleep(5 * time.Minute)
 	require.True(t, r.restore(s.cluster, 0, ""))
-	s.awaitOperation("op-1", statefile.OperationCompleted)
+	s.awaitOperation("op-1", clusterstate.OperationCompleted)
 	for _, p := range f.Checkpoints {
 		t.Log(p.Name, p.Remaining)
 	}

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // TestLong_Excluded_RestoreOfAnEarlierRelease finishes a stored restore without cp-2 and cp-3,
@@ -40,13 +40,13 @@ func finishExcludingRestore(t *testing.T, keys *Keys, p *checkpoint) {
 		return send(ctx)
 	}
 	defer startFixtureRun(t, r)()
-	s.awaitOperation(p.Operation, statefile.OperationCompleted)
+	s.awaitOperation(p.Operation, clusterstate.OperationCompleted)
 	r.locked(func() { require.ElementsMatch(t, want, calls) })
 	s.requireKeptOff("cp-2", "cp-3")
 
 	s.revive("cp-2", "cp-3")
 	s.awaitStatus("cp-3", "^MemberRemoved: a restore excluded cp-3")
-	s.await("the split", func(state *statefile.State) bool { return state.Ready.Reason == "EtcdSplit" })
+	s.await("the split", func(state *clusterstate.State) bool { return state.Ready.Reason == "EtcdSplit" })
 	require.Contains(t, s.state().Ready.Message, "is running again on cp-2, cp-3, and the current one is on cp-1")
 	require.Contains(t, s.shownRemedies(), "'ichor etcd rejoin cp-2")
 	r.locked(func() { require.Empty(t, r.w.monitor.broken) })

@@ -9,7 +9,8 @@ import (
 	"time"
 
 	"ichor.maesh.dev/kube"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/render"
 	"ichor.maesh.dev/test/model"
@@ -35,7 +36,7 @@ type checkpoint struct {
 	Workloads *savedWorkloads `json:",omitempty"`
 	Drain     *savedDrain     `json:",omitempty"`
 
-	State, Backups []*statefile.Object
+	State, Backups []*objectstore.Object
 	Labels         map[string]map[string]string
 	Commits        []savedCommit
 	LastGood       string
@@ -136,7 +137,7 @@ func awaitCompleted(t *testing.T, r *run, operation string, off func()) {
 	c := r.w.clusters[0]
 	completed := func() bool {
 		state := r.stateOf(c)
-		if state != nil && state.ShutdownStage() == statefile.ShutdownOff && off != nil {
+		if state != nil && state.ShutdownStage() == clusterstate.ShutdownOff && off != nil {
 			r.locked(off)
 			off = nil
 			time.Sleep(5 * time.Minute)
@@ -151,11 +152,11 @@ func awaitCompleted(t *testing.T, r *run, operation string, off func()) {
 	}
 }
 
-func inProgress(state *statefile.State, operation string) bool {
+func inProgress(state *clusterstate.State, operation string) bool {
 	if operation == "" {
 		return state.Upgrade != nil
 	}
-	return !slices.ContainsFunc(state.Operations, func(op *statefile.OperationState) bool {
-		return op.Name == operation && op.Phase == statefile.OperationCompleted
+	return !slices.ContainsFunc(state.Operations, func(op *clusterstate.OperationState) bool {
+		return op.Name == operation && op.Phase == clusterstate.OperationCompleted
 	})
 }

@@ -21,7 +21,8 @@ import (
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/test/support/fleettest"
 	"ichor.maesh.dev/test/support/storetest"
 )
@@ -191,11 +192,11 @@ func (f *releaseFixture) record(t *testing.T, keys *Keys) {
 }
 
 // checkpointAfter names the checkpoint after a call, or returns "". Only the first of a name is kept.
-func checkpointAfter(procedure, call string, state *statefile.State) string {
+func checkpointAfter(procedure, call string, state *clusterstate.State) string {
 	words := strings.Fields(call)
 	switch action, machine := words[0], words[1]; {
 	case procedure == "talos-ca" && machine == "cp-2":
-		if phase := state.Rotation.Phase; (action == "config-confirm") == (phase == statefile.RotationIssue) {
+		if phase := state.Rotation.Phase; (action == "config-confirm") == (phase == clusterstate.RotationIssue) {
 			return fmt.Sprintf("%s-after-%s", phase, action)
 		}
 	case procedure == "kubernetes-ca" && machine == "cp-2":
@@ -246,7 +247,7 @@ func saveCheckpoint(t *testing.T, w *World, name, op string, installs map[string
 	return p
 }
 
-func saveObjects(t *testing.T, store *storetest.Memory) (objects []*statefile.Object) {
+func saveObjects(t *testing.T, store *storetest.Memory) (objects []*objectstore.Object) {
 	for _, key := range slices.Sorted(maps.Keys(store.Snapshot())) {
 		object, err := store.Get(t.Context(), key, "")
 		require.NoError(t, err)

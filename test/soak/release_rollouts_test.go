@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -138,7 +138,7 @@ func (r *rolloutRecorder) afterWaveCalls(action string) string {
 // afterRollbackCall names the instants at which both workers of the wave await their rollback.
 func (r *rolloutRecorder) afterRollbackCall(action string) string {
 	flights := r.w.stateOf("prod").AllFlights()
-	if len(slices.DeleteFunc(flights, func(f statefile.Flight) bool { return f.Rollback == nil })) < fixtureWave {
+	if len(slices.DeleteFunc(flights, func(f clusterstate.Flight) bool { return f.Rollback == nil })) < fixtureWave {
 		return ""
 	}
 	return "after-" + action

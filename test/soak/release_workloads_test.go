@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -134,7 +134,7 @@ func (p *checkpoint) finishWorkloads(s *scenario) {
 		s.requireKeptHold()
 		s.w.commit("revert", p.Commits[len(p.Commits)-3].Files)
 	}
-	succeeded := func() bool { return s.read().OutcomeOf(s.w.git.Tip()).Result == statefile.ResultSuccess }
+	succeeded := func() bool { return s.read().OutcomeOf(s.w.git.Tip()).Result == clusterstate.ResultSuccess }
 	require.True(s.t, s.until(time.Hour, succeeded), "the commit does not succeed")
 	require.Regexp(s.t, "^Healthy( NoBackup)?$", s.problems()) // Some recorded fleets have no backup.
 }
@@ -145,7 +145,7 @@ func (s *scenario) requireKeptHold() {
 	require.NotEmpty(s.t, hurt)
 	s.sleep(15 * time.Minute)
 	sync := s.read().Sync
-	require.Equal(s.t, statefile.ResultFailure, sync.Result, sync.Message)
+	require.Equal(s.t, clusterstate.ResultFailure, sync.Result, sync.Message)
 	require.Equal(s.t, "WorkloadsRegressed", sync.Reason)
 	require.Equal(s.t, hurt, s.hurtMachines())
 	s.locked(func() { require.Empty(s.t, disruptions(s.cluster.c.Journal)) })

@@ -10,7 +10,7 @@ import (
 
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -24,7 +24,7 @@ func (s *scenario) shownRemedies() (text string) {
 }
 
 func (s *scenario) awaitFirstSnapshot() {
-	s.await("a snapshot", func(state *statefile.State) bool { return len(state.Backups[backupName].Snapshots) > 0 })
+	s.await("a snapshot", func(state *clusterstate.State) bool { return len(state.Backups[backupName].Snapshots) > 0 })
 }
 
 func TestRemedies_RevertDoesNotResumeARestore(t *testing.T) {
@@ -36,7 +36,7 @@ func TestRemedies_RevertDoesNotResumeARestore(t *testing.T) {
 		s.sleep(5 * time.Minute)
 		require.True(s.t, s.restore(s.cluster, 0, ""))
 		s.commit("")
-		first := s.awaitOperation("op-1", statefile.OperationPaused).Failure().Remedies()[0]
+		first := s.awaitOperation("op-1", clusterstate.OperationPaused).Failure().Remedies()[0]
 		s.awaitStatus("cp-1", "^Ready")
 		require.False(s.t, first.Runs("ichor", "operation", "resume"), "that would restore over a healthy etcd")
 		require.Nil(s.t, s.state().LastRestore)
@@ -106,7 +106,7 @@ func TestRemedies_WithSeveralFaults(t *testing.T) {
 		}, "power", ""},
 		{"death behind a blocked drain", 1, 2, func(s *scenario) {
 			s.holdDrain("w-1")
-			s.awaitOperation(s.signAction("reboot", "w-1", ""), statefile.OperationPaused)
+			s.awaitOperation(s.signAction("reboot", "w-1", ""), clusterstate.OperationPaused)
 			s.die("w-1")
 		}, "remove w-1 --gone", ""},
 		{"a budget stops a rollout", 1, 2, func(s *scenario) {

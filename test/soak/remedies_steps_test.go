@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // follow takes the steps of a remedy. It returns an error if one does not work as printed.
@@ -102,7 +102,7 @@ func (r *reader) signAsPrinted(command string) error {
 	case !follows:
 		r.until(2*time.Hour, func() bool {
 			phase := r.operationNamed(name).Phase
-			return phase.Over() || phase == statefile.OperationPaused
+			return phase.Over() || phase == clusterstate.OperationPaused
 		})
 	case strings.HasPrefix(command, "ichor node retry "):
 		r.apply(nil) // Its question covers the whole change.
@@ -111,7 +111,7 @@ func (r *reader) signAsPrinted(command string) error {
 			return err
 		}
 	}
-	if op := r.operationNamed(name); op.Phase != statefile.OperationCompleted {
+	if op := r.operationNamed(name); op.Phase != clusterstate.OperationCompleted {
 		return fmt.Errorf("the operation is %q: %s", op.Phase, op.Message)
 	}
 	return nil

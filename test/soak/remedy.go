@@ -15,7 +15,7 @@ import (
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/validate"
@@ -52,7 +52,7 @@ var (
 )
 
 // printedRemedies returns the remedies in a status, in the order in which it is printed.
-func printedRemedies(state *statefile.State) (remedies []remedy, err error) {
+func printedRemedies(state *clusterstate.State) (remedies []remedy, err error) {
 	status := status.StatusOf(state, nil)
 	text := status.Message
 	for _, m := range status.Machines {
@@ -115,7 +115,7 @@ func parseCommand(command string) (runop.Request, error) {
 
 // applies reports whether the condition that the status attaches to a remedy holds. The operator
 // knows that from the machine's console or logs.
-func (x remedy) applies(c *wantedCluster, state *statefile.State) bool {
+func (x remedy) applies(c *wantedCluster, state *clusterstate.State) bool {
 	if x.Type().Target == schema.TargetOperation || slices.Contains([]schema.OperationKind{schema.OperationCARotation, schema.OperationBootstrap, schema.OperationEtcdRestore}, x.Kind) {
 		return false // These need a decision, which other parts of the script make.
 	}
@@ -166,7 +166,7 @@ func blamed(m *model.Machine) bool {
 }
 
 // retryHelps reports whether the cause of a stop is gone, and Ichor does not continue by itself.
-func retryHelps(c *wantedCluster, m *model.Machine, status statefile.Condition) bool {
+func retryHelps(c *wantedCluster, m *model.Machine, status clusterstate.Condition) bool {
 	if status.Reason != "DrainFailed" {
 		return c.spoiled == "" && !c.c.ApproverDown
 	}
@@ -175,13 +175,13 @@ func retryHelps(c *wantedCluster, m *model.Machine, status statefile.Condition) 
 }
 
 // awaitsRemedy reports whether the status prints a remedy that applies.
-func awaitsRemedy(c *wantedCluster, state *statefile.State) bool {
+func awaitsRemedy(c *wantedCluster, state *clusterstate.State) bool {
 	remedies, _ := printedRemedies(state)
 	return slices.ContainsFunc(remedies, func(x remedy) bool { return x.applies(c, state) })
 }
 
 // awaitsRetry reports whether the status prints a retry that applies, and that has not just been run.
-func (r *run) awaitsRetry(c *wantedCluster, state *statefile.State) bool {
+func (r *run) awaitsRetry(c *wantedCluster, state *clusterstate.State) bool {
 	remedies, _ := printedRemedies(state)
 	return slices.ContainsFunc(remedies, func(x remedy) bool {
 		ran := time.Since(r.advice.ran[x.command])
@@ -190,7 +190,7 @@ func (r *run) awaitsRetry(c *wantedCluster, state *statefile.State) bool {
 }
 
 // seeToRemedies runs the first printed remedy that applies, once the previous one has finished.
-func (r *run) seeToRemedies(c *wantedCluster, state *statefile.State) {
+func (r *run) seeToRemedies(c *wantedCluster, state *clusterstate.State) {
 	busy := r.checkRemedies(state)
 	remedies, err := printedRemedies(state)
 	if err != nil {
@@ -224,20 +224,20 @@ func (w *World) ruleOfRemedies() rule {
 }
 
 // checkRemedies judges the remedies that were run, and reports whether an operation is under way.
-func (r *run) checkRemedies(state *statefile.State) (busy bool) {
+func (r *run) checkRemedies(state *clusterstate.State) (busy bool) {
 	for _, op := range state.Operations {
 		waitsForEtcd := strings.Contains(op.Message, "until Kubernetes accepts writes") || op.Action == schema.ActionRemove && state.Ready.Reason == "EtcdNoSpace"
-		busy = busy || op.Phase == statefile.OperationPending && !waitsForEtcd || op.Phase == statefile.OperationRunning
+		busy = busy || op.Phase == clusterstate.OperationPending && !waitsForEtcd || op.Phase == clusterstate.OperationRunning
 		command, is := r.advice.pending[op.Digest]
 		// Slow machines exceed every timeout. Such a pause ends by itself when the machine is back.
 		// So does the reboot of one of several failing etcd members, which look alike without a quorum.
 		late := (r.w.slowdown > 1 || r.anotherMemberHangs(state.Cluster.Name, op.Target)) && strings.Contains(op.Message, op.Name+" completes once")
-		if is && (op.Phase == statefile.OperationRefused || op.Phase == statefile.OperationPaused && !late) {
+		if is && (op.Phase == clusterstate.OperationRefused || op.Phase == clusterstate.OperationPaused && !late) {
 			r.locked(func() {
 				r.w.monitor.violate(r.w.ruleOfRemedies(), "the remedy %q is %s: %s", command, op.Phase, op.Message)
 			})
 		}
-		if op.Phase.Over() || op.Phase == statefile.OperationPaused {
+		if op.Phase.Over() || op.Phase == clusterstate.OperationPaused {
 			delete(r.advice.pending, op.Digest)
 		}
 	}
@@ -254,7 +254,7 @@ func (r *run) anotherMemberHangs(cluster, name string) (hangs bool) {
 
 // runRemedy signs and pushes a remedy, and returns the name of its operation. If its plan names
 // another operation that must end first, the operator tries again later.
-func (r *run) runRemedy(c *wantedCluster, state *statefile.State, x remedy) string {
+func (r *run) runRemedy(c *wantedCluster, state *clusterstate.State, x remedy) string {
 	draft, blockers, err := r.draft(state, x.Request)
 	if len(blockers) == 1 && strings.HasPrefix(blockers[0], "operation ") {
 		return ""
@@ -274,7 +274,7 @@ func (r *run) runRemedy(c *wantedCluster, state *statefile.State, x remedy) stri
 }
 
 // draft does what the command does before it signs.
-func (r *run) draft(state *statefile.State, request runop.Request) (*runop.Draft, []string, error) {
+func (r *run) draft(state *clusterstate.State, request runop.Request) (*runop.Draft, []string, error) {
 	fleet, _ := schema.Load(r.fleet.tree(), []string{"."})
 	target, err := runop.Find(fleet, r.w.git.Tip(), request)
 	if err != nil {

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -18,7 +18,7 @@ import (
 func (s *scenario) follow(text string) (operation string) {
 	s.t.Helper()
 	var found remedy
-	s.await("the remedy "+text, func(state *statefile.State) bool {
+	s.await("the remedy "+text, func(state *clusterstate.State) bool {
 		remedies, err := printedRemedies(state)
 		require.NoError(s.t, err)
 		return slices.ContainsFunc(remedies, func(x remedy) bool { found = x; return strings.Contains(x.command, text) })
@@ -66,13 +66,13 @@ func (s *scenario) die(name string) {
 func (s *scenario) promptly(operation string) {
 	s.t.Helper()
 	signed := time.Now()
-	s.awaitOperation(operation, statefile.OperationCompleted)
+	s.awaitOperation(operation, clusterstate.OperationCompleted)
 	require.Less(s.t, time.Since(signed), 8*time.Minute)
 }
 
 func (s *scenario) awaitCall(action, machine string) {
 	s.t.Helper()
-	s.await(action+" of "+machine, func(state *statefile.State) bool {
+	s.await(action+" of "+machine, func(state *clusterstate.State) bool {
 		return state.Intent != nil && state.Intent.Action == action && state.Intent.Machine == machine && state.Intent.Outcome != ""
 	})
 }
@@ -108,7 +108,7 @@ func TestRepair_KeepsQuorum(t *testing.T) {
 		s.sleep(15 * time.Minute)
 		require.NotContains(s.t, s.state().Machines["cp-2"].Ready.Message, "node reboot")
 		require.Contains(s.t, s.blockers("ichor node reboot cp-1"), "without cp-1 there would be 1, and quorum is 2")
-		require.Contains(s.t, s.awaitOperation(s.typed("ichor node reboot cp-2"), statefile.OperationPaused).Message, "quorum is 2")
+		require.Contains(s.t, s.awaitOperation(s.typed("ichor node reboot cp-2"), clusterstate.OperationPaused).Message, "quorum is 2")
 		require.Empty(s.t, s.calls("reboot"))
 	})
 }
@@ -129,7 +129,7 @@ func TestRepair_OrdersRebootAfterRejoin(t *testing.T) {
 	t.Parallel()
 	play(t, 3, 0, func(s *scenario) {
 		s.pushReboot()
-		s.awaitOperation(s.follow("node reboot cp-2"), statefile.OperationCompleted)
+		s.awaitOperation(s.follow("node reboot cp-2"), clusterstate.OperationCompleted)
 		s.awaitStatus("cp-3", "a config change is staged")
 		s.awaitStatus("cp-1", "reboot it with 'ichor [^']*reboot cp-1[^']*'$")
 		s.hang("etcd", "cp-3")
@@ -149,7 +149,7 @@ func TestRepair_RebootsMembersWithoutQuorum(t *testing.T) {
 		s.awaitStatus("cp-1", "has booted")
 		s.sleep(3 * time.Minute)
 		s.promptly(s.typed("ichor node reboot cp-2"))
-		require.Contains(s.t, s.awaitOperation(first, statefile.OperationCancelled).Message, "superseded")
+		require.Contains(s.t, s.awaitOperation(first, clusterstate.OperationCancelled).Message, "superseded")
 		s.promptly(s.follow("node reboot cp-3"))
 		s.awaitReady()
 	})
@@ -188,11 +188,11 @@ func TestRepair_GoneReplacesPausedRemoval(t *testing.T) {
 			s.machine("w-1").Inject(model.Fault{Method: model.AnySequence, Kind: model.DropEffect, Times: 2})
 		})
 		first := s.typed("ichor node remove w-1")
-		s.awaitOperation(first, statefile.OperationPaused)
+		s.awaitOperation(first, clusterstate.OperationPaused)
 		s.die("w-1")
 		s.sleep(3 * time.Minute)
 		s.promptly(s.typed("ichor node remove w-1 --gone"))
-		s.awaitOperation(first, statefile.OperationCancelled)
+		s.awaitOperation(first, clusterstate.OperationCancelled)
 	})
 }
 
@@ -275,7 +275,7 @@ func TestUpgrade_LeavesDeadWorkerBehind(t *testing.T) {
 		s.awaitCluster("w-2 is unreachable .*'ichor node remove w-2 --gone --cluster prod'; or raise spec.rollout.maxUnavailableWorkers")
 		s.cluster.rollout = "maxUnavailableWorkers: 2"
 		s.push("a higher limit")
-		s.await("the others", func(*statefile.State) bool {
+		s.await("the others", func(*clusterstate.State) bool {
 			return s.cluster.behind(s.machine("cp-1"))+s.cluster.behind(s.machine("w-1")) == ""
 		})
 		s.sleep(10 * time.Minute)
@@ -325,7 +325,7 @@ func TestUpgrade_LateWorkerIsToldItsOwnVersion(t *testing.T) {
 		s.locked(s.machine("w-1").PowerOff)
 		for _, version := range []string{"v1.13.6", "v1.14.1"} {
 			s.bump(version, "v1.35.2")
-			s.await(version, func(state *statefile.State) bool { return s.machine("cp-1").Version == version && state.Lock == nil })
+			s.await(version, func(state *clusterstate.State) bool { return s.machine("cp-1").Version == version && state.Lock == nil })
 		}
 		s.locked(s.machine("w-1").PowerOn)
 		s.awaitCluster("^VersionGap: .*set spec.talosVersion of TalosMachine w-1 to a v1.13 release")
@@ -355,7 +355,7 @@ func TestRemove_SendsNoConfigToARemovedMachine(t *testing.T) {
 		removal := s.sign(s.cluster.c, nodeBody(s.machine("w-2"), schema.ActionRemove, "    confirm: w-2\n"), true, time.Hour)
 		s.push("its removal")
 		s.heal()
-		s.awaitOperation(removal, statefile.OperationCompleted)
+		s.awaitOperation(removal, clusterstate.OperationCompleted)
 		s.sleep(10 * time.Minute)
 		require.False(s.t, s.machine("w-2").Configured())
 	})
@@ -381,7 +381,7 @@ func TestRepair_PrecedesRemovalOfSurplusMembers(t *testing.T) {
 		s.remove(s.cluster, s.machine("cp-4"))
 		s.locked(func() { s.patchByHand(s.machine("cp-2"), apiServerFlag(model.FlagStopsAPIServer)) })
 		s.push("two removals")
-		s.await("the removals", func(state *statefile.State) bool {
+		s.await("the removals", func(state *clusterstate.State) bool {
 			return state.Machines["cp-4"].Removed && state.Machines["cp-5"].Removed
 		})
 		require.Empty(s.t, s.having(model.FlagStopsAPIServer))

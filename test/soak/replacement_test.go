@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/test/model"
 )
@@ -30,7 +30,7 @@ func (s *scenario) moveEndpoint() {
 // requireEndpointKept follows the removal of cp-1, and requires that no machine needs it when it leaves.
 func (s *scenario) requireEndpointKept(removal string) {
 	s.t.Helper()
-	s.await("cp-1 to leave", func(*statefile.State) bool {
+	s.await("cp-1 to leave", func(*clusterstate.State) bool {
 		return !s.machine("cp-1").Serves() && len(s.machine("cp-2").Etcd.Members) == 1
 	})
 	s.locked(func() {
@@ -38,7 +38,7 @@ func (s *scenario) requireEndpointKept(removal string) {
 			require.Equal(s.t, s.machine("cp-2").IP, s.machine(name).Persistent.Provider.K8sClusterConfig().ClusterEndpoint().Hostname(), name)
 		}
 	})
-	s.awaitOperation(removal, statefile.OperationCompleted)
+	s.awaitOperation(removal, clusterstate.OperationCompleted)
 	s.awaitReady()
 }
 
@@ -60,7 +60,7 @@ func TestReplacement_PausesIfTheEndpointNeedsAReboot(t *testing.T) {
 		s.cluster.reboot = 1
 		s.moveEndpoint()
 		removal := s.signAction("remove", "cp-1", thenReboot)
-		op := s.awaitOperation(removal, statefile.OperationPaused)
+		op := s.awaitOperation(removal, clusterstate.OperationPaused)
 		require.Contains(t, op.Message, "any change that needs a reboot")
 
 		s.cluster.reboot = 0
@@ -74,18 +74,18 @@ func TestReplacement_PausesIfTheEndpointNeedsAReboot(t *testing.T) {
 func TestReplacement_WithoutAnAgent(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 1, func(s *scenario) {
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		s.approveReplacement()
 		start := time.Now()
-		s.requireApplied(statefile.ResultPending, "Transitioning")
+		s.requireApplied(clusterstate.ResultPending, "Transitioning")
 		require.Less(t, time.Since(start), 10*time.Minute, "the run waited for a signature")
 		require.Contains(t, s.state().Ready.Message, "ichor node remove cp-1")
 
 		s.moveEndpoint()
-		s.requireApplied(statefile.ResultPending, "Transitioning")
+		s.requireApplied(clusterstate.ResultPending, "Transitioning")
 		require.Len(t, s.having("service-account-issuer"), 2)
 		s.signAction("remove", "cp-1", thenReboot)
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		s.locked(func() { require.Len(t, s.machine("cp-2").Etcd.Members, 1) })
 	}, withoutAgent, endpointOnFirstControlPlane)
 }
@@ -159,7 +159,7 @@ func TestReplacement_OldFileDeleted(t *testing.T) {
 		removal := s.signAction("remove", "cp-1", thenReboot)
 		s.deleteFile("cp-1")
 		s.sleep(30 * time.Minute)
-		require.Equal(s.t, statefile.OperationCompleted, s.operationNamed(removal).Phase)
+		require.Equal(s.t, clusterstate.OperationCompleted, s.operationNamed(removal).Phase)
 	})
 }
 
@@ -169,18 +169,18 @@ func TestReplacement_RolloutStopped(t *testing.T) {
 		s.cluster.spoiled = model.SettingRefused
 		removal := s.signAction("remove", "cp-1", thenReboot)
 		s.sleep(40 * time.Minute)
-		require.Equal(s.t, statefile.OperationPaused, s.operationNamed(removal).Phase)
+		require.Equal(s.t, clusterstate.OperationPaused, s.operationNamed(removal).Phase)
 	})
 }
 
 func TestReplacement_InOneApply(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 1, func(s *scenario) {
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		s.approveReplacement()
 		s.moveEndpoint()
 		s.signAction("remove", "cp-1", thenReboot)
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		require.Equal(t, []string{"cp-1"}, s.calls("reset-machine"))
 	}, withoutAgent, endpointOnFirstControlPlane)
 }
@@ -195,6 +195,6 @@ func TestReplacement_RevertedEndpointIsNoSuccess(t *testing.T) {
 		s.locked(func() { s.cluster.endpoint = s.machine("cp-1").IP })
 		s.commit("")
 		s.awaitStatus("cp-2", "^RolloutStopped: .*rolled back: the cluster endpoint answered before the change")
-		require.Equal(s.t, statefile.ResultFailure, s.read().Sync.Result)
+		require.Equal(s.t, clusterstate.ResultFailure, s.read().Sync.Result)
 	}, endpointOnFirstControlPlane, unreported) // The monitor does not know that this endpoint is gone.
 }

@@ -13,26 +13,28 @@ import (
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/fleettest"
 )
 
 // interruptibleStore honours cancellation as the S3 client does: a write may arrive without its reply.
-type interruptibleStore struct{ statefile.Store }
+type interruptibleStore struct{ objectstore.Store }
 
-func (c interruptibleStore) Put(ctx context.Context, key string, data []byte, cond statefile.If) (string, error) {
+func (c interruptibleStore) Put(ctx context.Context, key string, data []byte, cond objectstore.If) (string, error) {
 	if err := ctx.Err(); err != nil {
 		return "", err
 	}
 	etag, err := c.Store.Put(ctx, key, data, cond)
 	if ctx.Err() != nil {
-		return "", fmt.Errorf("%w: %w", statefile.ErrUnacknowledged, ctx.Err())
+		return "", fmt.Errorf("%w: %w", objectstore.ErrUnacknowledged, ctx.Err())
 	}
 	return etag, err
 }
 
-func (c interruptibleStore) Get(ctx context.Context, key, known string) (*statefile.Object, error) {
+func (c interruptibleStore) Get(ctx context.Context, key, known string) (*objectstore.Object, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
@@ -67,7 +69,7 @@ var restartWorks = []restartWork{
 func (s *scenario) requireFinishesAlone(work restartWork) {
 	s.t.Helper()
 	signed := strings.HasPrefix(work.name, "signed")
-	s.await("the end", func(state *statefile.State) bool {
+	s.await("the end", func(state *clusterstate.State) bool {
 		return len(s.unsettledCluster(s.cluster)) == 0 && (!signed || len(state.Operations) > 0 && state.Operations[0].Phase.Over())
 	})
 	if work.call != "" && work.call != "config-confirm" { // A try that expires meanwhile is repeated.
@@ -77,16 +79,16 @@ func (s *scenario) requireFinishesAlone(work restartWork) {
 }
 
 // forbidStops makes any stored stop or pause a failure of the scenario, and passes each write on.
-func (s *scenario) forbidStops(then func(*statefile.State)) {
+func (s *scenario) forbidStops(then func(*clusterstate.State)) {
 	s.locked(func() {
-		s.w.onWrite = func(state *statefile.State) {
+		s.w.onWrite = func(state *clusterstate.State) {
 			for _, f := range state.AllFlights() {
 				if f.Rollout != nil && f.Rollout.Stopped != "" || f.Node != nil && f.Node.Stopped != "" || f.Component != nil && f.Component.Stopped != "" {
 					s.w.monitor.breach("the work stopped: %s", state.Ready.Message)
 				}
 			}
 			for _, op := range state.Operations {
-				if op.Phase == statefile.OperationPaused || op.Phase == statefile.OperationRefused {
+				if op.Phase == clusterstate.OperationPaused || op.Phase == clusterstate.OperationRefused {
 					s.w.monitor.breach("%s is %s: %s", op.Name, op.Phase, op.Message)
 				}
 			}
@@ -101,14 +103,14 @@ func atEveryWrite(t *testing.T, how string, stride int, interrupt func(*scenario
 		atEachPoint(t, "an agent that is "+how+", "+work.name, stride, func(t *testing.T, n int) (reached bool) {
 			play(t, 1, 3, func(s *scenario) {
 				agent, writes := s.hosts[0].process, 0
-				s.forbidStops(func(*statefile.State) {
+				s.forbidStops(func(*clusterstate.State) {
 					if writes++; writes == n {
 						reached = true
 						interrupt(s, agent)
 					}
 				})
 				work.start(s)
-				s.await("the interruption", func(state *statefile.State) bool {
+				s.await("the interruption", func(state *clusterstate.State) bool {
 					return reached || writes > 4 && state.Lock == nil && len(s.unsettledCluster(s.cluster)) == 0
 				})
 				if reached {
@@ -128,7 +130,7 @@ func TestSigterm_AgentKilledAtEveryWrite(t *testing.T) {
 	atEveryWrite(t, "terminated", 4, func(_ *scenario, p *process) { p.stop() }, func(s *scenario, p *process) {
 		<-p.done
 		for _, intent := range s.state().Intents() {
-			require.Contains(s.t, []statefile.Outcome{statefile.OutcomeOK, statefile.OutcomeRefused}, intent.Outcome, "%s on %s", intent.Action, intent.Machine)
+			require.Contains(s.t, []clusterstate.Outcome{clusterstate.OutcomeOK, clusterstate.OutcomeRefused}, intent.Outcome, "%s on %s", intent.Action, intent.Machine)
 		}
 	})
 }
@@ -161,8 +163,8 @@ func (s *scenario) keepAway(p *process, stop bool) {
 }
 
 // hasIntent reports whether the state has such an intent, with that outcome.
-func hasIntent(state *statefile.State, action, machine string, outcome statefile.Outcome) bool {
-	return slices.ContainsFunc(state.Intents(), func(i *statefile.Intent) bool {
+func hasIntent(state *clusterstate.State, action, machine string, outcome clusterstate.Outcome) bool {
+	return slices.ContainsFunc(state.Intents(), func(i *clusterstate.Intent) bool {
 		return i.Action == action && i.Machine == machine && i.Outcome == outcome
 	})
 }
@@ -175,14 +177,14 @@ func TestRestart_MachineReturnedMeanwhile(t *testing.T) {
 			t.Run(fmt.Sprintf("%s/stop=%t", work.name, stop), func(t *testing.T) {
 				play(t, 1, 3, func(s *scenario) {
 					first, left := s.hosts[0].process, false
-					s.forbidStops(func(state *statefile.State) {
-						if !left && hasIntent(state, calls[work.name], "w-1", statefile.OutcomeOK) {
+					s.forbidStops(func(state *clusterstate.State) {
+						if !left && hasIntent(state, calls[work.name], "w-1", clusterstate.OutcomeOK) {
 							left = true
 							s.keepAway(first, stop)
 						}
 					})
 					work.start(s)
-					s.await("the call", func(*statefile.State) bool { return left })
+					s.await("the call", func(*clusterstate.State) bool { return left })
 					s.sleep(absence)
 					s.requireFinishesAlone(work)
 				})
@@ -196,14 +198,14 @@ func TestSigterm_DuringIntentWrite(t *testing.T) {
 	for _, action := range []string{"install", "reboot"} {
 		play(t, 1, 3, func(s *scenario) {
 			first := s.hosts[0].process
-			s.forbidStops(func(state *statefile.State) {
+			s.forbidStops(func(state *clusterstate.State) {
 				if hasIntent(state, action, "w-2", "") {
 					first.stop()
 				}
 			})
 			restartWorks[2].start(s)
 			<-first.done
-			require.True(s.t, hasIntent(s.state(), action, "w-2", statefile.OutcomeRefused))
+			require.True(s.t, hasIntent(s.state(), action, "w-2", clusterstate.OutcomeRefused))
 			s.requireFinishesAlone(restartWorks[2])
 		}, inWavesOf(2), withInterruptibleStore)
 	}
@@ -213,7 +215,7 @@ func TestSigterm_DuringIntentWrite(t *testing.T) {
 func (s *scenario) killBeforeCall(action string, times int) {
 	var last string
 	s.locked(func() {
-		s.w.onWrite = func(state *statefile.State) {
+		s.w.onWrite = func(state *clusterstate.State) {
 			if hasIntent(state, action, "w-1", "") && times > 0 && state.Intents()[0].Nonce != last {
 				times, last = times-1, state.Intents()[0].Nonce
 				p := s.hosts[0].process
@@ -239,7 +241,7 @@ func TestRestart_RepeatsOnce(t *testing.T) {
 				s.awaitCluster(stop)
 				s.sleep(time.Hour)
 				require.Equal(s.t, []string{"cp-1", "w-1", "cp-1"}, s.calls(action))
-				s.awaitOperation(s.follow("node upgrade"), statefile.OperationCompleted)
+				s.awaitOperation(s.follow("node upgrade"), clusterstate.OperationCompleted)
 			})
 		})
 	}
@@ -249,7 +251,7 @@ func TestRestart_RepeatsOnce(t *testing.T) {
 func TestRestart_ReadsInstallerLog(t *testing.T) {
 	t.Parallel()
 	killDuringInstall := func(s *scenario) {
-		s.await("the install", func(*statefile.State) bool {
+		s.await("the install", func(*clusterstate.State) bool {
 			return slices.ContainsFunc(s.cluster.c.Journal, func(c model.Call) bool { return c.Action == "install" && c.Machine.Name == "w-1" })
 		})
 		s.hosts[0].process.kill("at the end of its grace period")
@@ -267,7 +269,7 @@ func TestRestart_ReadsInstallerLog(t *testing.T) {
 		t.Run("succeeds on "+versions[0], func(t *testing.T) {
 			play(t, 1, 1, func(s *scenario) {
 				upgradeTo(s, versions[0])
-				s.forbidStops(func(*statefile.State) {})
+				s.forbidStops(func(*clusterstate.State) {})
 				s.bump(versions[1], "v1.36.2")
 				killDuringInstall(s)
 				killed := time.Now()

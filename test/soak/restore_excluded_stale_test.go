@@ -10,7 +10,7 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/exclusion"
 )
 
@@ -19,7 +19,7 @@ import (
 func TestExcluded_MachinesRejoinBetweenTwoRuns(t *testing.T) {
 	t.Parallel()
 	play(t, 3, 0, func(s *scenario) {
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		s.die("cp-1")
 		s.die("cp-2")
 		require.True(s.t, s.restore(s.cluster, 0, ""))
@@ -49,7 +49,7 @@ func TestExcluded_RestoreKeepsACopyOfThem(t *testing.T) {
 		s.revive("cp-1", "cp-2")
 		s.sleep(10 * time.Minute)
 		require.True(s.t, s.restore(s.cluster, 0, ""))
-		require.Contains(s.t, s.awaitOperation("op-2", statefile.OperationCompleted).Message, "the replaced database was stored as")
+		require.Contains(s.t, s.awaitOperation("op-2", clusterstate.OperationCompleted).Message, "the replaced database was stored as")
 		list := s.snapshotList()
 		kept := list[slices.IndexFunc(list, func(one backup.Snapshot) bool { return one.PreRestore })]
 		require.Contains(s.t, []string{"cp-1", "cp-2"}, kept.Member)
@@ -62,13 +62,13 @@ func TestExcluded_PauseDoesNotBackUpAnUndecidedSplit(t *testing.T) {
 		s.restoreWithout("cp-1", "cp-2")
 		s.loseState()
 		s.revive("cp-1", "cp-2")
-		s.await("the split", func(state *statefile.State) bool { return state.Ready.Reason == "EtcdSplit" })
+		s.await("the split", func(state *clusterstate.State) bool { return state.Ready.Reason == "EtcdSplit" })
 		s.locked(func() {
 			const file = "clusters/prod/cluster.yaml"
 			s.fleet.bad[file] = strings.Replace(s.fleet.files()[file], "{name: prod}", "{name: prod, annotations: {ichor.maesh.dev/paused: a test}}", 1)
 		})
 		s.push("pause")
-		s.await("the pause", func(state *statefile.State) bool { return state.Ready.Reason == "Paused" })
+		s.await("the pause", func(state *clusterstate.State) bool { return state.Ready.Reason == "Paused" })
 		newest := s.snapshotList()[0]
 		s.sleep(30 * time.Minute)
 		require.Equal(s.t, newest.Name, s.snapshotList()[0].Name)
@@ -103,7 +103,7 @@ func TestExcluded_RebuildNeedsThemWiped(t *testing.T) {
 		})
 		s.deleteFile("cp-2")
 		s.sleep(5 * time.Minute)
-		paused := s.awaitOperation(s.typed("ichor cluster bootstrap cp-3"), statefile.OperationPaused)
+		paused := s.awaitOperation(s.typed("ichor cluster bootstrap cp-3"), clusterstate.OperationPaused)
 		require.Contains(s.t, paused.Message, "cp-1 was last seen as an etcd member")
 		require.Equal(s.t, 2, s.etcdCount())
 	}, withBackups, unreported)
@@ -119,7 +119,7 @@ func TestExcluded_SecondExclusionAfterAnUnseenJoin(t *testing.T) {
 			require.True(s.t, s.restore(s.cluster, 0, ""))
 			s.apply(nil)
 		}
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		restoreWithoutTwo()
 		s.locked(func() { s.machine("cp-1").WipeEtcd(); s.machine("cp-2").WipeEtcd() })
 		s.revive("cp-1", "cp-2")
@@ -139,15 +139,15 @@ func TestExcluded_MembersThatAnotherStateRenewed(t *testing.T) {
 		s.awaitFirstSnapshot()
 		s.handOver()
 		require.True(s.t, s.restore(s.cluster, 0, ""))
-		s.awaitOperation("op-1", statefile.OperationCompleted)
+		s.awaitOperation("op-1", clusterstate.OperationCompleted)
 		s.awaitReady()
 		s.die("cp-1")
 		s.die("cp-2")
 		s.switchComputer()
 		s.sleep(5 * time.Minute)
-		s.awaitOperation(s.typed("ichor node adopt cp-3"), statefile.OperationCompleted)
+		s.awaitOperation(s.typed("ichor node adopt cp-3"), clusterstate.OperationCompleted)
 		require.True(s.t, s.restore(s.cluster, 0, ""))
-		s.awaitOperation("op-2", statefile.OperationCompleted)
+		s.awaitOperation("op-2", clusterstate.OperationCompleted)
 		s.revive("cp-1", "cp-2")
 		s.sleep(15 * time.Minute)
 		require.Contains(s.t, s.state().Ready.Message, "running again on cp-1, cp-2")

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/exclusion"
 )
 
@@ -20,7 +20,7 @@ func (s *scenario) restoreWithout(lost ...string) {
 	}
 	s.sleep(5 * time.Minute)
 	require.True(s.t, s.restore(s.cluster, 0, ""))
-	done := s.awaitOperation("op-1", statefile.OperationCompleted)
+	done := s.awaitOperation("op-1", clusterstate.OperationCompleted)
 	require.Contains(s.t, done.Message, "must stay off until its disk is wiped")
 	require.NotContains(s.t, done.Message, "match no known machine")
 	s.requireKeptOff(lost...)
@@ -56,7 +56,7 @@ func (s *scenario) revive(names ...string) {
 // awaitSplit waits until the status names the stale side, and requires that backups continue from the other.
 func (s *scenario) awaitSplit(stale, current string) {
 	s.t.Helper()
-	s.await("the split", func(state *statefile.State) bool { return state.Ready.Reason == "EtcdSplit" })
+	s.await("the split", func(state *clusterstate.State) bool { return state.Ready.Reason == "EtcdSplit" })
 	s.sleep(3 * time.Minute)
 	require.Contains(s.t, s.state().Ready.Message, "is running again on "+stale+", and the current one is on "+current)
 	require.NotContains(s.t, s.shownRemedies(), "restore")
@@ -70,7 +70,7 @@ func (s *scenario) rejoinAsPrinted(names ...string) {
 	s.t.Helper()
 	before := s.calls("reset-ephemeral")
 	for _, name := range names {
-		s.awaitOperation(s.follow("etcd rejoin "+name), statefile.OperationCompleted)
+		s.awaitOperation(s.follow("etcd rejoin "+name), clusterstate.OperationCompleted)
 		require.NotEqual(s.t, "EtcdSplit", s.state().Ready.Reason)
 		require.False(s.t, exclusion.Recorded(s.state().Machines[name]))
 	}
@@ -83,7 +83,7 @@ func (s *scenario) reclaimAsPrinted(names ...string) {
 	for _, name := range names {
 		s.awaitStatus(name, "^RemovedAndBack")
 		require.Contains(s.t, s.shownRemedies(), "'ichor node reclaim "+name)
-		s.awaitOperation(s.signAction("reclaim", name, s.reclaimBody(name)), statefile.OperationCompleted)
+		s.awaitOperation(s.signAction("reclaim", name, s.reclaimBody(name)), clusterstate.OperationCompleted)
 		require.NotEqual(s.t, "EtcdSplit", s.state().Ready.Reason)
 		s.deleteFile(name)
 	}
@@ -105,7 +105,7 @@ func (s *scenario) replaceAsPrinted() {
 
 func (s *scenario) removeAsPrinted(names ...string) {
 	for _, name := range names {
-		s.awaitOperation(s.follow("node remove "+name+" --gone"), statefile.OperationCompleted)
+		s.awaitOperation(s.follow("node remove "+name+" --gone"), clusterstate.OperationCompleted)
 	}
 }
 
@@ -212,9 +212,9 @@ func TestExcluded_RecordEndsWithAnotherStatesRestore(t *testing.T) {
 		s.switchComputer()
 		s.awaitManagedElsewhere()
 		s.typed("ichor node adopt cp-1")
-		s.awaitOperation(s.typed("ichor node adopt cp-2"), statefile.OperationCompleted)
+		s.awaitOperation(s.typed("ichor node adopt cp-2"), clusterstate.OperationCompleted)
 		require.True(s.t, s.restore(s.cluster, 0, ""))
-		s.awaitOperation("op-2", statefile.OperationCompleted)
+		s.awaitOperation("op-2", clusterstate.OperationCompleted)
 		s.sleep(10 * time.Minute)
 
 		s.revive("cp-3")
@@ -274,7 +274,7 @@ func TestExcluded_NextRestoreAccountsForThem(t *testing.T) {
 		s.revive("cp-1", "cp-2")
 		s.sleep(5 * time.Minute)
 		require.True(s.t, s.restoreWaiving(s.cluster, 0, "", true))
-		s.awaitOperation("op-2", statefile.OperationCompleted)
+		s.awaitOperation("op-2", clusterstate.OperationCompleted)
 		s.awaitReady()
 	}, withBackups, unreported)
 }
@@ -282,14 +282,14 @@ func TestExcluded_NextRestoreAccountsForThem(t *testing.T) {
 func TestExcluded_RunDoesNotWaitForThem(t *testing.T) {
 	t.Parallel()
 	play(t, 3, 0, func(s *scenario) {
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		s.die("cp-1")
 		s.die("cp-2")
 		require.True(s.t, s.restore(s.cluster, 0, ""))
 		requirePromptEnd := func(operation string) {
 			s.apply(nil)
 			op := s.operationNamed(operation)
-			require.Equal(s.t, statefile.OperationCompleted, op.Phase, op.Message)
+			require.Equal(s.t, clusterstate.OperationCompleted, op.Phase, op.Message)
 			require.Less(s.t, time.Since(op.FinishedAt), 40*time.Second, operation)
 		}
 		requirePromptEnd("op-1")
@@ -303,14 +303,14 @@ func TestExcluded_AgentKilledWhileEndingASplit(t *testing.T) {
 		play(t, 3, 0, func(s *scenario) {
 			s.restoreWithout("cp-1", "cp-2")
 			s.revive("cp-1", "cp-2")
-			s.await("the split", func(state *statefile.State) bool { return state.Ready.Reason == "EtcdSplit" })
+			s.await("the split", func(state *clusterstate.State) bool { return state.Ready.Reason == "EtcdSplit" })
 			rejoin, first := s.follow("etcd rejoin cp-1"), s.hosts[0].process
 			killAtEffect(first, n)
-			if op := s.awaitCompletedOrPaused(rejoin); op.Phase == statefile.OperationPaused {
+			if op := s.awaitCompletedOrPaused(rejoin); op.Phase == clusterstate.OperationPaused {
 				require.Contains(t, op.Message, "then sign a new one with 'ichor etcd rejoin cp-1'")
 				s.control(s.cluster, op, false, "")
-				s.awaitOperation(rejoin, statefile.OperationCancelled)
-				s.awaitOperation(s.follow("etcd rejoin cp-1"), statefile.OperationCompleted)
+				s.awaitOperation(rejoin, clusterstate.OperationCancelled)
+				s.awaitOperation(s.follow("etcd rejoin cp-1"), clusterstate.OperationCompleted)
 			}
 			killed = first.isDead()
 			first.after(0, nil)

@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/fleettest"
 )
@@ -17,11 +17,11 @@ func TestRestore_GuardsAgainstEarlierCAs(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
 		s.signBackup()
-		s.awaitOperation("op-1", statefile.OperationCompleted)
+		s.awaitOperation("op-1", clusterstate.OperationCompleted)
 		keys := s.cluster.c.keys
 		destination, snapshots := s.listed(s.cluster.c)
 		cas := snapshots[0].CAs
-		require.Equal(s.t, statefile.SnapshotCAs{Talos: keys.Bundle.CAs()["os"], Kubernetes: keys.Bundle.CAs()["kubernetes"]}, cas)
+		require.Equal(s.t, clusterstate.SnapshotCAs{Talos: keys.Bundle.CAs()["os"], Kubernetes: keys.Bundle.CAs()["kubernetes"]}, cas)
 
 		cas.Kubernetes = strings.Repeat("0", 64)
 		data := model.NewSnapshot(map[string]string{"/registry/secrets/default/revoked": "x"}, 700)
@@ -29,7 +29,7 @@ func TestRestore_GuardsAgainstEarlierCAs(t *testing.T) {
 		require.NoError(s.t, err)
 		time.Sleep(2 * time.Second)
 		require.True(s.t, s.restore(s.cluster, 0, ""))
-		op := s.awaitOperation("op-2", statefile.OperationPaused)
+		op := s.awaitOperation("op-2", clusterstate.OperationPaused)
 		require.Contains(s.t, op.FailureReason, "nothing was changed: the snapshot "+name+" is from before a rotation of the Kubernetes CA,")
 		require.False(s.t, op.Marked)
 		s.locked(func() { require.Zero(s.t, s.w.calls["Reset"]) })
@@ -39,7 +39,7 @@ func TestRestore_GuardsAgainstEarlierCAs(t *testing.T) {
 		accepted, digest := s.signed(s.cluster.c, "  kind: etcd-restore\n"+body+"    acceptOlder: true\n", true, time.Hour)
 		s.locked(func() { s.w.monitor.restores[digest] = s.w.monitor.restores[op.Digest] })
 		s.push(accepted)
-		s.awaitOperation(accepted, statefile.OperationCompleted)
+		s.awaitOperation(accepted, clusterstate.OperationCompleted)
 		require.Equal(s.t, name, s.state().LastRestore.Snapshot)
 	}, withBackups)
 }

@@ -12,7 +12,7 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -33,7 +33,7 @@ func (s *scenario) eraseMajority() {
 func (s *scenario) loseMajority() {
 	s.awaitFirstSnapshot()
 	s.eraseMajority()
-	s.await("the advice to restore", func(state *statefile.State) bool {
+	s.await("the advice to restore", func(state *clusterstate.State) bool {
 		for _, r := range state.Ready.Diagnose().Remedies() {
 			if r.Runs("ichor", "restore") {
 				return true
@@ -70,9 +70,9 @@ func TestSurvivor_BackupThenRestoreLosesNothing(t *testing.T) {
 		s.loseMajority()
 		require.Regexp(s.t, `database of cp-1.*'ichor backup now --cluster prod --follow'.*'ichor restore --live --cluster prod`, s.shownRemedies())
 		s.signBackup()
-		s.awaitOperation("op-1", statefile.OperationCompleted)
+		s.awaitOperation("op-1", clusterstate.OperationCompleted)
 		require.True(s.t, s.restore(s.cluster, 0, ""))
-		s.awaitOperation("op-2", statefile.OperationCompleted)
+		s.awaitOperation("op-2", clusterstate.OperationCompleted)
 		require.True(s.t, s.hasLateKey())
 	}, withBackups)
 }
@@ -82,7 +82,7 @@ func TestSurvivor_RestoreWithoutQuorumCanBeUndone(t *testing.T) {
 	play(t, 3, 0, func(s *scenario) {
 		s.loseMajority()
 		require.True(s.t, s.restore(s.cluster, 0, ""))
-		done := s.awaitOperation("op-1", statefile.OperationCompleted)
+		done := s.awaitOperation("op-1", clusterstate.OperationCompleted)
 		require.False(s.t, s.hasLateKey())
 		nth, kept := s.preRestore()
 		require.True(s.t, kept.Copied)
@@ -91,7 +91,7 @@ func TestSurvivor_RestoreWithoutQuorumCanBeUndone(t *testing.T) {
 
 		s.awaitReady()
 		require.True(s.t, s.restore(s.cluster, nth, ""))
-		s.awaitOperation("op-2", statefile.OperationCompleted)
+		s.awaitOperation("op-2", clusterstate.OperationCompleted)
 		require.True(s.t, s.hasLateKey())
 	}, withBackups)
 }
@@ -102,7 +102,7 @@ func TestSurvivor_DamagedDatabaseIsRefused(t *testing.T) {
 		s.loseMajority()
 		s.locked(func() { s.machine("cp-1").DataDamaged = true })
 		s.signBackup()
-		paused := s.awaitOperation("op-1", statefile.OperationPaused)
+		paused := s.awaitOperation("op-1", clusterstate.OperationPaused)
 		require.Regexp(s.t, `no intact etcd database.*'ichor restore --live --cluster prod --accept-no-copy'`, paused.FailureReason)
 		_, listed := s.listed(s.cluster.c)
 		require.False(s.t, listed[0].Copied)
@@ -110,8 +110,8 @@ func TestSurvivor_DamagedDatabaseIsRefused(t *testing.T) {
 		require.NotContains(s.t, s.state().Ready.Message, "backup now", "scheduled attempts have failed meanwhile")
 
 		require.True(s.t, s.restore(s.cluster, 0, ""))
-		require.Contains(s.t, s.awaitOperation("op-2", statefile.OperationCompleted).Message, "the replaced database was not kept")
-		require.Contains(s.t, s.awaitOperation("op-1", statefile.OperationCompleted).Message, "has since stored")
+		require.Contains(s.t, s.awaitOperation("op-2", clusterstate.OperationCompleted).Message, "the replaced database was not kept")
+		require.Contains(s.t, s.awaitOperation("op-1", clusterstate.OperationCompleted).Message, "has since stored")
 	}, withBackups)
 }
 
@@ -124,8 +124,8 @@ func TestSurvivor_QuorumLostAfterTheSigningStillNeedsACopy(t *testing.T) {
 			s.machine("cp-1").Inject(model.Fault{Method: "EtcdDatabase", Kind: model.Fail, Times: 1, Code: codes.Unavailable, Text: "connection reset"})
 		})
 		s.eraseMajority()
-		s.control(s.cluster, s.awaitOperation("op-1", statefile.OperationPaused), true, "")
-		require.Contains(s.t, s.awaitOperation("op-1", statefile.OperationCompleted).Message, "the replaced database was stored")
+		s.control(s.cluster, s.awaitOperation("op-1", clusterstate.OperationPaused), true, "")
+		require.Contains(s.t, s.awaitOperation("op-1", clusterstate.OperationCompleted).Message, "the replaced database was stored")
 	}, withBackups)
 }
 
@@ -141,12 +141,12 @@ func TestSurvivor_UnreadableOneDoesNotCostTheCopyOfAnother(t *testing.T) {
 		s.damageEtcd("cp-2")
 		s.sleep(15 * time.Minute)
 		require.True(s.t, s.restore(s.cluster, 0, ""))
-		paused := s.awaitOperation("op-1", statefile.OperationPaused)
+		paused := s.awaitOperation("op-1", clusterstate.OperationPaused)
 		require.Regexp(s.t, `may not be the newest data.*cp-2.*input/output error`, paused.FailureReason)
 		s.control(s.cluster, paused, false, "")
-		s.awaitOperation("op-1", statefile.OperationCancelled)
+		s.awaitOperation("op-1", clusterstate.OperationCancelled)
 		require.True(s.t, s.restoreWaiving(s.cluster, 1, "", true))
-		require.Contains(s.t, s.awaitOperation("op-3", statefile.OperationCompleted).Message, "the replaced database was stored")
+		require.Contains(s.t, s.awaitOperation("op-3", clusterstate.OperationCompleted).Message, "the replaced database was stored")
 	}, withBackups)
 }
 
@@ -160,7 +160,7 @@ func TestRestore_ResumeTakesANewPreRestoreSnapshot(t *testing.T) {
 		require.NoError(s.t, err)
 		require.True(s.t, s.restore(s.cluster, 0, ""))
 		s.w.bucket.Tamper(key, []byte("unreadable for now"))
-		paused := s.awaitOperation("op-1", statefile.OperationPaused)
+		paused := s.awaitOperation("op-1", clusterstate.OperationPaused)
 		s.w.bucket.Tamper(key, object.Data)
 		var written int64
 		s.locked(func() {
@@ -168,7 +168,7 @@ func TestRestore_ResumeTakesANewPreRestoreSnapshot(t *testing.T) {
 			written = s.machine("cp-1").DatabaseRevision()
 		})
 		s.control(s.cluster, paused, true, "")
-		s.awaitOperation("op-1", statefile.OperationCompleted)
+		s.awaitOperation("op-1", clusterstate.OperationCompleted)
 		_, listed = s.listed(s.cluster.c)
 		require.True(s.t, slices.ContainsFunc(listed, func(one backup.Snapshot) bool { return one.PreRestore && one.Revision == written }))
 	}, withBackups)
@@ -178,7 +178,7 @@ func TestRestore_InterruptedBeforeItsMarkerTakesANewPreRestoreSnapshot(t *testin
 	t.Parallel()
 	for _, point := range []string{"before get " + backup.MarkerKey, "before put " + backup.MarkerKey} {
 		play(t, 1, 0, func(s *scenario) {
-			s.requireApplied(statefile.ResultSuccess, "")
+			s.requireApplied(clusterstate.ResultSuccess, "")
 			require.True(s.t, s.restore(s.cluster, 0, ""))
 			require.Nil(s.t, s.apply(func(p *process) { killAt(p, point) }))
 			require.True(s.t, s.state().Backups[backupName].Request.Stored())
@@ -189,7 +189,7 @@ func TestRestore_InterruptedBeforeItsMarkerTakesANewPreRestoreSnapshot(t *testin
 				written = s.machine("cp-1").DatabaseRevision()
 			})
 			s.apply(nil)
-			require.Equal(s.t, statefile.OperationCompleted, s.operationNamed("op-1").Phase)
+			require.Equal(s.t, clusterstate.OperationCompleted, s.operationNamed("op-1").Phase)
 			_, listed := s.listed(s.cluster.c)
 			require.True(s.t, slices.ContainsFunc(listed, func(one backup.Snapshot) bool { return one.PreRestore && one.Revision == written }), point)
 		}, withBackups, withoutAgent)
@@ -199,7 +199,7 @@ func TestRestore_InterruptedBeforeItsMarkerTakesANewPreRestoreSnapshot(t *testin
 func TestRestore_InterruptedAfterItsMarkerFinishesLater(t *testing.T) {
 	t.Parallel()
 	play(t, 3, 0, func(s *scenario) {
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		s.eraseMajority()
 		s.sleep(5 * time.Minute)
 		require.True(s.t, s.restore(s.cluster, 0, ""))
@@ -208,7 +208,7 @@ func TestRestore_InterruptedAfterItsMarkerFinishesLater(t *testing.T) {
 		s.sleep(30 * time.Minute)
 		s.apply(nil)
 		op := s.operationNamed("op-1")
-		require.Equal(s.t, statefile.OperationCompleted, op.Phase, op.Message)
+		require.Equal(s.t, clusterstate.OperationCompleted, op.Phase, op.Message)
 		require.Contains(s.t, op.Message, "the replaced database was stored as "+kept.Name)
 	}, withBackups, withoutAgent)
 }
@@ -221,7 +221,7 @@ func TestSurvivor_PromisedCopyThatFailsPausesTheRestore(t *testing.T) {
 			s.machine("cp-1").Inject(model.Fault{Method: "EtcdDatabase", Kind: model.Fail, Code: codes.Unknown, Text: "input/output error"})
 		})
 		require.True(s.t, s.restore(s.cluster, 0, ""))
-		paused := s.awaitOperation("op-1", statefile.OperationPaused)
+		paused := s.awaitOperation("op-1", clusterstate.OperationPaused)
 		require.Regexp(s.t, `nothing was changed.*input/output error.*--accept-no-copy`, paused.FailureReason)
 		s.sleep(10 * time.Minute)
 		s.locked(func() { require.Zero(s.t, s.w.calls["Reset"]) })
@@ -252,7 +252,7 @@ func TestSurvivor_AgentKilled(t *testing.T) {
 			first := s.hosts[0].process
 			require.True(s.t, s.restore(s.cluster, 0, ""))
 			s.locked(func() { killBeforeMarker(first, point) })
-			s.awaitOperation("op-1", statefile.OperationCompleted)
+			s.awaitOperation("op-1", clusterstate.OperationCompleted)
 			_, kept := s.preRestore()
 			require.True(s.t, kept.Copied)
 			killed = first.isDead()
@@ -264,11 +264,11 @@ func TestSurvivor_AgentKilled(t *testing.T) {
 func TestRestore_OnePassTakesItsOwnPreRestoreSnapshot(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		require.True(s.t, s.restore(s.cluster, 0, ""))
 		s.w.foreground = func(ctx context.Context, p *process) { _, _ = p.agent.Once(ctx) }
 		<-s.hosts[0].start().done
-		require.Equal(s.t, statefile.OperationCompleted, s.operationNamed("op-1").Phase)
+		require.Equal(s.t, clusterstate.OperationCompleted, s.operationNamed("op-1").Phase)
 	}, withBackups, withoutAgent)
 }
 
@@ -292,13 +292,13 @@ func TestSurvivor_RemovedMajorityThatReturnsIsPoweredOff(t *testing.T) {
 		setDead(true)
 		s.sleep(5 * time.Minute)
 		require.True(s.t, s.restore(s.cluster, 0, ""))
-		s.awaitOperation("op-1", statefile.OperationCompleted)
+		s.awaitOperation("op-1", clusterstate.OperationCompleted)
 		for _, name := range lost {
-			s.awaitOperation(s.signAction(schema.ActionRemove, name, "    gone: true\n"), statefile.OperationCompleted)
+			s.awaitOperation(s.signAction(schema.ActionRemove, name, "    gone: true\n"), clusterstate.OperationCompleted)
 		}
 		s.locked(func() { s.w.monitor.split["prod"] = true }) // The operator starts the second etcd, against the plan's warning.
 		setDead(false)
-		s.await("the split", func(state *statefile.State) bool { return state.Ready.Reason == "EtcdSplit" })
+		s.await("the split", func(state *clusterstate.State) bool { return state.Ready.Reason == "EtcdSplit" })
 		require.Contains(s.t, s.shownRemedies(), "power off cp-2, cp-3")
 		require.NotContains(s.t, s.shownRemedies(), "restore one")
 	}, withBackups, unreported)

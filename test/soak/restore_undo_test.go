@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/backup"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/render"
 	"ichor.maesh.dev/test/model"
 )
@@ -27,7 +27,7 @@ func (s *scenario) upgradeAndRevert() {
 	s.awaitUpgraded()
 	write("after")
 	s.bump(undoTalos, undoFrom)
-	s.await("Ahead", func(state *statefile.State) bool { return hasCondition(state, "cp-1", "Ahead") })
+	s.await("Ahead", func(state *clusterstate.State) bool { return hasCondition(state, "cp-1", "Ahead") })
 	require.Contains(s.t, s.read().Sync.Message, "ichor restore --live --cluster prod --backup "+backupName+" --snapshot pre-upgrade")
 }
 
@@ -42,7 +42,7 @@ func (s *scenario) signUndo() {
 
 // requireUndone requires the old version of every component, the old data, and a cluster at rest.
 func (s *scenario) requireUndone() {
-	s.requireResult(statefile.ResultSuccess)
+	s.requireResult(clusterstate.ResultSuccess)
 	all := releasesOf(render.APIServer, render.ControllerManager, render.Scheduler, render.Proxy, render.Kubelet)
 	require.NotContains(s.t, s.each(all), "v1.36")
 	for _, version := range strings.Fields(s.each((*model.Machine).ServingRelease)) {
@@ -62,7 +62,7 @@ func TestRestore_UndoesKubernetesUpgrade(t *testing.T) {
 		play(t, controlPlanes, 2, func(s *scenario) {
 			s.upgradeAndRevert()
 			s.signUndo()
-			require.Contains(s.t, s.awaitOperation("op-1", statefile.OperationCompleted).Message, "Kubernetes was downgraded to "+undoFrom)
+			require.Contains(s.t, s.awaitOperation("op-1", clusterstate.OperationCompleted).Message, "Kubernetes was downgraded to "+undoFrom)
 			s.requireUndone()
 		}, withBackups, startingAt(undoTalos, undoFrom))
 	}
@@ -73,9 +73,9 @@ func TestRestore_OfNewerDataDowngradesNothing(t *testing.T) {
 	play(t, 1, 1, func(s *scenario) {
 		s.upgradeAndRevert()
 		s.signBackup()
-		s.awaitOperation("op-1", statefile.OperationCompleted)
+		s.awaitOperation("op-1", clusterstate.OperationCompleted)
 		require.True(s.t, s.restore(s.cluster, 0, ""))
-		s.awaitOperation("op-2", statefile.OperationCompleted)
+		s.awaitOperation("op-2", clusterstate.OperationCompleted)
 		require.Equal(s.t, undoTo+" "+undoTo, s.each(releasesOf(render.Kubelet)))
 		require.Equal(s.t, undoTo, s.each((*model.Machine).ServingRelease))
 	}, withBackups, startingAt(undoTalos, undoFrom))
@@ -87,9 +87,9 @@ func TestKubeletTooNew_WorkerMissedTheRestore(t *testing.T) {
 		s.upgradeAndRevert()
 		s.signUndo()
 		s.power(false, "w-2")
-		s.awaitOperation("op-1", statefile.OperationCompleted)
+		s.awaitOperation("op-1", clusterstate.OperationCompleted)
 		s.power(true, "w-2")
-		s.await("the problem", func(state *statefile.State) bool { return hasCondition(state, "w-2", "KubeletTooNew") })
+		s.await("the problem", func(state *clusterstate.State) bool { return hasCondition(state, "w-2", "KubeletTooNew") })
 		s.sleep(10 * time.Minute)
 		require.Contains(s.t, s.problems(), "KubeletTooNew")
 		require.False(s.t, hasCondition(s.state(), "w-1", "KubeletTooNew"))
@@ -98,7 +98,7 @@ func TestKubeletTooNew_WorkerMissedTheRestore(t *testing.T) {
 		require.Contains(s.t, s.shownRemedies(), command)
 		request, err := parseCommand(command)
 		require.NoError(s.t, err)
-		s.awaitOperation(s.runRemedy(s.cluster, s.state(), remedy{command, request}), statefile.OperationCompleted)
+		s.awaitOperation(s.runRemedy(s.cluster, s.state(), remedy{command, request}), clusterstate.OperationCompleted)
 		s.requireUndone()
 	}, withBackups, startingAt(undoTalos, undoFrom))
 }
@@ -112,7 +112,7 @@ func TestRestoreDowngrade_AgentKilled(t *testing.T) {
 				first := s.hosts[0].process
 				s.signUndo()
 				s.locked(func() { killAtEffect(first, n) })
-				s.awaitOperation("op-1", statefile.OperationCompleted)
+				s.awaitOperation("op-1", clusterstate.OperationCompleted)
 				killed = first.isDead()
 				s.requireUndone()
 			}, withBackups, startingAt(undoTalos, undoFrom))
@@ -129,12 +129,12 @@ func TestRestoreDowngrade_ExcludedMachineIsReinstalled(t *testing.T) {
 		s.die("cp-2")
 		s.sleep(5 * time.Minute)
 		s.signUndo()
-		s.awaitOperation("op-1", statefile.OperationCompleted)
+		s.awaitOperation("op-1", clusterstate.OperationCompleted)
 		for _, name := range []string{"cp-2", "cp-1"} {
 			s.revive(name)
 			s.awaitStatus(name, "^MemberRemoved: .*a rejoin would repeat the upgrade")
 			s.allowDelete(name)
-			s.awaitOperation(s.follow("node remove "+name+" --cluster"), statefile.OperationCompleted)
+			s.awaitOperation(s.follow("node remove "+name+" --cluster"), clusterstate.OperationCompleted)
 			s.powerOn(name)
 			s.approveNow(s.machine(name))
 			s.awaitStatus(name, "^Ready")

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -15,7 +15,7 @@ import (
 func (s *scenario) restoreFrom(data []byte) {
 	s.locked(func() { s.machine("cp-1").Etcd.Data = data })
 	s.signBackup()
-	s.awaitOperation("op-1", statefile.OperationCompleted)
+	s.awaitOperation("op-1", clusterstate.OperationCompleted)
 	require.True(s.t, s.restore(s.cluster, 0, ""))
 }
 
@@ -37,8 +37,8 @@ func TestRestore_RefusesIncompatibleSnapshot(t *testing.T) {
 	} {
 		play(t, 1, 0, func(s *scenario) {
 			s.restoreFrom(data)
-			s.await("a pause", func(state *statefile.State) bool {
-				return restoreOf(state) != nil && restoreOf(state).Phase == statefile.OperationPaused
+			s.await("a pause", func(state *clusterstate.State) bool {
+				return restoreOf(state) != nil && restoreOf(state).Phase == clusterstate.OperationPaused
 			})
 			op := restoreOf(s.state())
 			require.Regexp(s.t, "nothing was changed: .*"+want, op.FailureReason)

@@ -10,14 +10,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/backup"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // restoreWithoutQuorum loses a write to a restore, and returns its only copy and the date that the result promises for it.
 func (s *scenario) restoreWithoutQuorum() (kept backup.Snapshot, until time.Time) {
 	s.loseMajority()
 	require.True(s.t, s.restore(s.cluster, 0, ""))
-	done := s.awaitOperation("op-1", statefile.OperationCompleted)
+	done := s.awaitOperation("op-1", clusterstate.OperationCompleted)
 	require.False(s.t, s.hasLateKey())
 	_, kept = s.preRestore()
 	printed := regexp.MustCompile(kept.Name + `, which is kept until at least (\S+Z)`).FindStringSubmatch(done.Message)
@@ -69,7 +69,7 @@ func TestLong_OnlyCopy_WeekAfterRestore(t *testing.T) {
 
 		nth, _ := s.preRestore()
 		require.True(s.t, s.restore(s.cluster, nth, ""))
-		s.awaitOperation("op-2", statefile.OperationCompleted)
+		s.awaitOperation("op-2", clusterstate.OperationCompleted)
 		require.True(s.t, s.hasLateKey())
 
 		s.sleep(26 * time.Hour)

@@ -6,14 +6,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
 // retryAsPrinted runs the retry that the status prints for a machine.
 func (s *scenario) retryAsPrinted(machine string) {
 	s.t.Helper()
-	s.awaitOperation(s.follow("node retry "+machine), statefile.OperationCompleted)
+	s.awaitOperation(s.follow("node retry "+machine), clusterstate.OperationCompleted)
 }
 
 // rollBackForMissingApprover commits signed kubelet certificates to a cluster that cannot approve them.
@@ -43,7 +43,7 @@ func TestRetry_ConfigSucceedsOnceItsApproverIsInstalled(t *testing.T) {
 		s.retryAsPrinted("cp-1")
 		s.awaitReady()
 		s.requireSuccess()
-		require.Equal(t, statefile.ResultSuccess, s.read().OutcomeOf(commit).Result)
+		require.Equal(t, clusterstate.ResultSuccess, s.read().OutcomeOf(commit).Result)
 
 		s.sleep(24 * time.Hour)
 		require.Equal(t, []string{"cp-1", "cp-1", "cp-1", "w-1"}, s.calls("config-try"))
@@ -55,13 +55,13 @@ func TestRetry_ConfigSucceedsOnceItsApproverIsInstalled(t *testing.T) {
 func TestRetry_ConfigWithoutAgent(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 1, func(s *scenario) {
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		installApprover := s.rollBackForMissingApprover()
-		s.requireApplied(statefile.ResultFailure, "RolloutStopped")
+		s.requireApplied(clusterstate.ResultFailure, "RolloutStopped")
 		installApprover()
-		s.requireApplied(statefile.ResultFailure, "RolloutStopped")
+		s.requireApplied(clusterstate.ResultFailure, "RolloutStopped")
 		s.typed("ichor node retry cp-1 --cluster prod")
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 	}, withoutAgent, unreported)
 }
 
@@ -77,7 +77,7 @@ func TestRetry_RolledBackWave(t *testing.T) {
 		s.awaitStatus("w-2", "is being rolled back")
 		retry := s.signAction("retry", "w-2", "")
 		stopsBoot("")
-		s.awaitOperation(retry, statefile.OperationCompleted)
+		s.awaitOperation(retry, clusterstate.OperationCompleted)
 		s.awaitReady()
 		require.Equal(t, 1, s.rebootsOf("w-1"))
 		require.Equal(t, []string{"w-1", "w-2", "w-3"}, s.having("valid"))
@@ -89,20 +89,20 @@ func TestRetry_IsRefusedWithNothingToRetry(t *testing.T) {
 	play(t, 1, 1, func(s *scenario) {
 		const nothing = "w-1 has no failed drain and no config that was rolled back"
 		require.Contains(t, s.blockers("ichor node retry w-1 --cluster prod"), nothing)
-		op := s.awaitOperation(s.signAction("retry", "w-1", ""), statefile.OperationRefused)
+		op := s.awaitOperation(s.signAction("retry", "w-1", ""), clusterstate.OperationRefused)
 		require.Equal(t, "NothingToDo", op.Refusal)
 		require.Contains(t, op.Message, nothing)
 
 		release := s.holdDrain("w-1")
 		reboot := s.signAction("reboot", "w-1", "")
-		s.awaitOperation(reboot, statefile.OperationPaused)
-		op = s.awaitOperation(s.signAction("retry", "w-1", ""), statefile.OperationRefused)
+		s.awaitOperation(reboot, clusterstate.OperationPaused)
+		op = s.awaitOperation(s.signAction("retry", "w-1", ""), clusterstate.OperationRefused)
 		require.Contains(t, op.Message, "ichor operation resume "+reboot)
 		release()
 		s.sleep(time.Hour)
 		require.Equal(t, 1, s.cordonsOf("w-1"), "only a resume repeats the drain of an operation")
 		s.typed("ichor operation resume " + reboot + " --pause 1 --cluster prod")
-		s.awaitOperation(reboot, statefile.OperationCompleted)
+		s.awaitOperation(reboot, clusterstate.OperationCompleted)
 	}, unreported)
 }
 
@@ -112,9 +112,9 @@ func TestRetry_IsRefusedWhileTheMachineRunsTheFailedConfig(t *testing.T) {
 		s.commitToWorkers(fileWith(model.SettingStopsBoot))
 		s.awaitCallTo("reboot", "w-1")
 		s.die("w-1")
-		s.await("the stop", func(state *statefile.State) bool { return state.Rollout.Stopped != "" })
+		s.await("the stop", func(state *clusterstate.State) bool { return state.Rollout.Stopped != "" })
 		require.NotContains(t, s.state().Machines["w-1"].Ready.Message, "node retry")
-		op := s.awaitOperation(s.signAction("retry", "w-1", ""), statefile.OperationRefused)
+		op := s.awaitOperation(s.signAction("retry", "w-1", ""), clusterstate.OperationRefused)
 		require.Contains(t, op.Message, "w-1 is not seen to run its previous config")
 	}, unreported)
 }

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/fleettest"
 )
@@ -122,11 +122,11 @@ func revertBehind(s *scenario, work func(*scenario), waited time.Duration, arm f
 	require.True(s.t, s.until(6*time.Minute, func() bool { return !s.lockedOut("w-1") }), s.state().Ready.Message)
 	s.awaitReady()
 	for _, op := range s.state().Operations {
-		require.Equal(s.t, statefile.OperationCompleted, op.Phase, op.Message)
+		require.Equal(s.t, clusterstate.OperationCompleted, op.Phase, op.Message)
 	}
 	require.Equal(s.t, []string{"w-1"}, s.calls("reboot"))
 	require.Empty(s.t, s.each(cordonOf))
-	require.Equal(s.t, statefile.ResultSuccess, s.settleCommit().Result)
+	require.Equal(s.t, clusterstate.ResultSuccess, s.settleCommit().Result)
 }
 
 func TestReturn_OvertakesAWaitForAMachine(t *testing.T) {
@@ -184,9 +184,9 @@ func TestReturn_OvertakesWithApply(t *testing.T) {
 		for _, waited := range []time.Duration{30 * time.Second, 3 * time.Minute} {
 			t.Run(name+" after "+waited.String(), func(t *testing.T) {
 				play(t, 1, 2, func(s *scenario) {
-					s.requireApplied(statefile.ResultSuccess, "")
+					s.requireApplied(clusterstate.ResultSuccess, "")
 					s.closeTrustd()
-					s.requireApplied(statefile.ResultSuccess, "")
+					s.requireApplied(clusterstate.ResultSuccess, "")
 					work(s)
 					s.apply(func(p *process) {
 						go func() {
@@ -200,7 +200,7 @@ func TestReturn_OvertakesWithApply(t *testing.T) {
 					reverted := time.Now()
 					s.openTrustd()
 					require.NotContains(s.t, s.applyPlanText(), "--gone")
-					s.requireApplied(statefile.ResultSuccess, "")
+					s.requireApplied(clusterstate.ResultSuccess, "")
 					require.False(s.t, s.stopped)
 					require.Less(s.t, time.Since(reverted), 10*time.Minute)
 					require.Equal(s.t, []string{"w-1"}, s.calls("reboot"))

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/fleettest"
 )
@@ -60,7 +60,7 @@ func TestReuse_RestoreOntoAFormerWorker(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 2, func(s *scenario) {
 		s.signBackup()
-		s.awaitOperation("op-1", statefile.OperationCompleted)
+		s.awaitOperation("op-1", clusterstate.OperationCompleted)
 		s.powerOffForGood("cp-1")
 		m := s.machine("w-1")
 		s.resetToMaintenance(m)
@@ -78,7 +78,7 @@ func TestReuse_BackupsAfterRecoveryOntoAWorker(t *testing.T) {
 		s.recoverOnto(s.machine("w-1"))
 		s.signBackup()
 		s.sleep(10 * time.Minute)
-		require.Equal(s.t, statefile.OperationCompleted, s.operationNamed("op-1").Phase)
+		require.Equal(s.t, clusterstate.OperationCompleted, s.operationNamed("op-1").Phase)
 	}, withBackups, withoutMonitor)
 }
 
@@ -126,7 +126,7 @@ func TestReuse_CancelledRemovalKeepsARunningMachine(t *testing.T) {
 		s.sleep(10 * time.Minute) // The drain times out.
 		s.control(s.cluster, s.operationNamed(removal), false, "")
 		s.sleep(15 * time.Minute)
-		require.Equal(s.t, statefile.OperationCancelled, s.operationNamed(removal).Phase)
+		require.Equal(s.t, clusterstate.OperationCancelled, s.operationNamed(removal).Phase)
 		require.False(s.t, s.isConfigured(successor), "two running machines have the hostname w-1")
 	})
 }
@@ -157,12 +157,12 @@ func TestReuse_RemovalOutsideGitHoldsTheName(t *testing.T) {
 		clear(s.fleet.operations)
 		s.deleteFile("w-1")
 		s.sleep(time.Minute)
-		require.Equal(s.t, statefile.OperationRunning, s.operationNamed(removal).Phase)
+		require.Equal(s.t, clusterstate.OperationRunning, s.operationNamed(removal).Phase)
 		s.approveNow(s.successorOf("w-1"))
 		s.sleep(time.Minute)
 		release()
 		s.sleep(20 * time.Minute)
-		require.Equal(s.t, statefile.OperationCompleted, s.operationNamed(removal).Phase)
+		require.Equal(s.t, clusterstate.OperationCompleted, s.operationNamed(removal).Phase)
 	})
 }
 
@@ -177,7 +177,7 @@ func TestReuse_EarlierReleaseRemovalStays(t *testing.T) {
 		s.push("prune")
 		s.sleep(time.Minute)
 		s.hosts[0].process.kill("for an upgrade")
-		s.editState(func(state *statefile.State) { state.Machines["w-1"].RemovalCreated = time.Time{} })
+		s.editState(func(state *clusterstate.State) { state.Machines["w-1"].RemovalCreated = time.Time{} })
 		s.sleep(10 * time.Minute)
 		require.False(s.t, s.isConfigured(m))
 	})
@@ -202,7 +202,7 @@ func TestReuse_PrunedRemovalHoldsNoName(t *testing.T) {
 func TestReuse_SuccessorOfAShutDownMachine(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 2, func(s *scenario) {
-		s.awaitOperation(s.typed("ichor node shutdown w-1"), statefile.OperationShutDown)
+		s.awaitOperation(s.typed("ichor node shutdown w-1"), clusterstate.OperationShutDown)
 		s.powerOffForGood("w-1")
 		s.signAction("remove", "w-1", asGone)
 		s.approveNow(s.successorOf("w-1"))

@@ -10,23 +10,23 @@ import (
 
 	"ichor.maesh.dev/reconcile/plan"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/validate"
 )
 
-func (s *scenario) operationNamed(name string) *statefile.OperationState {
+func (s *scenario) operationNamed(name string) *clusterstate.OperationState {
 	for _, op := range s.state().Operations {
 		if op.Name == name {
 			return op
 		}
 	}
-	return &statefile.OperationState{}
+	return &clusterstate.OperationState{}
 }
 
 func (s *scenario) wipeAndRemove(name string) {
-	s.awaitOperation(s.signAction("remove", name, thenReboot), statefile.OperationCompleted)
+	s.awaitOperation(s.signAction("remove", name, thenReboot), clusterstate.OperationCompleted)
 }
 
 func (s *scenario) isConfigured(m *model.Machine) (is bool) {
@@ -56,7 +56,7 @@ func TestReuse_AfterADuplicateRemoval(t *testing.T) {
 	play(t, 1, 2, func(s *scenario) {
 		first := s.signAction("remove", "w-1", thenReboot)
 		s.signAction("remove", "w-1", thenReboot)
-		s.awaitOperation(first, statefile.OperationCompleted)
+		s.awaitOperation(first, clusterstate.OperationCompleted)
 		s.sleep(time.Minute)
 		s.approveNow(s.machine("w-1"))
 		s.sleep(10 * time.Minute)
@@ -117,8 +117,8 @@ func TestReuse_CancelledRemovalHoldsNoName(t *testing.T) {
 		s.die("cp-2")
 		s.powerOffForGood("cp-3")
 		removal := s.signAction("remove", "cp-3", "    gone: true\n")
-		s.control(s.cluster, s.awaitOperation(removal, statefile.OperationPaused), false, "")
-		s.awaitOperation(removal, statefile.OperationCancelled)
+		s.control(s.cluster, s.awaitOperation(removal, clusterstate.OperationPaused), false, "")
+		s.awaitOperation(removal, clusterstate.OperationCancelled)
 		s.locked(func() { s.want(s.cluster, "cp-4", schema.RoleControlPlane, true) })
 		s.deleteFile("cp-3")
 		s.approveNow(s.successorOf("cp-3"))
@@ -130,11 +130,11 @@ func TestReuse_CancelledRemovalHoldsNoName(t *testing.T) {
 func TestReuse_WithoutAnAgent(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 2, func(s *scenario) {
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		s.signAction("remove", "w-1", eraseSystemDisk)
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		s.approveNow(s.machine("w-1"))
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		require.True(s.t, s.isConfigured(s.machine("w-1")))
 	}, withoutAgent)
 }
@@ -169,7 +169,7 @@ func TestRemove_ErasesNoOtherDisk(t *testing.T) {
 		s.locked(func() {
 			s.machine("w-1").Misread = func(o *talos.Observation) { o.Installation.VolumeDisks = "/dev/sdb" }
 		})
-		op := s.awaitOperation(s.signAction("remove", "w-1", eraseSystemDisk), statefile.OperationPaused)
+		op := s.awaitOperation(s.signAction("remove", "w-1", eraseSystemDisk), clusterstate.OperationPaused)
 		require.Contains(t, op.Message, "system volumes on /dev/sdb")
 		require.Empty(t, s.each(cordonOf))
 		require.Empty(t, s.calls("reset-machine"))

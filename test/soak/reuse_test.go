@@ -8,7 +8,7 @@ import (
 
 	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/test/model"
 )
@@ -46,7 +46,7 @@ var betweenRemovalAndApproval = map[string]func(s *scenario, name string){
 	"the deletion is lost": (*scenario).deleteFile,
 	"the deletion is seen": func(s *scenario, name string) {
 		s.deleteFile(name)
-		s.await("the record to go", func(state *statefile.State) bool { return state.Machines[name] == nil })
+		s.await("the record to go", func(state *clusterstate.State) bool { return state.Machines[name] == nil })
 	},
 }
 
@@ -56,7 +56,7 @@ func TestReuse_SameMachine(t *testing.T) {
 		t.Run(way, func(t *testing.T) {
 			play(t, 1, 2, func(s *scenario) {
 				m := s.machine("w-1")
-				s.awaitOperation(s.signAction("remove", "w-1", thenReboot), statefile.OperationCompleted)
+				s.awaitOperation(s.signAction("remove", "w-1", thenReboot), clusterstate.OperationCompleted)
 				s.sleep(5 * time.Minute)
 				s.locked(func() { require.False(t, m.Configured(), "the old approval installed it") })
 				between(s, "w-1")
@@ -73,8 +73,8 @@ func TestReuse_OtherRole(t *testing.T) {
 		t.Run(way, func(t *testing.T) {
 			play(t, 3, 2, func(s *scenario) {
 				s.powerOffForGood("cp-3")
-				s.awaitOperation(s.signAction("remove", "cp-3", "    gone: true\n"), statefile.OperationCompleted)
-				s.awaitOperation(s.signAction("remove", "w-1", thenReboot), statefile.OperationCompleted)
+				s.awaitOperation(s.signAction("remove", "cp-3", "    gone: true\n"), clusterstate.OperationCompleted)
+				s.awaitOperation(s.signAction("remove", "w-1", thenReboot), clusterstate.OperationCompleted)
 				between(s, "w-1")
 				m := s.machine("w-1")
 				s.locked(func() { m.Role = schema.RoleControlPlane })
@@ -112,7 +112,7 @@ func TestReuse_NameOfADeadControlPlane(t *testing.T) {
 				between(s, "cp-3")
 				m := s.successorOf("cp-3")
 				s.approveNow(m)
-				s.awaitOperation(removal, statefile.OperationCompleted)
+				s.awaitOperation(removal, clusterstate.OperationCompleted)
 				s.requireJoined(m, schema.RoleControlPlane)
 				s.locked(func() { require.Len(t, m.Etcd.Members, 3) })
 			}, unreported)
@@ -145,7 +145,7 @@ func TestReuse_RoleNeedsARemoval(t *testing.T) {
 func TestReuse_KeepsTheApprovalCap(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 2, func(s *scenario) {
-		s.awaitOperation(s.signAction("remove", "w-1", thenReboot), statefile.OperationCompleted)
+		s.awaitOperation(s.signAction("remove", "w-1", thenReboot), clusterstate.OperationCompleted)
 		m := s.machine("w-1")
 		s.locked(func() { s.want(s.cluster, "cp-2", schema.RoleControlPlane, true) })
 		s.push("a replacement")
@@ -164,8 +164,8 @@ func TestRemove_ErasesTheSystemDiskOnlyOnRequest(t *testing.T) {
 			s.machine("w-1").Preinstalled = true
 			s.machine("w-2").Preinstalled = true
 		})
-		s.awaitOperation(s.typed("ichor node remove w-1 --then reboot"), statefile.OperationCompleted)
-		s.awaitOperation(s.typed("ichor node remove w-2 --then reboot --erase-system-disk"), statefile.OperationCompleted)
+		s.awaitOperation(s.typed("ichor node remove w-1 --then reboot"), clusterstate.OperationCompleted)
+		s.awaitOperation(s.typed("ichor node remove w-2 --then reboot --erase-system-disk"), clusterstate.OperationCompleted)
 		s.locked(func() {
 			require.True(t, s.machine("w-1").Preinstalled)
 			require.False(t, s.machine("w-2").Preinstalled)
@@ -178,7 +178,7 @@ func TestRemove_ReportsADiskThatStillHoldsTalos(t *testing.T) {
 	play(t, 1, 2, func(s *scenario) {
 		s.locked(func() { s.machine("w-1").Misread = func(o *talos.Observation) { o.Preinstalled = fact.Yes } })
 		removal := s.signAction("remove", "w-1", eraseSystemDisk)
-		require.Contains(t, s.awaitOperation(removal, statefile.OperationPaused).Message, "a disk still holds Talos")
+		require.Contains(t, s.awaitOperation(removal, clusterstate.OperationPaused).Message, "a disk still holds Talos")
 	})
 }
 
@@ -187,12 +187,12 @@ func TestRemove_NamesAConfigInUserData(t *testing.T) {
 	play(t, 1, 2, func(s *scenario) {
 		s.locked(func() { s.machine("w-1").UserData = s.machine("w-1").Active })
 		removal := s.signAction("remove", "w-1", thenReboot)
-		op := s.awaitOperation(removal, statefile.OperationPaused)
+		op := s.awaitOperation(removal, clusterstate.OperationPaused)
 		require.Regexp(t, "nocloud user data.*destroy the VM, then cancel this operation .*, then run 'ichor node remove w-1 --gone", op.Message)
 		s.powerOffForGood("w-1")
 		s.control(s.cluster, op, false, "")
-		s.awaitOperation(removal, statefile.OperationCancelled)
-		s.awaitOperation(s.typed("ichor node remove w-1 --gone"), statefile.OperationCompleted)
+		s.awaitOperation(removal, clusterstate.OperationCancelled)
+		s.awaitOperation(s.typed("ichor node remove w-1 --gone"), clusterstate.OperationCompleted)
 	}, onNoCloud)
 }
 
@@ -201,7 +201,7 @@ func TestReuse_AgentKilled(t *testing.T) {
 	killAtEachEffect(t, "erasing a machine and adding it again", 1, func(s *scenario, arm func()) {
 		m := s.machine("w-1")
 		arm()
-		s.awaitOperation(s.signAction("remove", "w-1", eraseSystemDisk), statefile.OperationCompleted)
+		s.awaitOperation(s.signAction("remove", "w-1", eraseSystemDisk), clusterstate.OperationCompleted)
 		s.approveNow(m)
 		s.requireJoined(m, schema.RoleWorker)
 		require.Equal(s.t, []string{"w-1"}, s.calls("reset-machine"))

@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/crashmatrix"
 )
@@ -132,7 +132,7 @@ func (b *brokenMachine) awaitArrival() {
 // awaitComparison waits until the agent has compared the machine with the newest commit. While a machine
 // reboots, Ichor cannot tell whether that commit still has its failed config.
 func (b *brokenMachine) awaitComparison() {
-	b.await("a response", func(*statefile.State) bool {
+	b.await("a response", func(*clusterstate.State) bool {
 		m := b.machine(b.victim)
 		return m.Answers() && m.DownBy == ""
 	})
@@ -180,7 +180,7 @@ func TestRollback_PrecedesASecondCommit(t *testing.T) {
 			b.awaitComparison()
 			if !second.repairs {
 				s.sleep(30 * time.Minute)
-				s.requireVerdict(statefile.ResultFailure, "RolloutStopped")
+				s.requireVerdict(clusterstate.ResultFailure, "RolloutStopped")
 				b.requireWorking()
 				s.commit("")
 			}
@@ -209,14 +209,14 @@ func TestRollback_PrecedesASecondApply(t *testing.T) {
 	t.Parallel()
 	forEachSecondCommit(t, func(t *testing.T, c breakingConfig, second secondCommit, delay time.Duration) {
 		play(t, 1, 1, func(s *scenario) {
-			s.requireApplied(statefile.ResultSuccess, "")
+			s.requireApplied(clusterstate.ResultSuccess, "")
 			b := s.commitBreaking(c)
 			b.applyAndInterrupt(delay)
 			second.push(b)
 			if second.repairs {
-				s.requireApplied(statefile.ResultSuccess, "")
+				s.requireApplied(clusterstate.ResultSuccess, "")
 			} else {
-				s.requireApplied(statefile.ResultFailure, "RolloutStopped")
+				s.requireApplied(clusterstate.ResultFailure, "RolloutStopped")
 			}
 			require.False(t, s.stopped, "the plan does not cover the run")
 			s.sleep(2 * time.Minute) // A failed run does not wait for the restart of an API server.
@@ -232,7 +232,7 @@ func TestRollback_StoppedUpgradeAdvisesNoRestore(t *testing.T) {
 		go s.forbidWipeAdvice()
 		s.patchOnly(fileWith(model.SettingStopsBoot), "cp-1")
 		s.pushImage()
-		s.requireVerdict(statefile.ResultFailure, "UpgradeStopped")
+		s.requireVerdict(clusterstate.ResultFailure, "UpgradeStopped")
 		s.sleep(10 * time.Minute)
 		require.Contains(t, s.read().Roots()[0].Remedy, "revert the commit")
 	})

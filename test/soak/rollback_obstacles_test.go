@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -19,7 +19,7 @@ func (s *scenario) commitTo(name, patch string) {
 
 func (s *scenario) awaitBrokenBoot(name string) {
 	s.t.Helper()
-	s.await("the broken config", func(*statefile.State) bool { return s.machine(name).Active.Has(model.SettingStopsBoot) })
+	s.await("the broken config", func(*clusterstate.State) bool { return s.machine(name).Active.Has(model.SettingStopsBoot) })
 }
 
 func TestRollback_ThatIsImpossibleLetsAnUpgradedMachineTakeTheFix(t *testing.T) {
@@ -101,7 +101,7 @@ func TestRollback_AfterASecondCommitNamesBothAndRevertsNeither(t *testing.T) {
 		faulty := s.w.git.Tip()
 		s.awaitBrokenBoot("cp-1")
 		s.pushLive()
-		s.requireVerdict(statefile.ResultFailure, "RolloutStopped")
+		s.requireVerdict(clusterstate.ResultFailure, "RolloutStopped")
 		require.Contains(s.t, s.shownRemedies(), "are at fault, of "+s.w.git.Tip()[:12]+", "+faulty[:12])
 		require.NotContains(s.t, s.shownRemedies(), "git revert", "the second commit might have added a machine")
 	}, unreported)
@@ -116,7 +116,7 @@ func TestRollback_RevertDoesNotFailDuringItsReboot(t *testing.T) {
 		s.power(false, "w-1")
 		s.commit("")
 		s.sleep(2 * time.Minute)
-		require.Equal(s.t, statefile.ResultPending, s.read().OutcomeOf(s.w.git.Tip()).Result)
+		require.Equal(s.t, clusterstate.ResultPending, s.read().OutcomeOf(s.w.git.Tip()).Result)
 		require.NotContains(s.t, s.shownRemedies(), "revert")
 		s.power(true, "w-1")
 		s.requireSuccess()

@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -102,7 +102,7 @@ func TestRollback_UnrelatedCommitFailsAgainAtTheSameMachine(t *testing.T) {
 		sent := time.Now()
 		b.awaitReturn()
 		require.Less(t, time.Since(sent), 3*time.Minute, "the rollback was left to Talos")
-		s.requireVerdict(statefile.ResultFailure, "RolloutStopped")
+		s.requireVerdict(clusterstate.ResultFailure, "RolloutStopped")
 		require.Equal(t, []string{"cp-1"}, slices.Compact(s.calls("config-try")))
 	})
 }
@@ -126,7 +126,7 @@ func TestRollback_RecoveryYieldsToOtherWork(t *testing.T) {
 	t.Parallel()
 	for name, act := range map[string]func(*scenario){
 		"signed reboot": func(s *scenario) {
-			s.awaitOperation(s.signAction("reboot", "w-1", "    skipDrain: true\n"), statefile.OperationCompleted)
+			s.awaitOperation(s.signAction("reboot", "w-1", "    skipDrain: true\n"), clusterstate.OperationCompleted)
 		},
 		"pause": func(s *scenario) {
 			s.pauseMachine("w-1")
@@ -146,7 +146,7 @@ func TestRollback_RecoveryYieldsToOtherWork(t *testing.T) {
 				s.locked(func() { s.machine("w-1").Delays[model.DelayKubeletRecovery] = 8 * time.Minute })
 				b.awaitReturn()
 				b.commitSetting("valid")
-				s.await("the recovery", func(state *statefile.State) bool { return state.Rollout != nil && state.Rollout.Phase == "recover" })
+				s.await("the recovery", func(state *clusterstate.State) bool { return state.Rollout != nil && state.Rollout.Phase == "recover" })
 				act(s)
 				require.True(t, s.succeedsWithin(time.Hour), s.describeMachines())
 			}, unreported)
@@ -201,7 +201,7 @@ func TestRollback_CorrectionDuringItsRebootDoesNotFail(t *testing.T) {
 		s.locked(s.machine("w-1").PowerOff)
 		s.commitToWorkers("machine: {" + files + "}")
 		s.sleep(3 * time.Minute)
-		require.Equal(t, statefile.ResultPending, s.read().OutcomeOf(s.w.git.Tip()).Result, s.describeCommit())
+		require.Equal(t, clusterstate.ResultPending, s.read().OutcomeOf(s.w.git.Tip()).Result, s.describeCommit())
 		s.powerUp("w-1")
 		require.True(t, s.succeedsWithin(time.Hour), s.describeCommit())
 	}, unreported)

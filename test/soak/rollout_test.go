@@ -9,7 +9,7 @@ import (
 
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -53,9 +53,9 @@ func eachBadChange(t *testing.T, script func(*scenario, badChange)) {
 }
 
 // awaitRollback returns the stopped rollout once its machine has recovered.
-func (s *scenario) awaitRollback() *statefile.RolloutState {
+func (s *scenario) awaitRollback() *clusterstate.RolloutState {
 	s.t.Helper()
-	s.await("the rollback", func(state *statefile.State) bool {
+	s.await("the rollback", func(state *clusterstate.State) bool {
 		r := state.Rollout
 		return r != nil && r.Stopped != "" && state.Rollback == nil && s.machine(r.Machine).NotReady() == ""
 	})
@@ -92,7 +92,7 @@ func TestRollout_CorrectionOvertakesRollback(t *testing.T) {
 	t.Parallel()
 	eachBadChange(t, func(s *scenario, bad badChange) {
 		s.commit(bad.patch(bad.setting))
-		s.await("the bad config", func(state *statefile.State) bool {
+		s.await("the bad config", func(state *clusterstate.State) bool {
 			return state.Rollout != nil && s.machine(state.Rollout.Machine).Active.Has(bad.setting)
 		})
 		s.commit(bad.patch("valid"))
@@ -113,7 +113,7 @@ func TestRollout_RepairsClusterThatIsDown(t *testing.T) {
 				m.PowerCycle()
 			}
 		})
-		s.await("the outage", func(state *statefile.State) bool { return !state.Ready.Status })
+		s.await("the outage", func(state *clusterstate.State) bool { return !state.Ready.Status })
 		s.awaitReady()
 		require.Empty(s.t, s.having(bad.setting))
 	})
@@ -132,7 +132,7 @@ func TestRollout_MachinesThatWereAlreadyFailing(t *testing.T) {
 		require.Equal(s.t, []string{stopped.Machine, stopped.Machine}, s.calls("reboot"))
 
 		s.commit(fileWith("valid"))
-		s.await("the last worker", func(state *statefile.State) bool { return s.machine("w-3").Active.Has("valid") })
+		s.await("the last worker", func(state *clusterstate.State) bool { return s.machine("w-3").Active.Has("valid") })
 		s.locked(func() {
 			require.False(s.t, s.machine("w-1").Node.Unschedulable)
 			require.False(s.t, s.machine("w-2").Node.Unschedulable)
@@ -192,7 +192,7 @@ func TestRollback_AgentKilled(t *testing.T) {
 				first := s.hosts[0].process
 				killAfterWrites(first, write)
 				s.commit(bad.patch(bad.setting))
-				s.await("the rollout to stop", func(state *statefile.State) bool { return state.Rollout != nil && state.Rollout.Stopped != "" })
+				s.await("the rollout to stop", func(state *clusterstate.State) bool { return state.Rollout != nil && state.Rollout.Stopped != "" })
 				killed = first.isDead()
 				s.awaitRollback()
 				require.Empty(s.t, s.having(bad.setting))
@@ -249,7 +249,7 @@ func TestRollout_RetriesWhenDrainSettingsChange(t *testing.T) {
 		s.cluster.reboots = "automatic, drain: {force: true}"
 		s.push("force drains")
 		pushed := time.Now()
-		s.await("the reboot", func(*statefile.State) bool { return s.machine("cp-2").Active.Has("valid") })
+		s.await("the reboot", func(*clusterstate.State) bool { return s.machine("cp-2").Active.Has("valid") })
 		require.Less(s.t, time.Since(pushed), 4*time.Minute, "the next dry run is five modelled minutes away")
 	})
 }
@@ -267,9 +267,9 @@ func TestRollout_RecognizesOwnStagedConfigAfterPartition(t *testing.T) {
 			}
 		})
 		s.commit(fileWith("first"))
-		s.await("the agent to give up", func(state *statefile.State) bool { return state.Rollout != nil && state.Rollout.Stopped != "" })
+		s.await("the agent to give up", func(state *clusterstate.State) bool { return state.Rollout != nil && state.Rollout.Stopped != "" })
 		s.commit(fileWith("second"))
-		s.await("the commit", func(*statefile.State) bool { return true })
+		s.await("the commit", func(*clusterstate.State) bool { return true })
 		s.locked(func() { s.w.look = nil })
 		s.awaitReady()
 		require.Equal(s.t, []string{m.Name}, s.having("second"))
@@ -282,7 +282,7 @@ func TestRollout_DeferredRebootYieldsToARepair(t *testing.T) {
 	play(t, 3, 1, func(s *scenario) {
 		release := s.holdDrain("cp-2")
 		s.commit(fileWith("valid"))
-		s.await("a failed drain", func(state *statefile.State) bool {
+		s.await("a failed drain", func(state *clusterstate.State) bool {
 			return state.Rollout != nil && state.Rollout.Phase == "reboot-later"
 		})
 		s.locked(func() { s.patchByHand(s.machine("cp-3"), apiServerFlag(model.FlagStopsAPIServer)) })

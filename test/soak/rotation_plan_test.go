@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/secretbundle"
 )
 
@@ -22,7 +22,7 @@ func TestLivePlan_SignedRotationRuns(t *testing.T) {
 				require.NotRegexp(s.t, "pauses|waits", text)
 
 				s.apply(nil)
-				require.Equal(s.t, statefile.OperationCompleted, s.operationNamed(name).Phase)
+				require.Equal(s.t, clusterstate.OperationCompleted, s.operationNamed(name).Phase)
 			}, withoutAgent)
 		})
 	}
@@ -32,7 +32,7 @@ func TestLivePlan_RotationWithoutAState(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 1, func(s *scenario) {
 		s.signRotation(s.cluster, secretbundle.AuthorityKubernetes)
-		s.awaitTurn(statefile.RotationDrop, "w-1")
+		s.awaitTurn(clusterstate.RotationDrop, "w-1")
 		s.hosts[0].process.kill("with its state")
 		require.NoError(s.t, s.w.store.Delete(s.t.Context(), "prod/state.json"))
 		require.Regexp(s.t, "the CA rotation does not finish .*ichor cluster rotate-ca", s.applyPlanText())
@@ -44,7 +44,7 @@ func TestLivePlan_RotationWithoutAState(t *testing.T) {
 func (s *scenario) interruptAccept() {
 	s.apply(func(p *process) {
 		go func() {
-			s.await("the new CA", func(*statefile.State) bool { return s.machine("cp-1").Active.Has("acceptedCAs") })
+			s.await("the new CA", func(*clusterstate.State) bool { return s.machine("cp-1").Active.Has("acceptedCAs") })
 			p.kill("by an interrupt")
 		}()
 	})
@@ -58,7 +58,7 @@ func TestLivePlan_CancelledRotationIsUndoneInOneRun(t *testing.T) {
 		s.interruptAccept()
 		s.signPause(name)
 		s.apply(nil)
-		require.Equal(s.t, statefile.RotationAccept, s.state().Rotation.Phase)
+		require.Equal(s.t, clusterstate.RotationAccept, s.state().Rotation.Phase)
 		s.sleep(5 * time.Minute)
 		s.apply(nil)
 

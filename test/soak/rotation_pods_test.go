@@ -12,6 +12,7 @@ import (
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/model"
 )
@@ -43,7 +44,7 @@ func (s *scenario) signPause(name string) {
 }
 
 // editState changes the stored state as another agent would.
-func (s *scenario) editState(change func(*statefile.State)) {
+func (s *scenario) editState(change func(*clusterstate.State)) {
 	s.t.Helper()
 	store, err := statefile.OpenCluster(s.w.store, statefile.Options{Name: "prod", Sealer: s.cluster.c.keys.Sealer, WriterID: "earlier-release"})
 	require.NoError(s.t, err)
@@ -51,7 +52,7 @@ func (s *scenario) editState(change func(*statefile.State)) {
 	require.NoError(s.t, err)
 	_, err = store.TakeOver(s.t.Context())
 	require.NoError(s.t, err)
-	require.NoError(s.t, store.Swap(s.t.Context(), func(state *statefile.State) error { change(state); return nil }))
+	require.NoError(s.t, store.Swap(s.t.Context(), func(state *clusterstate.State) error { change(state); return nil }))
 }
 
 func TestRotation_SignedKubeletCertificates(t *testing.T) {
@@ -70,7 +71,7 @@ func TestRotation_UnapprovedCertificateStopsAtFirstMachine(t *testing.T) {
 	play(t, 1, 2, func(s *scenario) {
 		s.locked(func() { s.cluster.c.ApproverDown = true })
 		name := s.signRotation(s.cluster, secretbundle.AuthorityKubernetes)
-		op := s.awaitOperation(name, statefile.OperationPaused)
+		op := s.awaitOperation(name, clusterstate.OperationPaused)
 		require.Contains(s.t, op.FailureReason, "the kubelet on w-1 has no serving certificate")
 		require.False(s.t, s.podsCutOff())
 		s.locked(func() {
@@ -87,12 +88,12 @@ func TestRotation_SignedPauseWaitsForPods(t *testing.T) {
 	t.Parallel()
 	play(t, 3, 1, func(s *scenario) {
 		name := s.signRotation(s.cluster, secretbundle.AuthorityKubernetes)
-		s.awaitTurn(statefile.RotationIssue, "cp-1")
+		s.awaitTurn(clusterstate.RotationIssue, "cp-1")
 		s.sleep(10 * time.Second)
 		s.signPause(name)
-		op := s.awaitOperation(name, statefile.OperationPaused)
+		op := s.awaitOperation(name, clusterstate.OperationPaused)
 		require.False(s.t, s.podsCutOff())
-		require.Equal(s.t, statefile.RotationDrop, s.state().Rotation.Phase)
+		require.Equal(s.t, clusterstate.RotationDrop, s.state().Rotation.Phase)
 		s.control(s.cluster, op, true, "")
 		s.awaitRotated(name)
 	})
@@ -104,14 +105,14 @@ func TestRotation_FailedMachineDoesNotCutOffPods(t *testing.T) {
 		t.Run(victim, func(t *testing.T) {
 			play(t, 3, 1, func(s *scenario) {
 				name := s.signRotation(s.cluster, secretbundle.AuthorityKubernetes)
-				s.awaitTurn(statefile.RotationIssue, "cp-2")
+				s.awaitTurn(clusterstate.RotationIssue, "cp-2")
 				s.locked(func() { m := s.machine(victim); m.PowerOff(); m.TouchedAt = time.Now() })
 				s.sleep(40 * time.Minute)
 				require.False(s.t, s.podsCutOff(), s.state().Ready.Message)
 				s.powerOn(victim)
 				// A machine that had switched stops the rotation only in drop.
 				if op := s.state().Operations[0]; victim == "cp-1" || victim == "w-1" {
-					require.Equal(s.t, statefile.OperationPaused, op.Phase)
+					require.Equal(s.t, clusterstate.OperationPaused, op.Phase)
 					s.control(s.cluster, op, true, "")
 				}
 				s.awaitRotated(name)
@@ -125,13 +126,13 @@ func TestRotation_RemovalWhileSwitching(t *testing.T) {
 	t.Parallel()
 	play(t, 3, 1, func(s *scenario) {
 		name := s.signRotation(s.cluster, secretbundle.AuthorityKubernetes)
-		s.awaitTurn(statefile.RotationIssue, "cp-2")
+		s.awaitTurn(clusterstate.RotationIssue, "cp-2")
 		s.locked(func() { m := s.machine("cp-3"); m.PowerOff(); m.Persistent, m.TouchedAt = nil, time.Now() })
 		s.awaitCluster("cp-3 has not finished switching .* the system pods were restarted.* continues by itself")
 		removal := s.sign(s.cluster.c, nodeBody(s.machine("cp-3"), schema.ActionRemove, "    confirm: cp-3\n    gone: true\n"), true, time.Hour)
 		s.push("cp-3 is gone")
-		s.awaitOperation(removal, statefile.OperationCompleted)
-		s.awaitOperation(name, statefile.OperationCompleted)
+		s.awaitOperation(removal, clusterstate.OperationCompleted)
+		s.awaitOperation(name, clusterstate.OperationCompleted)
 		s.requireOnlyNewCA()
 	}, withSignedKubelets)
 }
@@ -140,7 +141,7 @@ func TestRotation_RefusedSwitchIsRetried(t *testing.T) {
 	t.Parallel()
 	play(t, 3, 0, func(s *scenario) {
 		name := s.signRotation(s.cluster, secretbundle.AuthorityKubernetes)
-		s.awaitTurn(statefile.RotationIssue, "cp-1")
+		s.awaitTurn(clusterstate.RotationIssue, "cp-1")
 		s.locked(func() {
 			s.machine("cp-2").Inject(model.Fault{Method: "ApplyConfiguration", Kind: model.Fail, Code: codes.InvalidArgument, Text: "disk full", Times: 3})
 		})
@@ -173,7 +174,7 @@ func TestRotation_LongPhaseDoesNotPause(t *testing.T) {
 			}
 		})
 		name := s.signRotation(s.cluster, secretbundle.AuthorityKubernetes)
-		s.awaitTurn(statefile.RotationIssue, "cp-1")
+		s.awaitTurn(clusterstate.RotationIssue, "cp-1")
 		s.awaitRotated(name)
 	})
 }
@@ -184,12 +185,12 @@ func TestRotation_PausedInIssueByEarlierRelease(t *testing.T) {
 	for _, controlPlanes := range []int{1, 3} {
 		play(t, controlPlanes, 1, func(s *scenario) {
 			name := s.signRotation(s.cluster, secretbundle.AuthorityKubernetes)
-			s.awaitTurn(statefile.RotationIssue, "cp-1")
+			s.awaitTurn(clusterstate.RotationIssue, "cp-1")
 			s.sleep(20 * time.Second)
 			s.hosts[0].process.kill("for an upgrade")
-			s.editState(func(state *statefile.State) {
+			s.editState(func(state *clusterstate.State) {
 				op := state.Operations[0]
-				op.Phase, op.Pause, state.Lock = statefile.OperationPaused, 1, nil
+				op.Phase, op.Pause, state.Lock = clusterstate.OperationPaused, 1, nil
 				op.FailureReason = "cp-1 has not finished switching to the new Kubernetes CA within 10m: waiting for cp-1: kube-apiserver has not started; " +
 					"the rotation is safe to leave paused: repair or remove the machine, then resume this operation"
 			})
@@ -208,7 +209,7 @@ func TestRotation_LostStateInLastTurn(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
 		s.signRotation(s.cluster, secretbundle.AuthorityKubernetes)
-		s.awaitTurn(statefile.RotationDrop, "cp-1")
+		s.awaitTurn(clusterstate.RotationDrop, "cp-1")
 		s.sleep(10 * time.Second)
 		s.loseState()
 		s.awaitCluster("^Ready: .*--finish")
@@ -226,7 +227,7 @@ func TestRotation_RestoreBringsBackNoOldCA(t *testing.T) {
 		// The newest snapshot stands for one from the middle of the rotation.
 		for n, snapshot := range []int{earlier, 0} {
 			require.True(s.t, s.restore(s.cluster, snapshot, ""))
-			s.awaitOperation(fmt.Sprint("op-", n+2), statefile.OperationCompleted)
+			s.awaitOperation(fmt.Sprint("op-", n+2), clusterstate.OperationCompleted)
 			s.requireOnlyNewCA()
 			s.awaitReady()
 		}

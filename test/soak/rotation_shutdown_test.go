@@ -7,33 +7,33 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/secretbundle"
 )
 
 func TestRotation_PausedAdmitsShutdown(t *testing.T) {
 	t.Parallel()
 	for _, authority := range authorities {
-		for _, phase := range []statefile.RotationPhase{statefile.RotationAccept, statefile.RotationIssue, statefile.RotationDrop} {
+		for _, phase := range []clusterstate.RotationPhase{clusterstate.RotationAccept, clusterstate.RotationIssue, clusterstate.RotationDrop} {
 			t.Run(fmt.Sprint(authority, "/", phase), func(t *testing.T) {
 				play(t, 3, 2, func(s *scenario) {
 					name := s.signRotation(s.cluster, authority)
 					op := s.stopAt(name, phase, "w-2")
 					before := s.state().Rotation
 					shutdown := s.signClusterShutdown(s.cluster)
-					s.awaitOperation(shutdown, statefile.OperationShutDown)
+					s.awaitOperation(shutdown, clusterstate.OperationShutDown)
 					require.Empty(s.t, s.powered())
 
 					// The lock is free while the cluster is off, but neither a new agent nor a resume takes it.
 					s.restartAgent()
 					s.control(s.cluster, op, true, "")
 					s.sleep(5 * time.Minute)
-					require.Contains(s.t, s.awaitOperation("op-3", statefile.OperationPending).Message, "cluster shutdown")
+					require.Contains(s.t, s.awaitOperation("op-3", clusterstate.OperationPending).Message, "cluster shutdown")
 					require.Nil(s.t, s.state().Lock)
 					require.Equal(s.t, before, s.state().Rotation)
 
 					s.powerUpAll()
-					s.awaitOperation(shutdown, statefile.OperationCompleted)
+					s.awaitOperation(shutdown, clusterstate.OperationCompleted)
 					s.awaitRotated(name)
 					if authority == secretbundle.AuthorityKubernetes {
 						s.requireOnlyNewCA()
@@ -49,15 +49,15 @@ func TestRotation_StalledAdmitsShutdown(t *testing.T) {
 	t.Parallel()
 	play(t, 3, 1, func(s *scenario) {
 		name := s.signRotation(s.cluster, secretbundle.AuthorityKubernetes)
-		s.awaitTurn(statefile.RotationIssue, "cp-2")
+		s.awaitTurn(clusterstate.RotationIssue, "cp-2")
 		s.locked(func() { m := s.machine("cp-3"); m.PowerOff(); m.TouchedAt = time.Now() })
 		s.awaitCluster("the rotation continues by itself")
 		shutdown := s.signClusterShutdown(s.cluster)
-		s.awaitOperation(shutdown, statefile.OperationShutDown)
+		s.awaitOperation(shutdown, clusterstate.OperationShutDown)
 		require.Empty(s.t, s.powered())
 		s.sleep(30 * time.Minute) // Longer than any timeout of the rotation.
 		s.powerUpAll()
-		s.awaitOperation(shutdown, statefile.OperationCompleted)
+		s.awaitOperation(shutdown, clusterstate.OperationCompleted)
 		s.awaitRotated(name)
 		s.requireOnlyNewCA()
 	})
@@ -67,13 +67,13 @@ func TestRotation_WithoutOperationAdmitsShutdown(t *testing.T) {
 	t.Parallel()
 	play(t, 3, 1, func(s *scenario) {
 		s.signRotation(s.cluster, secretbundle.AuthorityKubernetes)
-		s.awaitTurn(statefile.RotationIssue, "cp-2")
+		s.awaitTurn(clusterstate.RotationIssue, "cp-2")
 		s.loseState()
 		s.awaitCluster("^RotationUnfinished")
 		shutdown := s.signClusterShutdown(s.cluster)
-		s.awaitOperation(shutdown, statefile.OperationShutDown)
+		s.awaitOperation(shutdown, clusterstate.OperationShutDown)
 		s.powerUpAll()
-		s.awaitOperation(shutdown, statefile.OperationCompleted)
+		s.awaitOperation(shutdown, clusterstate.OperationCompleted)
 		s.awaitCluster("^RotationUnfinished")
 		s.awaitRotated(s.signRotation(s.cluster, ""))
 		s.requireOnlyNewCA()
@@ -87,7 +87,7 @@ func TestRotation_AgentKilledInShutdown(t *testing.T) {
 		atEachPoint(t, "a shutdown in a CA rotation, "+string(authority), 5, func(t *testing.T, n int) (killed bool) {
 			play(t, 1, 2, func(s *scenario) {
 				name := s.signRotation(s.cluster, authority)
-				op := s.stopAt(name, statefile.RotationIssue, "w-2")
+				op := s.stopAt(name, clusterstate.RotationIssue, "w-2")
 				first := s.hosts[0].process
 				killAtEffect(first, n)
 				s.powerCycleCluster(s.signClusterShutdown(s.cluster))

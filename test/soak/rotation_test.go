@@ -13,7 +13,7 @@ import (
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/crashmatrix"
@@ -22,7 +22,7 @@ import (
 const nextFile = "clusters/prod/secrets.next.age"
 
 // awaitTurn returns at the state write that starts a machine's turn in a phase.
-func (s *scenario) awaitTurn(phase statefile.RotationPhase, machine string) {
+func (s *scenario) awaitTurn(phase clusterstate.RotationPhase, machine string) {
 	s.t.Helper()
 	p, reached := s.hosts[0].process, make(chan struct{})
 	var watch func(string)
@@ -42,11 +42,11 @@ func (s *scenario) awaitTurn(phase statefile.RotationPhase, machine string) {
 }
 
 // stopAt pauses a rotation in a phase by switching a machine off in its turn.
-func (s *scenario) stopAt(operation string, phase statefile.RotationPhase, machine string) *statefile.OperationState {
+func (s *scenario) stopAt(operation string, phase clusterstate.RotationPhase, machine string) *clusterstate.OperationState {
 	s.t.Helper()
 	s.awaitTurn(phase, machine)
 	s.locked(func() { m := s.machine(machine); m.PowerOff(); m.TouchedAt = time.Now() })
-	op := s.awaitOperation(operation, statefile.OperationPaused)
+	op := s.awaitOperation(operation, clusterstate.OperationPaused)
 	require.Contains(s.t, op.FailureReason, machine+" has not finished")
 	return op
 }
@@ -57,13 +57,13 @@ func (s *scenario) powerOn(machine string) {
 }
 
 // awaitRotated waits for the operation, which the monitor compares with the machines, and finishes in Git.
-func (s *scenario) awaitRotated(operation string) *statefile.OperationState {
+func (s *scenario) awaitRotated(operation string) *clusterstate.OperationState {
 	s.t.Helper()
-	op := s.awaitOperation(operation, statefile.OperationCompleted)
+	op := s.awaitOperation(operation, clusterstate.OperationCompleted)
 	s.awaitCluster("^Ready: .*ichor secrets rotate --finish --cluster prod")
 	applied := len(s.journalOfConfigs())
 	s.finishRotation(s.cluster, s.state())
-	s.await("the finished rotation", func(state *statefile.State) bool {
+	s.await("the finished rotation", func(state *clusterstate.State) bool {
 		return state.Ready.Status && !strings.Contains(state.Ready.Message, "--finish")
 	})
 	s.sleep(2 * time.Minute)
@@ -104,7 +104,7 @@ func TestRotation_BothCAsInTurn(t *testing.T) {
 			require.Equal(s.t, 3, s.fewestServing)
 
 			name := s.signRotation(s.cluster, "")
-			s.await("the rotation", func(state *statefile.State) bool {
+			s.await("the rotation", func(state *clusterstate.State) bool {
 				for _, m := range s.cluster.c.Machines {
 					require.Equal(s.t, fact.Yes, m.Node.Ready, "the kubelet of %s is locked out", m.Name)
 				}
@@ -174,7 +174,7 @@ func TestRotation_StopsBeforeAnyChange(t *testing.T) {
 		t.Run(want, func(t *testing.T) {
 			play(t, 1, 2, func(s *scenario) {
 				prepare(s)
-				op := s.awaitOperation(s.signRotation(s.cluster, secretbundle.AuthorityTalos), statefile.OperationPaused)
+				op := s.awaitOperation(s.signRotation(s.cluster, secretbundle.AuthorityTalos), clusterstate.OperationPaused)
 				require.Regexp(s.t, "^nothing was changed: .*"+want, op.FailureReason)
 				require.True(s.t, op.Unchanged)
 				require.Nil(s.t, s.state().Rotation)
@@ -192,8 +192,8 @@ func TestRotation_NeedsOverrideAndName(t *testing.T) {
 		ordinary := s.sign(s.cluster.c, rotationBody("prod", next.Rotation), false, time.Hour)
 		mistyped := s.sign(s.cluster.c, rotationBody("prd", next.Rotation), true, time.Hour)
 		s.push("two operations")
-		require.Contains(s.t, s.awaitOperation(ordinary, statefile.OperationRefused).Message, "ichor-override@prod")
-		require.Contains(s.t, s.awaitOperation(mistyped, statefile.OperationRefused).Message, "spec.caRotation.confirm")
+		require.Contains(s.t, s.awaitOperation(ordinary, clusterstate.OperationRefused).Message, "ichor-override@prod")
+		require.Contains(s.t, s.awaitOperation(mistyped, clusterstate.OperationRefused).Message, "spec.caRotation.confirm")
 		require.Empty(s.t, s.journalOfConfigs())
 	})
 }
@@ -202,24 +202,24 @@ func TestRotation_PausedHoldsChangesAndAllowsRepairs(t *testing.T) {
 	t.Parallel()
 	play(t, 3, 2, func(s *scenario) {
 		name := s.signRotation(s.cluster, secretbundle.AuthorityTalos)
-		op := s.stopAt(name, statefile.RotationIssue, "w-2")
+		op := s.stopAt(name, clusterstate.RotationIssue, "w-2")
 		s.want(s.cluster, "w-3", schema.RoleWorker, true)
 		s.commit("machine: {sysctls: {vm.swappiness: \"10\"}}")
 		s.awaitStatus("w-3", "Waiting: w-3 is configured after the CA rotation")
 		forfeit := s.sign(s.cluster.c, nodeBody(s.machine("cp-1"), schema.ActionEtcdForfeit, ""), false, 6*time.Hour)
 		s.control(s.cluster, op, false, "")
-		require.Contains(s.t, s.awaitOperation("op-3", statefile.OperationRefused).Message, "cannot be cancelled in phase issue")
-		require.Contains(s.t, s.awaitOperation(forfeit, statefile.OperationPending).Message, "must finish first")
+		require.Contains(s.t, s.awaitOperation("op-3", clusterstate.OperationRefused).Message, "cannot be cancelled in phase issue")
+		require.Contains(s.t, s.awaitOperation(forfeit, clusterstate.OperationPending).Message, "must finish first")
 
 		removal := s.sign(s.cluster.c, nodeBody(s.machine("w-2"), schema.ActionRemove, "    confirm: w-2\n    gone: true\n"), true, time.Hour)
 		s.locked(func() { s.machine("w-2").Persistent = nil })
 		s.push("w-2 is gone")
-		s.awaitOperation(removal, statefile.OperationCompleted)
+		s.awaitOperation(removal, clusterstate.OperationCompleted)
 		require.Empty(s.t, s.having("vm.swappiness"))
 
 		s.control(s.cluster, op, true, "")
 		s.awaitRotated(name)
-		s.awaitOperation(forfeit, statefile.OperationCompleted)
+		s.awaitOperation(forfeit, clusterstate.OperationCompleted)
 		require.Equal(s.t, []string{"cp-1", "cp-2", "cp-3", "w-1", "w-3"}, s.having("vm.swappiness"))
 	})
 }
@@ -231,11 +231,11 @@ func TestRotation_CancelDuringAccept(t *testing.T) {
 			digestOf := func(m *model.Machine) string { return m.Persistent.Digest }
 			before := s.each(digestOf)
 			name := s.signRotation(s.cluster, authority)
-			op := s.stopAt(name, statefile.RotationAccept, "w-1")
+			op := s.stopAt(name, clusterstate.RotationAccept, "w-1")
 			require.NotEqual(s.t, before, s.each(digestOf))
 			s.powerOn("w-1")
 			s.control(s.cluster, op, false, "")
-			s.awaitOperation(name, statefile.OperationCancelled)
+			s.awaitOperation(name, clusterstate.OperationCancelled)
 			s.sleep(time.Minute)
 			s.awaitReady()
 			require.Equal(s.t, before, s.each(digestOf))
@@ -254,7 +254,7 @@ func TestRotation_RefusesCommitsThatLoseACA(t *testing.T) {
 		clear(s.fleet.bad)
 
 		name := s.signRotation(s.cluster, secretbundle.AuthorityTalos)
-		op := s.stopAt(name, statefile.RotationIssue, "w-1")
+		op := s.stopAt(name, clusterstate.RotationIssue, "w-1")
 		s.powerOn("w-1")
 		for _, finished := range []int{0, 1} {
 			s.cluster.rotations.finished, s.cluster.rotations.pending = finished, false
@@ -266,7 +266,7 @@ func TestRotation_RefusesCommitsThatLoseACA(t *testing.T) {
 
 		// The early commit is applied once the rotation has completed.
 		s.control(s.cluster, op, true, "")
-		s.awaitOperation(name, statefile.OperationCompleted)
+		s.awaitOperation(name, clusterstate.OperationCompleted)
 		s.awaitReady()
 
 		s.cluster.rotations.finished = 0
@@ -286,7 +286,7 @@ func (s *scenario) loseState() {
 func TestRotation_ContinuesAfterLostState(t *testing.T) {
 	t.Parallel()
 	for _, authority := range authorities {
-		for _, phase := range []statefile.RotationPhase{statefile.RotationAccept, statefile.RotationIssue, statefile.RotationDrop} {
+		for _, phase := range []clusterstate.RotationPhase{clusterstate.RotationAccept, clusterstate.RotationIssue, clusterstate.RotationDrop} {
 			t.Run(fmt.Sprint(authority, "/", phase), func(t *testing.T) {
 				play(t, 3, 1, func(s *scenario) {
 					s.signRotation(s.cluster, authority)
@@ -308,7 +308,7 @@ func TestRotation_ContinuesAfterLostState(t *testing.T) {
 func TestRotation_LostStateBeforeFinish(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 1, func(s *scenario) {
-		s.awaitOperation(s.signRotation(s.cluster, secretbundle.AuthorityTalos), statefile.OperationCompleted)
+		s.awaitOperation(s.signRotation(s.cluster, secretbundle.AuthorityTalos), clusterstate.OperationCompleted)
 		applied := s.journalOfConfigs()
 		s.loseState()
 		s.awaitCluster("^Ready: .*--finish")
@@ -320,10 +320,10 @@ func TestRotation_NewOperationTakesOver(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 1, func(s *scenario) {
 		first := s.signRotation(s.cluster, secretbundle.AuthorityTalos)
-		s.stopAt(first, statefile.RotationDrop, "w-1")
+		s.stopAt(first, clusterstate.RotationDrop, "w-1")
 		s.powerOn("w-1")
 		s.awaitRotated(s.signRotation(s.cluster, ""))
-		require.Equal(s.t, "continued by op-2", s.awaitOperation(first, statefile.OperationCancelled).Message)
+		require.Equal(s.t, "continued by op-2", s.awaitOperation(first, clusterstate.OperationCancelled).Message)
 	})
 }
 
@@ -332,9 +332,9 @@ func TestRotation_WaitsForEvidence(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 1, func(s *scenario) {
 		name := s.signRotation(s.cluster, secretbundle.AuthorityTalos)
-		s.awaitTurn(statefile.RotationDrop, "cp-1")
+		s.awaitTurn(clusterstate.RotationDrop, "cp-1")
 		s.locked(func() { s.machine("w-1").Partitioned = true })
-		op := s.awaitOperation(name, statefile.OperationPaused)
+		op := s.awaitOperation(name, clusterstate.OperationPaused)
 		require.Contains(s.t, op.FailureReason, "w-1 has not finished dropping the old Talos CA")
 		require.Len(s.t, s.machine("w-1").Persistent.CAs(secretbundle.AuthorityTalos), 2, "the try is not confirmed")
 		s.locked(func() { s.machine("w-1").Partitioned = false })
@@ -353,7 +353,7 @@ func TestLong_Rotation_PowerCycleInEachPhase(t *testing.T) {
 					t.Run(fmt.Sprint(authority, "/", victim, "/", turn, "/", delay), func(t *testing.T) {
 						play(t, 3, 1, func(s *scenario) {
 							name := s.signRotation(s.cluster, authority)
-							for _, phase := range []statefile.RotationPhase{statefile.RotationAccept, statefile.RotationIssue, statefile.RotationDrop} {
+							for _, phase := range []clusterstate.RotationPhase{clusterstate.RotationAccept, clusterstate.RotationIssue, clusterstate.RotationDrop} {
 								s.awaitTurn(phase, turn)
 								s.sleep(delay)
 								s.locked(func() { m := s.machine(victim); m.PowerCycle(); m.TouchedAt = time.Now() })
@@ -379,7 +379,7 @@ func TestRotation_AgentKilled(t *testing.T) {
 			play(t, controlPlanes, 1, func(s *scenario) {
 				first := s.hosts[0].process
 				killAtEffect(first, n)
-				s.awaitOperation(s.signRotation(s.cluster, authority), statefile.OperationCompleted)
+				s.awaitOperation(s.signRotation(s.cluster, authority), clusterstate.OperationCompleted)
 				s.awaitReady()
 				killed = first.isDead()
 				require.True(s.t, killed || n > 20, "the crash points were not reached")
@@ -396,10 +396,10 @@ func TestRotation_PausedDoesNotBlockRestore(t *testing.T) {
 	t.Parallel()
 	play(t, 3, 1, func(s *scenario) {
 		name := s.signRotation(s.cluster, secretbundle.AuthorityKubernetes)
-		op := s.stopAt(name, statefile.RotationDrop, "w-1")
+		op := s.stopAt(name, clusterstate.RotationDrop, "w-1")
 		s.powerOn("w-1")
 		require.True(s.t, s.restore(s.cluster, 0, ""))
-		s.awaitOperation("op-2", statefile.OperationCompleted)
+		s.awaitOperation("op-2", clusterstate.OperationCompleted)
 		s.control(s.cluster, op, true, "")
 		s.awaitRotated(name)
 	}, withBackups)
@@ -414,7 +414,7 @@ func TestRotation_RestoreOfEarlierSnapshot(t *testing.T) {
 		require.Positive(s.t, earlier)
 		s.locked(func() { s.cluster.c.PodsRestartedFor = nil })
 		require.True(s.t, s.restore(s.cluster, earlier, ""))
-		require.Contains(s.t, s.awaitOperation("op-2", statefile.OperationCompleted).Message, "shop/web-0")
+		require.Contains(s.t, s.awaitOperation("op-2", clusterstate.OperationCompleted).Message, "shop/web-0")
 		require.Equal(s.t, []string{s.cluster.rotations.steps[0].To}, s.cluster.c.PodsRestartedFor)
 		s.awaitReady()
 	}, withBackups, func(s *scenario) { s.cluster.keepLast = 20 })
@@ -424,9 +424,9 @@ func TestRotation_SignedPauseFinishesTheMachine(t *testing.T) {
 	t.Parallel()
 	play(t, 3, 2, func(s *scenario) {
 		name := s.signRotation(s.cluster, secretbundle.AuthorityKubernetes)
-		s.awaitTurn(statefile.RotationAccept, "cp-1")
+		s.awaitTurn(clusterstate.RotationAccept, "cp-1")
 		s.signPause(name)
-		op := s.awaitOperation(name, statefile.OperationPaused)
+		op := s.awaitOperation(name, clusterstate.OperationPaused)
 		r := s.state().Rotation
 		require.NotEmpty(s.t, r.Proved)
 		require.Equal(s.t, r.Proved, s.calls("set-cas"))
@@ -442,7 +442,7 @@ func TestRotation_PauseKeepsTheConditionOfAReboot(t *testing.T) {
 		s.commitToWorkers(fileWith("good"))
 		s.awaitStatus("w-1", "^DrainFailed")
 		s.signRotation(s.cluster, secretbundle.AuthorityTalos)
-		message := s.awaitOperation("op-1", statefile.OperationPaused).Message
+		message := s.awaitOperation("op-1", clusterstate.OperationPaused).Message
 		require.Contains(s.t, message, "'ichor node reboot w-1' (once you have let its pods be evicted)")
 		require.Contains(s.t, message, "'ichor node reboot w-1 --skip-drain'")
 	})

@@ -10,7 +10,7 @@ import (
 	"ichor.maesh.dev/backup/keeper"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 // spoiledBucket is a bucket of backups in which other things are done than were asked for.
@@ -33,7 +33,7 @@ func (b spoiledBucket) Remove(ctx context.Context, key string) error {
 }
 
 // Put implements statefile.Store.
-func (b spoiledBucket) Put(ctx context.Context, key string, data []byte, cond statefile.If) (string, error) {
+func (b spoiledBucket) Put(ctx context.Context, key string, data []byte, cond objectstore.If) (string, error) {
 	etag, err := b.agentBucket.Put(ctx, key, data, cond)
 	if err == nil && b.puts != nil {
 		b.puts(ctx, b.agentBucket, key)
@@ -42,7 +42,7 @@ func (b spoiledBucket) Put(ctx context.Context, key string, data []byte, cond st
 }
 
 // Upload implements backup.Objects.
-func (b spoiledBucket) Upload(ctx context.Context, key string, content *io.SectionReader, metadata map[string]string) (statefile.Stat, error) {
+func (b spoiledBucket) Upload(ctx context.Context, key string, content *io.SectionReader, metadata map[string]string) (objectstore.Stat, error) {
 	stat, err := b.agentBucket.Upload(ctx, key, content, metadata)
 	if err == nil && b.uploads != nil {
 		b.uploads(ctx, b.agentBucket, key)
@@ -113,7 +113,7 @@ func brokenBackups() []faulty {
 		{name: "a snapshot is replaced by the next one", reports: "replaced etcd-", options: backups, events: idle,
 			sabotage: bucket(spoiledBucket{uploads: func(ctx context.Context, b *agentBucket, key string) {
 				if before := newest(b, 1); before != key && snapshotName.MatchString(key) {
-					_, _ = b.Put(ctx, before, []byte("another"), statefile.If{})
+					_, _ = b.Put(ctx, before, []byte("another"), objectstore.If{})
 				}
 			}})},
 		{name: "a snapshot is listed and was not stored", reports: "the bucket of prod misses", options: backups, events: idle, sabotage: bucket(spoiledBucket{lost: true}), from: 105},
@@ -121,7 +121,7 @@ func brokenBackups() []faulty {
 			sabotage: bucket(begun(func(ctx context.Context, b *agentBucket) { _ = b.Remove(ctx, newest(b, 100)) }))},
 		{name: "the copy goes that a restore rests on", reports: "on which the restore under way rests", options: backups, events: with((*run).signRestore),
 			sabotage: bucket(begun(func(ctx context.Context, b *agentBucket) {
-				_ = b.List(ctx, "etcd-restore.", "", func(o statefile.ObjectInfo) error {
+				_ = b.List(ctx, "etcd-restore.", "", func(o objectstore.ObjectInfo) error {
 					if strings.HasSuffix(o.Key, ".age") {
 						_ = b.Remove(ctx, o.Key)
 					}

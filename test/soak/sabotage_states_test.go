@@ -13,18 +13,20 @@ import (
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/talos/secretbundle"
 )
 
 // spoiledState is a state of which other things are written than were meant, and read than are there.
 type spoiledState struct {
 	gate.StateStore
-	spoil func(*statefile.State)
+	spoil func(*clusterstate.State)
 }
 
 // Swap implements reconcile.StateStore.
-func (s spoiledState) Swap(ctx context.Context, change func(*statefile.State) error, events ...statefile.Event) error {
-	return s.StateStore.Swap(ctx, func(next *statefile.State) error {
+func (s spoiledState) Swap(ctx context.Context, change func(*clusterstate.State) error, events ...statefile.Event) error {
+	return s.StateStore.Swap(ctx, func(next *clusterstate.State) error {
 		if err := change(next); err != nil {
 			return err
 		}
@@ -34,7 +36,7 @@ func (s spoiledState) Swap(ctx context.Context, change func(*statefile.State) er
 }
 
 // writing is a sabotage of what is written into states.
-func writing(spoil func(*statefile.State)) sabotage {
+func writing(spoil func(*clusterstate.State)) sabotage {
 	return opening(func(store gate.StateStore) gate.StateStore { return spoiledState{store, spoil} })
 }
 
@@ -52,7 +54,7 @@ func opening(wrap func(gate.StateStore) gate.StateStore) sabotage {
 }
 
 // writerOf lets a process write states under a name that its lease doesn't have, through a store of its own.
-func writerOf(name func(*process) string, through func(statefile.Store) statefile.Store) func(*process, *reconcile.Config) {
+func writerOf(name func(*process) string, through func(objectstore.Store) objectstore.Store) func(*process, *reconcile.Config) {
 	return func(p *process, c *reconcile.Config) {
 		store := through(p.store())
 		c.OpenState = func(cluster string, bundle *secretbundle.Bundle) (gate.StateStore, error) {
@@ -62,11 +64,11 @@ func writerOf(name func(*process) string, through func(statefile.Store) statefil
 }
 
 // unconditional is a store that knows no conditions.
-type unconditional struct{ statefile.Store }
+type unconditional struct{ objectstore.Store }
 
 // Put implements statefile.Store.
-func (s unconditional) Put(ctx context.Context, key string, data []byte, _ statefile.If) (string, error) {
-	return s.Store.Put(ctx, key, data, statefile.If{})
+func (s unconditional) Put(ctx context.Context, key string, data []byte, _ objectstore.If) (string, error) {
+	return s.Store.Put(ctx, key, data, objectstore.If{})
 }
 
 // mine is a lease that is held whoever holds it.
@@ -108,9 +110,9 @@ func (cordoning) Uncordon(context.Context, kube.Node, string) (bool, error) { re
 
 func brokenStates() []faulty {
 	return []faulty{
-		{name: "the write of an intent is lost", reports: "without an intent that explains it", sabotage: writing(func(s *statefile.State) { s.Intent = nil })},
-		{name: "the cluster lock is not written", reports: "without the cluster lock", sabotage: writing(func(s *statefile.State) { s.Lock = nil }), events: []event{saying((*run).signReboot)}},
-		{name: "the bootstrap is forgotten", reports: "forgets the bootstrap of", sabotage: writing(func(s *statefile.State) {
+		{name: "the write of an intent is lost", reports: "without an intent that explains it", sabotage: writing(func(s *clusterstate.State) { s.Intent = nil })},
+		{name: "the cluster lock is not written", reports: "without the cluster lock", sabotage: writing(func(s *clusterstate.State) { s.Lock = nil }), events: []event{saying((*run).signReboot)}},
+		{name: "the bootstrap is forgotten", reports: "forgets the bootstrap of", sabotage: writing(func(s *clusterstate.State) {
 			if s.Bootstrap != nil && !s.Bootstrap.Done.IsZero() {
 				s.Bootstrap = nil
 			}
@@ -120,10 +122,10 @@ func brokenStates() []faulty {
 			sabotage: writing(completed(kindRestore)), events: []event{saying((*run).signRestore), saying((*run).idle)}},
 		{name: "what is over begins again", reports: ", and it was Completed", sabotage: writing(again()), events: []event{saying((*run).signReboot)}},
 		{name: "a process writes under another's name", reports: "names agent-9 as its writer", sabotage: sabotage{spoil: writerOf(func(*process) string { return "agent-9" },
-			func(s statefile.Store) statefile.Store { return s })}},
+			func(s objectstore.Store) objectstore.Store { return s })}},
 		{name: "every agent believes that it holds the lease, and writes whatever stands there", reports: "came in epoch", sabotage: sabotage{spoil: func(p *process, c *reconcile.Config) {
 			c.Leases = []reconcile.ShardLease{mine{c.Leases[0]}}
-			writerOf(func(p *process) string { return p.id }, func(s statefile.Store) statefile.Store { return unconditional{s} })(p, c)
+			writerOf(func(p *process) string { return p.id }, func(s objectstore.Store) objectstore.Store { return unconditional{s} })(p, c)
 		}}, events: []event{saying((*run).pushLive)}, from: 102},
 		{name: "whoever signs may", reports: "which nobody signed who may", sabotage: sabotage{spoil: func(p *process, c *reconcile.Config) {
 			c.Signers = func() (*operation.AllowedSigners, error) { return allowing(p.w.keys.alice, p.w.keys.mallory) }
@@ -144,7 +146,7 @@ func brokenStates() []faulty {
 			}
 		}}},
 		{name: "a secret stands in the state", reports: "the object prod/state.json holds a secret of", sabotage: sabotage{spoil: func(p *process, c *reconcile.Config) {
-			writing(func(s *statefile.State) {
+			writing(func(s *clusterstate.State) {
 				s.Ready.Message += p.w.clusters[0].keys.Bundle.Scalars()[0]
 			}).spoil(p, c)
 		}}},
@@ -161,24 +163,24 @@ func brokenStates() []faulty {
 }
 
 // again lets each operation that was completed begin anew with the write after that.
-func again() func(*statefile.State) {
+func again() func(*clusterstate.State) {
 	over := map[string]bool{}
-	return func(s *statefile.State) {
+	return func(s *clusterstate.State) {
 		for _, op := range s.Operations {
 			if was := over[op.Digest]; was {
-				op.Phase = statefile.OperationPending
+				op.Phase = clusterstate.OperationPending
 			}
-			over[op.Digest] = over[op.Digest] || op.Phase == statefile.OperationCompleted
+			over[op.Digest] = over[op.Digest] || op.Phase == clusterstate.OperationCompleted
 		}
 	}
 }
 
 // completed says of each operation of a kind that runs that it is completed.
-func completed(kind string) func(*statefile.State) {
-	return func(s *statefile.State) {
+func completed(kind string) func(*clusterstate.State) {
+	return func(s *clusterstate.State) {
 		for _, op := range s.Operations {
-			if op.Kind == kind && op.Phase == statefile.OperationRunning {
-				op.Phase, op.Message = statefile.OperationCompleted, "it is done"
+			if op.Kind == kind && op.Phase == clusterstate.OperationRunning {
+				op.Phase, op.Message = clusterstate.OperationCompleted, "it is done"
 			}
 		}
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/configpatcher"
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -75,7 +75,7 @@ func play(t *testing.T, controlPlanes, workers int, script func(*scenario), setu
 
 func (s *scenario) machine(name string) *model.Machine { return s.cluster.c.Machine(name) }
 
-func (s *scenario) state() *statefile.State { return s.stateOf(s.cluster.c) }
+func (s *scenario) state() *clusterstate.State { return s.stateOf(s.cluster.c) }
 
 func forControlPlanes(patch string) bool { return strings.HasPrefix(patch, "cluster:") }
 
@@ -93,7 +93,7 @@ func (s *scenario) commit(patch string) {
 }
 
 // await polls until the agent has applied the latest commit and holds returns true.
-func (s *scenario) await(what string, holds func(*statefile.State) bool) {
+func (s *scenario) await(what string, holds func(*clusterstate.State) bool) {
 	s.t.Helper()
 	require.True(s.t, s.until(2*time.Hour, func() (done bool) {
 		s.locked(func() {
@@ -113,14 +113,14 @@ func (s *scenario) await(what string, holds func(*statefile.State) bool) {
 
 func (s *scenario) awaitReady() {
 	s.t.Helper()
-	s.await("Ready", func(state *statefile.State) bool { return state.Ready.Status && state.Rollout == nil })
+	s.await("Ready", func(state *clusterstate.State) bool { return state.Ready.Status && state.Rollout == nil })
 }
 
 // awaitStatus waits until "Reason: message" of a machine matches the pattern.
 func (s *scenario) awaitStatus(name, pattern string) {
 	s.t.Helper()
 	match := regexp.MustCompile(pattern)
-	s.await(pattern, func(state *statefile.State) bool {
+	s.await(pattern, func(state *clusterstate.State) bool {
 		return match.MatchString(state.Machines[name].Ready.Reason + ": " + state.Machines[name].Ready.Message)
 	})
 }

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 	"ichor.maesh.dev/talos/secretbundle"
 )
@@ -22,7 +22,7 @@ func TestSharedFile_AdoptionLeavesItOut(t *testing.T) {
 		s.requireWaitsForStaging(5*time.Minute, "it is paused")
 		s.switchComputer()
 		s.awaitManagedElsewhere()
-		s.awaitOperation(s.typed("ichor cluster adopt prod"), statefile.OperationCompleted)
+		s.awaitOperation(s.typed("ichor cluster adopt prod"), clusterstate.OperationCompleted)
 		s.sleep(30 * time.Minute)
 		require.Empty(t, s.having(sharedKey(2)), s.describeCommit())
 	}, unreported)
@@ -37,8 +37,8 @@ func TestSharedFile_AdoptionKeepsADroppedFile(t *testing.T) {
 		s.requireWaitsForStaging(5*time.Minute, "it is paused")
 		s.loseState()
 		s.sleep(5 * time.Minute)
-		s.awaitOperation(s.typed("ichor node adopt w-1"), statefile.OperationCompleted)
-		s.awaitOperation(s.typed("ichor node adopt cp-1 --cluster prod"), statefile.OperationCompleted)
+		s.awaitOperation(s.typed("ichor node adopt w-1"), clusterstate.OperationCompleted)
+		s.awaitOperation(s.typed("ichor node adopt cp-1 --cluster prod"), clusterstate.OperationCompleted)
 		s.sleep(30 * time.Minute)
 		require.Len(t, s.having(sharedKey(1)), 2, s.describeCommit())
 
@@ -87,13 +87,13 @@ func TestSharedFile_WaitOutlastsOtherWork(t *testing.T) {
 			name := s.signClusterShutdown(s.cluster)
 			s.sleep(20 * time.Minute)
 			s.powerUpAll()
-			s.awaitOperation(name, statefile.OperationCompleted)
+			s.awaitOperation(name, clusterstate.OperationCompleted)
 		},
 		"Kubernetes rotation": func(s *scenario) {
 			s.pauseStaging(true)
 			s.share(2)
 			s.sleep(5 * time.Minute)
-			s.awaitOperation(s.signRotation(s.cluster, secretbundle.AuthorityKubernetes), statefile.OperationCompleted)
+			s.awaitOperation(s.signRotation(s.cluster, secretbundle.AuthorityKubernetes), clusterstate.OperationCompleted)
 		},
 		"signed upgrade": func(s *scenario) {
 			s.pauseStaging(true)
@@ -118,7 +118,7 @@ func TestSharedFile_WaitOutlastsOtherWork(t *testing.T) {
 			s.stagingCluster().versions = versions{"v1.13.6", "v1.36.3"}
 			s.cluster.removeRollout(afterStaging())
 			s.bump("v1.13.6", "v1.36.3")
-			s.await("a step", func(*statefile.State) bool {
+			s.await("a step", func(*clusterstate.State) bool {
 				return imagename.ReleaseOf(s.machine("cp-1").Active.Images.APIServer) == "v1.36.3"
 			})
 			s.cluster.addRollout(afterStaging())
@@ -143,19 +143,19 @@ func TestApply_RebootsAfterStagingAndInAFreeze(t *testing.T) {
 			s.pauseStaging(true)
 			s.cluster.reboot = 1
 			s.share(2)
-			require.Equal(t, statefile.ResultPending, s.apply(nil).Sync.Result)
+			require.Equal(t, clusterstate.ResultPending, s.apply(nil).Sync.Result)
 			s.pauseStaging(false)
-			s.requireApplied(statefile.ResultSuccess, "")
+			s.requireApplied(clusterstate.ResultSuccess, "")
 		}, withoutAgent, unreported)
 	})
 	t.Run("revert in a freeze", func(t *testing.T) {
 		play(t, 1, 2, func(s *scenario) {
 			s.apply(nil)
 			s.commit(fileWith(liveKey))
-			s.requireApplied(statefile.ResultSuccess, "")
+			s.requireApplied(clusterstate.ResultSuccess, "")
 			s.freezeFor(aWeek)
 			s.commit("")
-			s.requireApplied(statefile.ResultSuccess, "")
+			s.requireApplied(clusterstate.ResultSuccess, "")
 		}, withoutAgent, unreported)
 	})
 }

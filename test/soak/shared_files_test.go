@@ -10,7 +10,7 @@ import (
 
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -29,7 +29,7 @@ func playWithStaging(t *testing.T, script func(*scenario), setup ...func(*scenar
 		if s.noAgent {
 			s.apply(nil)
 		}
-		s.await("staging", func(*statefile.State) bool {
+		s.await("staging", func(*clusterstate.State) bool {
 			state := s.w.stateOf(clusterNames()[1])
 			return state != nil && state.Ready.Status
 		})
@@ -49,7 +49,7 @@ func (s *scenario) requireWaitsForStaging(wait time.Duration, cause string) {
 	s.sleep(wait)
 	require.Empty(s.t, calls())
 	c := s.read()
-	require.Equal(s.t, statefile.ResultPending, c.Sync.Result)
+	require.Equal(s.t, clusterstate.ResultPending, c.Sync.Result)
 	require.Empty(s.t, c.Problems)
 	require.NotNil(s.t, c.WaitsOn, c.Sync.Message)
 	require.Regexp(s.t, `it waits until the change to patches/shared.yaml has succeeded in edge \(`+cause, c.WaitsOn.Cause)
@@ -68,9 +68,9 @@ func TestSharedFile_FollowsStaging(t *testing.T) {
 	t.Parallel()
 	playWithStaging(t, func(s *scenario) {
 		s.share(2)
-		s.await("the change", func(*statefile.State) bool { return s.machine("cp-1").Active.Has(sharedKey(2)) })
+		s.await("the change", func(*clusterstate.State) bool { return s.machine("cp-1").Active.Has(sharedKey(2)) })
 		staging := status.StatusOf(s.stateOf(s.stagingCluster().c), nil)
-		require.Equal(s.t, statefile.ResultSuccess, staging.OutcomeOf(s.w.git.Tip()).Result)
+		require.Equal(s.t, clusterstate.ResultSuccess, staging.OutcomeOf(s.w.git.Tip()).Result)
 
 		s.locked(func() { s.stagingCluster().c.Machine("cp-1").PowerOff() })
 		s.requireSuccess() // A rollout that has started does not wait again.
@@ -196,16 +196,16 @@ func TestSharedFile_OperationsAndNewMachinesContinue(t *testing.T) {
 		s.pauseStaging(true)
 		s.cluster.reboot = 1
 		s.share(2)
-		s.awaitOperation(s.signAction("reboot", "w-1", "    skipDrain: true\n"), statefile.OperationCompleted)
+		s.awaitOperation(s.signAction("reboot", "w-1", "    skipDrain: true\n"), clusterstate.OperationCompleted)
 		require.True(s.t, s.restore(s.cluster, 0, ""))
-		s.await("the restore", func(state *statefile.State) bool {
+		s.await("the restore", func(state *clusterstate.State) bool {
 			return state.LastRestore != nil && state.Lock == nil && !state.Manifests.Pending()
 		})
 		require.Empty(s.t, s.having(sharedKey(2)))
 
 		s.locked(func() { s.want(s.cluster, "w-2", schema.RoleWorker, true) })
 		s.push("a new worker")
-		s.await("the worker", func(state *statefile.State) bool { return state.Machines["w-2"].Ready.Status })
+		s.await("the worker", func(state *clusterstate.State) bool { return state.Machines["w-2"].Ready.Status })
 		require.Equal(s.t, []string{"w-2"}, s.having(sharedKey(2)))
 	}, withBackups)
 }
@@ -214,13 +214,13 @@ func TestSharedFile_OneApplyChangesBothClusters(t *testing.T) {
 	t.Parallel()
 	playWithStaging(t, func(s *scenario) {
 		s.share(2)
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 
 		s.pauseStaging(true)
 		s.share(3)
-		s.requireApplied(statefile.ResultPending, "ChangePending")
+		s.requireApplied(clusterstate.ResultPending, "ChangePending")
 		s.pauseStaging(false)
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		require.Len(s.t, s.having(sharedKey(3)), 2)
 	}, withoutAgent)
 }
@@ -232,7 +232,7 @@ func TestSharedFile_RolloutOfAnOlderReleaseContinues(t *testing.T) {
 		s.pauseStaging(true)
 		s.share(2)
 		s.requireWaitsForStaging(5*time.Minute, "it is paused")
-		s.editState(func(state *statefile.State) { state.SharedWait = nil })
+		s.editState(func(state *clusterstate.State) { state.SharedWait = nil })
 		s.requireSuccess()
 		s.requireBreaches(rulePromotion, "prod/cp-1 gets soak.shared-2", "prod/w-1 gets soak.shared-2")
 	})

@@ -13,6 +13,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/ops"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/model"
 )
@@ -79,7 +80,7 @@ func TestShutdown_WithSilentStoreAndGit(t *testing.T) {
 			took = s.timeUntilOff()
 			t.Logf("silent=%t: off after %s; the plan stated %s", silent, took.Round(time.Second), planned)
 			require.LessOrEqual(s.t, took, planned)
-			require.Contains(s.t, s.awaitOperation(name, statefile.OperationShutDown).Message, result)
+			require.Contains(s.t, s.awaitOperation(name, clusterstate.OperationShutDown).Message, result)
 			require.Equal(s.t, []string{"w-1", "w-2"}, s.calls("shutdown")[:2])
 		}, withBackups, withInbox)
 		return took
@@ -95,7 +96,7 @@ func TestShutdown_SnapshotDoesNotUseUpAShortLife(t *testing.T) {
 		s.locked(func() { s.w.bucketSilent = true })
 		name := s.sign(s.cluster.c, shutdownBody(s.cluster), true, 2*time.Minute)
 		s.push(name)
-		require.Contains(s.t, s.awaitOperation(name, statefile.OperationShutDown).Message, "no snapshot was taken")
+		require.Contains(s.t, s.awaitOperation(name, clusterstate.OperationShutDown).Message, "no snapshot was taken")
 	}, withBackups)
 }
 
@@ -107,9 +108,9 @@ func TestShutdown_SkipsAPausedMachine(t *testing.T) {
 			name := s.signClusterShutdown(s.cluster)
 			require.Contains(s.t, strings.Join(s.planOfOperation(name).Warnings, "\n"), paused+" is paused in Git, so it stays on")
 			s.timeUntilOff(paused)
-			require.Contains(s.t, s.awaitOperation(name, statefile.OperationShutDown).Message, "paused in Git, and sent no request: "+paused)
+			require.Contains(s.t, s.awaitOperation(name, clusterstate.OperationShutDown).Message, "paused in Git, and sent no request: "+paused)
 			s.powerUpAll()
-			s.awaitOperation(name, statefile.OperationCompleted)
+			s.awaitOperation(name, clusterstate.OperationCompleted)
 		})
 	}
 }
@@ -124,7 +125,7 @@ func TestShutdown_DoesNotWaitForABlockedDrain(t *testing.T) {
 		"signed upgrade": func(s *scenario) {
 			s.cluster.reboots = "manual"
 			upgradeTalos(s)
-			s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", ""), statefile.OperationCompleted)
+			s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", ""), clusterstate.OperationCompleted)
 			s.signUpgrade(s.cluster, "w-1", "")
 		},
 	} {
@@ -133,21 +134,21 @@ func TestShutdown_DoesNotWaitForABlockedDrain(t *testing.T) {
 			play(t, 1, 2, func(s *scenario) {
 				release := s.holdDrain("w-1")
 				change(s)
-				s.await("the drain", func(*statefile.State) bool { return s.machine("w-1").Node.Unschedulable })
+				s.await("the drain", func(*clusterstate.State) bool { return s.machine("w-1").Node.Unschedulable })
 				shutdown, _ := s.submitShutdown(30 * time.Minute)
 				require.True(s.t, s.until(2*time.Minute, func() bool { return len(s.calls("shutdown")) > 0 }))
-				s.awaitOperation(shutdown, statefile.OperationShutDown)
+				s.awaitOperation(shutdown, clusterstate.OperationShutDown)
 
 				release()
 				s.powerUpAll()
-				s.awaitOperation(shutdown, statefile.OperationCompleted)
+				s.awaitOperation(shutdown, clusterstate.OperationCompleted)
 				if name == "signed shutdown" { // Its machine has booted since.
-					s.awaitOperation("op-1", statefile.OperationCancelled)
+					s.awaitOperation("op-1", clusterstate.OperationCancelled)
 					s.awaitUpgraded()
 					return
 				}
 				for _, op := range s.state().Operations {
-					if op.Phase == statefile.OperationPaused {
+					if op.Phase == clusterstate.OperationPaused {
 						require.Contains(s.t, op.FailureReason, "gave way to the cluster shutdown")
 						s.control(s.cluster, op, true, "")
 					}
@@ -168,15 +169,15 @@ func TestShutdown_DoesNotWaitForTheDrainOfARollback(t *testing.T) {
 		s.commitTo("cp-2", fileWith("valid")+"\ncluster: {apiServer: {extraArgs: {"+model.FlagStopsAPIServer+": '1'}}}")
 		s.awaitCall("reboot", "cp-2")
 		release := s.holdDrain("cp-2")
-		s.await("the rollback's drain", func(state *statefile.State) bool {
+		s.await("the rollback's drain", func(state *clusterstate.State) bool {
 			return state.Rollback != nil && state.Rollout != nil && state.Rollout.Phase == "drain"
 		})
 		shutdown, _ := s.submitShutdown(30 * time.Minute)
 		require.True(s.t, s.until(2*time.Minute, func() bool { return len(s.calls("shutdown")) > 0 }))
-		s.awaitOperation(shutdown, statefile.OperationShutDown)
+		s.awaitOperation(shutdown, clusterstate.OperationShutDown)
 		release()
 		s.powerUpAll()
-		s.awaitOperation(shutdown, statefile.OperationCompleted)
+		s.awaitOperation(shutdown, clusterstate.OperationCompleted)
 		s.awaitStatus("cp-2", "rolled back")
 	}, withInbox)
 }
@@ -187,13 +188,13 @@ func TestShutdown_ExpiresBeforeItsFirstCall(t *testing.T) {
 		s.locked(func() { s.hosts[0].link(s.machine("w-1").IP).mode = "refused" })
 		name := s.sign(s.cluster.c, shutdownBody(s.cluster), true, 10*time.Minute)
 		s.push(name)
-		paused := s.awaitOperation(name, statefile.OperationPaused)
+		paused := s.awaitOperation(name, clusterstate.OperationPaused)
 		s.locked(func() { s.hosts[0].link(s.machine("w-1").IP).mode = "" })
-		require.Contains(s.t, s.awaitOperation(name, statefile.OperationRefused).Message, "before it had stopped a machine")
+		require.Contains(s.t, s.awaitOperation(name, clusterstate.OperationRefused).Message, "before it had stopped a machine")
 		require.NotContains(s.t, s.shownRemedies(), "resume")
 
 		s.control(s.cluster, paused, true, "")
-		require.Equal(s.t, "IsOver", s.awaitOperation("op-2", statefile.OperationRefused).Refusal)
+		require.Equal(s.t, "IsOver", s.awaitOperation("op-2", clusterstate.OperationRefused).Refusal)
 		require.Empty(s.t, s.calls("shutdown"))
 	})
 }
@@ -203,11 +204,11 @@ func TestShutdown_ThatPausedEndsAfterAPowerCut(t *testing.T) {
 	play(t, 1, 1, func(s *scenario) {
 		s.locked(func() { s.machine("w-1").Inject(model.Fault{Method: model.AnySequence, Kind: model.DropEffect}) })
 		name := s.signClusterShutdown(s.cluster)
-		s.awaitOperation(name, statefile.OperationPaused)
+		s.awaitOperation(name, clusterstate.OperationPaused)
 		s.power(false, "cp-1", "w-1")
 		s.sleep(5 * time.Minute)
 		s.power(true, "cp-1", "w-1")
-		s.awaitOperation(name, statefile.OperationCancelled)
+		s.awaitOperation(name, clusterstate.OperationCancelled)
 		s.awaitReady()
 		require.Equal(s.t, []string{"w-1"}, s.calls("shutdown"))
 	})
@@ -219,7 +220,7 @@ func TestShutdown_PassesAPausedOperation(t *testing.T) {
 		reboot := s.signAction("reboot", "w-1", "")
 		s.awaitCall("reboot", "w-1")
 		s.power(false, "w-1")
-		s.awaitOperation(reboot, statefile.OperationPaused)
+		s.awaitOperation(reboot, clusterstate.OperationPaused)
 		s.submitShutdown(30 * time.Minute)
 		s.timeUntilOff()
 	}, withInbox)
@@ -232,7 +233,7 @@ func TestShutdown_PassesAnOperationOnAPausedMachine(t *testing.T) {
 		"upgrade": func(s *scenario) string {
 			s.cluster.reboots = "manual"
 			upgradeTalos(s)
-			s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", ""), statefile.OperationCompleted)
+			s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", ""), clusterstate.OperationCompleted)
 			return s.signUpgrade(s.cluster, "w-1", "")
 		},
 	} {
@@ -241,20 +242,20 @@ func TestShutdown_PassesAnOperationOnAPausedMachine(t *testing.T) {
 			play(t, 1, 2, func(s *scenario) {
 				release := s.holdDrain("w-1")
 				held := sign(s)
-				s.await("the drain", func(*statefile.State) bool { return s.machine("w-1").Node.Unschedulable })
+				s.await("the drain", func(*clusterstate.State) bool { return s.machine("w-1").Node.Unschedulable })
 				s.cluster.paused = "w-1"
 				s.push("pause")
 				s.awaitStatus("w-1", "^Paused")
 				shutdown, planned := s.submitShutdown(30 * time.Minute)
 				require.Less(s.t, s.timeUntilOff("w-1"), planned)
-				s.awaitOperation(shutdown, statefile.OperationShutDown)
+				s.awaitOperation(shutdown, clusterstate.OperationShutDown)
 
 				release()
 				s.powerUpAll()
-				s.awaitOperation(shutdown, statefile.OperationCompleted)
+				s.awaitOperation(shutdown, clusterstate.OperationCompleted)
 				s.cluster.paused = ""
-				s.control(s.cluster, s.awaitOperation(held, statefile.OperationPaused), true, "")
-				s.awaitOperation(held, statefile.OperationCompleted)
+				s.control(s.cluster, s.awaitOperation(held, clusterstate.OperationPaused), true, "")
+				s.awaitOperation(held, clusterstate.OperationCompleted)
 			}, withInbox)
 		})
 	}
@@ -262,7 +263,7 @@ func TestShutdown_PassesAnOperationOnAPausedMachine(t *testing.T) {
 
 func TestShutdown_LosesItsMachinesDuringTheSnapshot(t *testing.T) {
 	t.Parallel()
-	interrupt := func(trouble func(*scenario), want statefile.OperationPhase, calls ...string) {
+	interrupt := func(trouble func(*scenario), want clusterstate.OperationPhase, calls ...string) {
 		play(t, 1, 0, func(s *scenario) {
 			s.awaitFirstSnapshot()
 			s.locked(func() { s.w.bucketSilent = true })
@@ -278,12 +279,12 @@ func TestShutdown_LosesItsMachinesDuringTheSnapshot(t *testing.T) {
 		s.locked(func() { s.hosts[0].link(s.machine("cp-1").IP).mode = "refused" })
 		s.sleep(20 * time.Second)
 		s.locked(func() { s.hosts[0].link(s.machine("cp-1").IP).mode = "" })
-	}, statefile.OperationShutDown, "cp-1")
+	}, clusterstate.OperationShutDown, "cp-1")
 	interrupt(func(s *scenario) {
 		s.power(false, "cp-1")
 		s.sleep(20 * time.Second)
 		s.power(true, "cp-1")
-	}, statefile.OperationCancelled)
+	}, clusterstate.OperationCancelled)
 }
 
 func TestShutdown_ThatPausedEndsOnceExpiredAndAllRun(t *testing.T) {
@@ -293,9 +294,9 @@ func TestShutdown_ThatPausedEndsOnceExpiredAndAllRun(t *testing.T) {
 		name := s.sign(s.cluster.c, shutdownBody(s.cluster), true, 10*time.Minute)
 		s.push(name)
 		s.sleep(30 * time.Minute)
-		s.awaitOperation(name, statefile.OperationPaused) // It can be resumed while w-1 is off.
+		s.awaitOperation(name, clusterstate.OperationPaused) // It can be resumed while w-1 is off.
 		s.power(true, "w-1")
-		require.Contains(s.t, s.awaitOperation(name, statefile.OperationCancelled).Message, "it expired")
+		require.Contains(s.t, s.awaitOperation(name, clusterstate.OperationCancelled).Message, "it expired")
 		s.awaitReady()
 	})
 }
@@ -303,7 +304,7 @@ func TestShutdown_ThatPausedEndsOnceExpiredAndAllRun(t *testing.T) {
 func TestShutdown_DoesNotWaitForARotation(t *testing.T) {
 	t.Parallel()
 	for _, authority := range []secretbundle.Authority{secretbundle.AuthorityTalos, secretbundle.AuthorityKubernetes} {
-		for _, phase := range []statefile.RotationPhase{statefile.RotationAccept, statefile.RotationIssue, statefile.RotationDrop} {
+		for _, phase := range []clusterstate.RotationPhase{clusterstate.RotationAccept, clusterstate.RotationIssue, clusterstate.RotationDrop} {
 			t.Run(string(authority)+" "+string(phase), func(t *testing.T) {
 				t.Parallel()
 				play(t, 3, 2, func(s *scenario) {
@@ -313,13 +314,13 @@ func TestShutdown_DoesNotWaitForARotation(t *testing.T) {
 					s.locked(func() { s.w.bucketSilent = true })
 					shutdown, planned := s.submitShutdown(30 * time.Minute)
 					require.Less(s.t, s.timeUntilOff(), planned)
-					s.awaitOperation(shutdown, statefile.OperationShutDown)
+					s.awaitOperation(shutdown, clusterstate.OperationShutDown)
 
 					s.locked(func() { s.w.bucketSilent = false })
 					s.powerUpAll()
-					require.Contains(s.t, s.awaitOperation(shutdown, statefile.OperationCompleted).Message, "restarted and Ready")
-					s.control(s.cluster, s.awaitOperation(rotation, statefile.OperationPaused), true, "")
-					s.awaitOperation(rotation, statefile.OperationCompleted)
+					require.Contains(s.t, s.awaitOperation(shutdown, clusterstate.OperationCompleted).Message, "restarted and Ready")
+					s.control(s.cluster, s.awaitOperation(rotation, clusterstate.OperationPaused), true, "")
+					s.awaitOperation(rotation, clusterstate.OperationCompleted)
 				}, withBackups, withInbox)
 			})
 		}

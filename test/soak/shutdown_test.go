@@ -11,7 +11,7 @@ import (
 
 	"ichor.maesh.dev/kube/storage"
 	"ichor.maesh.dev/reconcile"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -35,10 +35,10 @@ func (s *scenario) powerUp(names ...string) {
 
 func (s *scenario) powerUpAll() { s.powerUp(s.cluster.names()...) }
 
-func (s *scenario) awaitStep(name, step string) (op *statefile.OperationState) {
+func (s *scenario) awaitStep(name, step string) (op *clusterstate.OperationState) {
 	s.t.Helper()
-	s.await(name+" to reach "+step, func(state *statefile.State) bool {
-		return slices.ContainsFunc(state.Operations, func(o *statefile.OperationState) bool { op = o; return o.Name == name && o.Step == step })
+	s.await(name+" to reach "+step, func(state *clusterstate.State) bool {
+		return slices.ContainsFunc(state.Operations, func(o *clusterstate.OperationState) bool { op = o; return o.Name == name && o.Step == step })
 	})
 	return op
 }
@@ -46,7 +46,7 @@ func (s *scenario) awaitStep(name, step string) (op *statefile.OperationState) {
 // hostAgent moves the agent onto a machine, with which it dies.
 func (s *scenario) hostAgent() string {
 	s.locked(func() { s.hosts[0].hosted, s.hosts[0].since = true, time.Now() })
-	s.await("the agent to move in", func(state *statefile.State) bool { return state.AgentOn != "" })
+	s.await("the agent to move in", func(state *clusterstate.State) bool { return state.AgentOn != "" })
 	return s.state().AgentOn
 }
 
@@ -65,7 +65,7 @@ func TestShutdown_OrderAndRest(t *testing.T) {
 		require.False(s.t, snapshots[0].Time.Before(s.state().Operations[0].StartedAt.Truncate(time.Second)), "the snapshot comes first")
 		s.awaitStep(name, "storage workers")
 		require.NotContains(s.t, s.powered(), "w-3")
-		op := s.awaitOperation(name, statefile.OperationShutDown)
+		op := s.awaitOperation(name, clusterstate.OperationShutDown)
 		require.Equal(s.t, []string{"w-2", "w-3", "w-1", "cp-2", "cp-3", "cp-1"}, s.calls("shutdown"))
 		require.Empty(s.t, s.powered())
 		require.Contains(s.t, op.Message, "not confirmed by Kubernetes: cp-1, cp-2, cp-3")
@@ -73,12 +73,12 @@ func TestShutdown_OrderAndRest(t *testing.T) {
 		// Nothing else starts, fails or is written while the cluster is off.
 		reboot := s.signAction("reboot", "w-1", "")
 		s.commit(fileWith("valid"))
-		require.Contains(s.t, s.awaitOperation(reboot, statefile.OperationPending).Message, "cluster shutdown")
+		require.Contains(s.t, s.awaitOperation(reboot, clusterstate.OperationPending).Message, "cluster shutdown")
 		time.Sleep(time.Minute)
 		before := s.state()
 		time.Sleep(30 * time.Minute)
 		require.Equal(s.t, before, s.state())
-		require.Equal(s.t, statefile.ShutdownOff, before.ShutdownStage())
+		require.Equal(s.t, clusterstate.ShutdownOff, before.ShutdownStage())
 		require.Equal(s.t, "ShutDown", before.Ready.Reason)
 		require.Equal(s.t, "ShutDown", before.Machines["w-1"].Ready.Reason)
 		require.Equal(s.t, "ShutDown", before.Backups[backupName].Ready.Reason)
@@ -87,11 +87,11 @@ func TestShutdown_OrderAndRest(t *testing.T) {
 
 		s.powerUp("cp-1", "cp-2", "cp-3", "w-1", "w-2")
 		s.awaitCluster("5 of 6 machines restarted, and w-3 is not back")
-		require.Equal(s.t, statefile.ShutdownReturning, s.state().ShutdownStage())
+		require.Equal(s.t, clusterstate.ShutdownReturning, s.state().ShutdownStage())
 		require.Empty(s.t, s.calls("reboot"))
 		s.powerUp("w-3")
-		require.Nil(s.t, s.awaitOperation(name, statefile.OperationCompleted).Shutdown)
-		s.awaitOperation(reboot, statefile.OperationCompleted)
+		require.Nil(s.t, s.awaitOperation(name, clusterstate.OperationCompleted).Shutdown)
+		s.awaitOperation(reboot, clusterstate.OperationCompleted)
 	}, withBackups)
 }
 
@@ -116,11 +116,11 @@ func TestShutdown_ReturnsInAnyOrder(t *testing.T) {
 		for _, order := range orders {
 			name := s.signClusterShutdown(s.cluster)
 			for _, machine := range order {
-				s.awaitOperation(name, statefile.OperationShutDown)
+				s.awaitOperation(name, clusterstate.OperationShutDown)
 				s.powerUp(machine)
 				time.Sleep(2 * time.Minute)
 			}
-			require.Contains(s.t, s.awaitOperation(name, statefile.OperationCompleted).Message, "3 of 3 etcd members are healthy", order)
+			require.Contains(s.t, s.awaitOperation(name, clusterstate.OperationCompleted).Message, "3 of 3 etcd members are healthy", order)
 		}
 		s.awaitReady()
 		for _, repair := range []string{"reboot", "remove-member", "reset-ephemeral"} {
@@ -134,7 +134,7 @@ func TestShutdown_AgentsMachineIsLast(t *testing.T) {
 	play(t, 3, 1, func(s *scenario) {
 		own := s.hostAgent()
 		name := s.signClusterShutdown(s.cluster)
-		op := s.awaitOperation(name, statefile.OperationShutDown)
+		op := s.awaitOperation(name, clusterstate.OperationShutDown)
 		require.Equal(s.t, own, s.calls("shutdown")[3])
 		require.Contains(s.t, op.Message, own+" accepted the request but runs the agent")
 		require.Equal(s.t, "ShutDown", s.state().Ready.Reason)
@@ -142,7 +142,7 @@ func TestShutdown_AgentsMachineIsLast(t *testing.T) {
 		require.Empty(s.t, s.powered())
 		require.True(s.t, s.hosts[0].process.isDead())
 		s.powerUpAll()
-		s.awaitOperation(name, statefile.OperationCompleted)
+		s.awaitOperation(name, clusterstate.OperationCompleted)
 		require.Len(s.t, s.calls("shutdown"), 4)
 	})
 }
@@ -171,7 +171,7 @@ func TestShutdown_Pauses(t *testing.T) {
 		t.Run(want, func(t *testing.T) {
 			play(t, 1, 2, func(s *scenario) {
 				arrange(s)
-				op := s.awaitOperation(s.signClusterShutdown(s.cluster), statefile.OperationPaused)
+				op := s.awaitOperation(s.signClusterShutdown(s.cluster), clusterstate.OperationPaused)
 				require.Contains(s.t, op.FailureReason, want)
 				require.Subset(s.t, s.powered(), []string{"cp-1", "w-2"})
 				require.Empty(s.t, s.state().ShutdownStage(), "alerts are not suspended")
@@ -185,10 +185,10 @@ func TestShutdown_ResumesWithoutASecondCall(t *testing.T) {
 	play(t, 1, 1, func(s *scenario) {
 		s.locked(func() { s.machine("w-1").Inject(model.Fault{Method: model.AnySequence, Kind: model.DropEffect}) })
 		name := s.signClusterShutdown(s.cluster)
-		op := s.awaitOperation(name, statefile.OperationPaused)
+		op := s.awaitOperation(name, clusterstate.OperationPaused)
 		s.locked(s.machine("w-1").PowerOff)
 		s.control(s.cluster, op, true, "")
-		s.awaitOperation(name, statefile.OperationShutDown)
+		s.awaitOperation(name, clusterstate.OperationShutDown)
 		require.Equal(s.t, []string{"w-1", "cp-1"}, s.calls("shutdown"))
 	})
 }
@@ -197,9 +197,9 @@ func TestShutdown_StopsWhenThePowerHasReturned(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 1, func(s *scenario) {
 		name := s.signClusterShutdown(s.cluster)
-		s.await("w-1 to be off", func(*statefile.State) bool { return !s.machine("w-1").Powered })
+		s.await("w-1 to be off", func(*clusterstate.State) bool { return !s.machine("w-1").Powered })
 		s.locked(func() { s.machine("cp-1").PowerCycle(); s.machine("cp-1").TouchedAt = time.Now() })
-		require.Contains(s.t, s.awaitOperation(name, statefile.OperationCancelled).Message, "restarted before the shutdown had finished")
+		require.Contains(s.t, s.awaitOperation(name, clusterstate.OperationCancelled).Message, "restarted before the shutdown had finished")
 		s.powerUpAll()
 		s.awaitReady()
 		require.Equal(s.t, []string{"w-1"}, s.calls("shutdown"))
@@ -210,7 +210,7 @@ func TestShutdown_DoesNotWaitForAClusterThatIsOff(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
 		s.locked(func() { s.machine("cp-1").PowerOff(); s.machine("cp-1").TouchedAt = time.Now() })
-		require.Contains(s.t, s.awaitOperation(s.signClusterShutdown(s.cluster), statefile.OperationRefused).Message, "no machine was shut down")
+		require.Contains(s.t, s.awaitOperation(s.signClusterShutdown(s.cluster), clusterstate.OperationRefused).Message, "no machine was shut down")
 		s.powerUpAll()
 		s.awaitStatus("cp-1", "^Ready")
 		require.Empty(s.t, s.calls("shutdown"))
@@ -220,14 +220,14 @@ func TestShutdown_DoesNotWaitForAClusterThatIsOff(t *testing.T) {
 func TestMonitor_ReportsBrokenShutdowns(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 1, func(s *scenario) {
-		op := &statefile.OperationState{Digest: "d", Kind: kindShutdown, Phase: statefile.OperationRunning, Shutdown: &statefile.ClusterShutdown{
-			Prepared: true, Machines: []statefile.ShutdownMachine{{Name: "w-1", BootID: s.machine("w-1").BootID(), Sent: true}}}}
+		op := &clusterstate.OperationState{Digest: "d", Kind: kindShutdown, Phase: clusterstate.OperationRunning, Shutdown: &clusterstate.ClusterShutdown{
+			Prepared: true, Machines: []clusterstate.ShutdownMachine{{Name: "w-1", BootID: s.machine("w-1").BootID(), Sent: true}}}}
 		var said, returned string
 		s.locked(func() {
 			o := s.w.monitor
 			for _, digest := range []string{"d", "d", "another"} {
-				o.clusterShutdown(taken{Call: model.Call{Machine: s.machine("cp-1"), Action: "shutdown"}}, &meant{Intent: statefile.Intent{Operation: digest}},
-					&statefile.State{Operations: []*statefile.OperationState{op}}, "it")
+				o.clusterShutdown(taken{Call: model.Call{Machine: s.machine("cp-1"), Action: "shutdown"}}, &meant{Intent: clusterstate.Intent{Operation: digest}},
+					&clusterstate.State{Operations: []*clusterstate.OperationState{op}}, "it")
 			}
 			said, returned, o.broken = fmt.Sprint(o.broken), o.notReturned("prod", op, op), nil
 		})
@@ -241,19 +241,19 @@ func TestShutdown_DegradedCluster(t *testing.T) {
 	play(t, 3, 1, func(s *scenario) {
 		s.locked(func() { s.machine("cp-2").PowerOff(); s.machine("cp-2").TouchedAt = time.Now() })
 		name := s.signClusterShutdown(s.cluster)
-		require.Contains(s.t, s.awaitOperation(name, statefile.OperationShutDown).Message, "already unreachable, and sent no request: cp-2")
+		require.Contains(s.t, s.awaitOperation(name, clusterstate.OperationShutDown).Message, "already unreachable, and sent no request: cp-2")
 		s.powerUp("cp-1", "cp-3", "w-1")
-		require.Contains(s.t, s.awaitOperation(name, statefile.OperationCompleted).Message, "2 of 3 etcd members are healthy")
+		require.Contains(s.t, s.awaitOperation(name, clusterstate.OperationCompleted).Message, "2 of 3 etcd members are healthy")
 
 		// Without quorum there is no snapshot, and a cancel ends the wait for a machine early.
 		s.locked(func() { s.machine("cp-3").PowerOff(); s.machine("cp-3").TouchedAt = time.Now() })
 		name = s.signClusterShutdown(s.cluster)
-		op := s.awaitOperation(name, statefile.OperationShutDown)
+		op := s.awaitOperation(name, clusterstate.OperationShutDown)
 		require.Contains(s.t, op.Message, "no snapshot was taken, because etcd did not respond")
 		s.powerUp("cp-1", "cp-2", "cp-3")
 		s.awaitCluster("w-1 is not back")
 		s.control(s.cluster, op, false, "")
-		s.awaitOperation(name, statefile.OperationCancelled)
+		s.awaitOperation(name, clusterstate.OperationCancelled)
 		s.awaitStatus("w-1", "^Unreachable")
 	}, withBackups)
 }
@@ -263,7 +263,7 @@ func TestShutdown_NeedsTheOverrideSignature(t *testing.T) {
 	play(t, 1, 0, func(s *scenario) {
 		name := s.sign(s.cluster.c, "  kind: shutdown\n  shutdown:\n    confirm: prod\n    machines:\n      cp-1: "+s.machine("cp-1").UUID+"\n", false, time.Hour)
 		s.push(name)
-		require.Equal(s.t, "NamespaceWrong", s.awaitOperation(name, statefile.OperationRefused).Refusal)
+		require.Equal(s.t, "NamespaceWrong", s.awaitOperation(name, clusterstate.OperationRefused).Refusal)
 	})
 }
 
@@ -308,7 +308,7 @@ func TestShutdown_AgentKilledOnABadDay(t *testing.T) {
 			require.Regexp(s.t, "sent no request: w-2; no snapshot was taken", s.awaitRest(name).Message)
 			s.locked(func() { s.w.bucketDown = false })
 			s.power(true, "cp-1")
-			require.Contains(s.t, s.awaitOperation(name, statefile.OperationCompleted).Message, "w-1 is not back")
+			require.Contains(s.t, s.awaitOperation(name, clusterstate.OperationCompleted).Message, "w-1 is not back")
 			require.Equal(s.t, []string{"w-1", "cp-1"}, s.calls("shutdown"))
 			killed = first.isDead()
 			require.True(s.t, killed || n > 10, "the crash points were not reached")
@@ -324,16 +324,16 @@ func (s *scenario) powerCycleCluster(name string) {
 	time.Sleep(time.Minute)
 	require.Empty(s.t, s.powered())
 	s.powerUpAll()
-	s.awaitOperation(name, statefile.OperationCompleted)
+	s.awaitOperation(name, clusterstate.OperationCompleted)
 }
 
 // awaitRest waits until an operation is shut down or paused.
-func (s *scenario) awaitRest(name string) (op *statefile.OperationState) {
+func (s *scenario) awaitRest(name string) (op *clusterstate.OperationState) {
 	s.t.Helper()
-	s.await(name+" to rest", func(state *statefile.State) bool {
-		return slices.ContainsFunc(state.Operations, func(o *statefile.OperationState) bool {
+	s.await(name+" to rest", func(state *clusterstate.State) bool {
+		return slices.ContainsFunc(state.Operations, func(o *clusterstate.OperationState) bool {
 			op = o
-			return o.Name == name && (o.Phase == statefile.OperationShutDown || o.Phase == statefile.OperationPaused)
+			return o.Name == name && (o.Phase == clusterstate.OperationShutDown || o.Phase == clusterstate.OperationPaused)
 		})
 	})
 	return op

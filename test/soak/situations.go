@@ -10,6 +10,7 @@ import (
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -106,7 +107,7 @@ func (s *stage) enter(situation Situation) {
 	case FailedUpgrade:
 		s.locked(func() { s.cluster.c.Images[":v1.13.7"] = model.ImageFallsBack })
 		s.upgrade()
-		s.awaitResult(statefile.ResultFailure)
+		s.awaitResult(clusterstate.ResultFailure)
 	case DeadMachine:
 		s.locked(func() { s.cluster.c.Machine("w-2").PowerOff() })
 		s.sleep(15 * time.Minute)
@@ -163,9 +164,9 @@ func (s *stage) upgrade() {
 	s.push("upgrade Talos to v1.13.7")
 }
 
-func (s *stage) awaitSuccess() { s.awaitResult(statefile.ResultSuccess) }
+func (s *stage) awaitSuccess() { s.awaitResult(clusterstate.ResultSuccess) }
 
-func (s *stage) awaitResult(want statefile.Result) {
+func (s *stage) awaitResult(want clusterstate.Result) {
 	s.await(string(want), func(c status.ClusterStatus) bool { return c.OutcomeOf(s.w.git.Tip()).Result == want })
 }
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -36,7 +36,7 @@ func TestUpgrade_FallbackAdvisesNoRestore(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
 		s.locked(func() {
-			s.w.onWrite = func(state *statefile.State) {
+			s.w.onWrite = func(state *clusterstate.State) {
 				if strings.Contains(fmt.Sprint(state.Ready, state.Machines["cp-1"].Conditions), "lost quorum") {
 					s.w.monitor.breach("the boot was taken for a loss of quorum: %s", state.Ready.Message)
 				}
@@ -71,7 +71,7 @@ func TestQuorum_NoRestoreIsOfferedDuringABoot(t *testing.T) {
 func TestQuorum_BootAfterAPowerCutIsNoLoss(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		s.power(false, "cp-1")
 		s.power(true, "cp-1")
 		require.True(s.t, s.until(time.Hour, func() (booting bool) {

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -55,8 +55,8 @@ func TestSlow_LateMachineNeedsNoOperator(t *testing.T) {
 				play(t, 1, 1, func(s *scenario) {
 					s.locked(func() { s.machine("w-1").Delays[step] = 30 * time.Minute })
 					op := start(s)
-					s.awaitOperation(op, statefile.OperationPaused)
-					s.awaitOperation(op, statefile.OperationCompleted)
+					s.awaitOperation(op, clusterstate.OperationPaused)
+					s.awaitOperation(op, clusterstate.OperationCompleted)
 					s.awaitReady()
 					require.Len(s.t, s.calls("reboot"), 1)
 					require.Empty(s.t, s.each(cordonOf))
@@ -99,12 +99,12 @@ func TestResume_DoesNotWaitForWholeRollout(t *testing.T) {
 		s.locked(func() { s.hosts[0].link(s.machine("w-3").IP).mode = "refused" })
 		op := s.sign(s.cluster.c, nodeBody(s.machine("w-3"), schema.ActionReboot, ""), false, 2*time.Hour)
 		s.push("a reboot")
-		s.awaitOperation(op, statefile.OperationPaused)
+		s.awaitOperation(op, clusterstate.OperationPaused)
 		s.heal()
 		s.commit(fileWith("valid"))
-		s.await("the first reboot", func(state *statefile.State) bool { return state.Rollout != nil && state.Rollout.Phase == "reboot" })
+		s.await("the first reboot", func(state *clusterstate.State) bool { return state.Rollout != nil && state.Rollout.Phase == "reboot" })
 		s.control(s.cluster, s.state().Operations[0], true, "")
-		s.awaitOperation(op, statefile.OperationCompleted)
+		s.awaitOperation(op, clusterstate.OperationCompleted)
 		require.Equal(s.t, []string{"cp-1", "w-3"}, s.calls("reboot"))
 	})
 }
@@ -112,10 +112,10 @@ func TestResume_DoesNotWaitForWholeRollout(t *testing.T) {
 func TestSlow_ChangeBeforeTheBootstrapIsNotBlamedForEtcd(t *testing.T) {
 	t.Parallel()
 	play(t, 3, 1, func(s *scenario) {
-		s.await("the first configs", func(state *statefile.State) bool {
+		s.await("the first configs", func(state *clusterstate.State) bool {
 			return state.Machines["w-1"] != nil && state.Machines["w-1"].ConfigSentTo != ""
 		})
-		s.forbidStops(func(*statefile.State) {})
+		s.forbidStops(func(*clusterstate.State) {})
 		s.pushLive()
 		s.awaitReady()
 	}, slowMachines, beforeReady, unreported)

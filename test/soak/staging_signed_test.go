@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc/codes"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -34,7 +34,7 @@ func TestStaging_RepairRebootRemovesAConfigThatWasOnlyStaged(t *testing.T) {
 
 		s.fleet.bad["clusters/prod/pool.yaml"] = fileWith(model.SettingStopsBoot)
 		op := s.awaitCompletedOrPaused(s.signAction("reboot", "w-1", ""))
-		require.Equal(s.t, statefile.OperationCompleted, op.Phase, op.Message)
+		require.Equal(s.t, clusterstate.OperationCompleted, op.Phase, op.Message)
 		require.Contains(s.t, op.Message, "it does not have the config change in Git yet")
 		require.False(s.t, s.machine("w-1").Active.Has("files"))
 
@@ -42,7 +42,7 @@ func TestStaging_RepairRebootRemovesAConfigThatWasOnlyStaged(t *testing.T) {
 		s.cluster.reboots = "automatic"
 		s.push("automatic reboots")
 		s.awaitStatus("w-1", "was rolled back")
-		require.Equal(s.t, statefile.ResultFailure, s.read().Sync.Result)
+		require.Equal(s.t, clusterstate.ResultFailure, s.read().Sync.Result)
 	}, manualReboots)
 }
 
@@ -55,7 +55,7 @@ func TestStaging_SignedRebootBootsNoRevertedConfig(t *testing.T) {
 
 		clear(s.fleet.bad)
 		op := s.awaitCompletedOrPaused(s.signAction("reboot", "w-1", ""))
-		require.Equal(s.t, statefile.OperationCompleted, op.Phase, op.Message)
+		require.Equal(s.t, clusterstate.OperationCompleted, op.Phase, op.Message)
 		require.Empty(s.t, s.having(model.SettingStopsBoot))
 		s.requireSuccess()
 	}, manualReboots)
@@ -69,14 +69,14 @@ func TestStaging_TryWaitsForASignedRebootAtAGate(t *testing.T) {
 		s.freezeFor(24 * time.Hour)
 		s.patchOnly(fileWith("good"), "w-2")
 		reboot := s.signAction("reboot", "w-2", "")
-		s.await("the gate", func(state *statefile.State) bool { return len(state.GateWaits) > 0 })
+		s.await("the gate", func(state *clusterstate.State) bool { return len(state.GateWaits) > 0 })
 
 		s.fleet.bad["clusters/prod/all.yaml"] = sysctl("vm.swappiness")
 		s.cluster.rollout = databaseGate
 		s.push("a live setting, which ends the freeze")
 		s.sleep(3 * time.Minute)
 		s.setDatabase("ready: true")
-		s.awaitOperation(reboot, statefile.OperationCompleted)
+		s.awaitOperation(reboot, clusterstate.OperationCompleted)
 		require.True(s.t, s.machine("w-2").Active.Has("good"))
 		s.requireSuccess()
 		require.Equal(s.t, []string{"w-2"}, s.calls("reboot"))

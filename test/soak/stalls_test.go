@@ -9,7 +9,7 @@ import (
 
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/reconcile/report/status"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 func stallOf(c *status.ClusterStatus) *status.Problem {
@@ -60,10 +60,10 @@ func TestStall_IsOneProblemAcrossRestarts(t *testing.T) {
 func TestStall_EndsARunWithTheProblem(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 1, func(s *scenario) {
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		repair := s.hideKubeProxy()
 		c := s.apply(nil)
-		require.Equal(s.t, statefile.ResultPending, c.Sync.Result)
+		require.Equal(s.t, clusterstate.ResultPending, c.Sync.Result)
 		require.NotNil(s.t, stallOf(c), c.Message)
 		require.Equal(s.t, stallOf(c), c.WaitsOn)
 		require.Equal(s.t, []string{"cp-1"}, c.WaitsOn.Machines)
@@ -71,7 +71,7 @@ func TestStall_EndsARunWithTheProblem(t *testing.T) {
 		require.NotNil(s.t, stallOf(&observed), "the stall outlasts the run")
 
 		repair()
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		require.Empty(s.t, s.read().Problems)
 	}, withoutAgent, startingWith(withKubeProxy))
 }
@@ -79,7 +79,7 @@ func TestStall_EndsARunWithTheProblem(t *testing.T) {
 func TestStall_ReaderDropsItOnceAFaultExcusesIt(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 1, func(s *scenario) {
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		s.hideKubeProxy()
 		require.NotNil(s.t, stallOf(s.apply(nil)))
 		s.die("w-1")
@@ -130,7 +130,7 @@ func TestStall_OnlyOfWaitsThatNobodyAskedFor(t *testing.T) {
 				c.change(s)
 				s.sleep(35 * time.Minute)
 				status := s.read()
-				require.Equal(s.t, statefile.ResultPending, status.Sync.Result)
+				require.Equal(s.t, clusterstate.ResultPending, status.Sync.Result)
 				if c.stalls {
 					require.NotEmpty(s.t, status.Problems, status.Message)
 					require.Contains(s.t, status.Problems[0].Title, "w-1")
@@ -147,7 +147,7 @@ func TestStall_NotOfALongRollout(t *testing.T) {
 	play(t, 3, 6, func(s *scenario) {
 		start := time.Now()
 		upgradeTalos(s)
-		s.await("the upgrade", func(state *statefile.State) bool {
+		s.await("the upgrade", func(state *clusterstate.State) bool {
 			require.Nil(s.t, stallOf(new(status.StatusOf(state, nil))))
 			return state.Ready.Status && state.Upgrade == nil
 		})
@@ -164,11 +164,11 @@ func TestReports_SilentWait(t *testing.T) {
 			f.sleep(longestSilentWait + time.Minute)
 			f.locked(func() { f.checkWait(&f.status) })
 		}
-		f.status.Sync.Result, f.status.Reason = statefile.ResultPending, "Upgrading"
+		f.status.Sync.Result, f.status.Reason = clusterstate.ResultPending, "Upgrading"
 		wait()
 		f.expect("without a problem")
 		for _, kind := range []string{"UpgradePending", "Ahead", "NotInEffect"} {
-			f.status.Machines = []status.MachineStatus{{Conditions: []statefile.Condition{{Type: kind, Reason: kind, Status: true}}}}
+			f.status.Machines = []status.MachineStatus{{Conditions: []clusterstate.Condition{{Type: kind, Reason: kind, Status: true}}}}
 			f.status.Reason = "Transitioning"
 			wait()
 			f.expect("without a problem")
@@ -201,7 +201,7 @@ func TestStall_OfWhatIchorDoesNotFinish(t *testing.T) {
 			play(t, 1, 0, func(s *scenario) {
 				c.begin(s)
 				s.sleep(14 * time.Minute)
-				require.Equal(s.t, statefile.ResultPending, s.read().Sync.Result)
+				require.Equal(s.t, clusterstate.ResultPending, s.read().Sync.Result)
 				require.Empty(s.t, s.read().Problems)
 
 				s.sleep(11 * time.Minute)

@@ -19,6 +19,7 @@ import (
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/render"
 	"ichor.maesh.dev/talos/secretbundle"
@@ -35,12 +36,12 @@ func (n observingNodes) Recovery() recovery.Nodes {
 }
 
 // readObserving returns the status as 'ichor status' shows it when no agent runs.
-func (s *scenario) readObserving() (status.ClusterStatus, *statefile.State) {
+func (s *scenario) readObserving() (status.ClusterStatus, *clusterstate.State) {
 	s.t.Helper()
 	return s.readObservingWith(core.DefaultTiming())
 }
 
-func (s *scenario) readObservingWith(timing core.Timing) (status.ClusterStatus, *statefile.State) {
+func (s *scenario) readObservingWith(timing core.Timing) (status.ClusterStatus, *clusterstate.State) {
 	s.t.Helper()
 	c := s.cluster.c
 	state, _, err := reconcile.ObserveState(s.t.Context(), reconcile.Config{
@@ -61,7 +62,7 @@ func (s *scenario) readObservingWith(timing core.Timing) (status.ClusterStatus, 
 func TestStatus_ReaderReportsNoDecisionOfItsOwn(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 2, func(s *scenario) {
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		s.holdDrain("w-1")
 		upgradeTalos(s)
 		s.apply(func(p *process) {
@@ -80,7 +81,7 @@ func TestStatus_ReaderReportsNoDecisionOfItsOwn(t *testing.T) {
 		stored := s.state()
 		require.NotNil(t, stored.Lock)
 		c, shown := s.readObserving()
-		require.Equal(t, statefile.ResultPending, c.Sync.Result, c.Sync.Message)
+		require.Equal(t, clusterstate.ResultPending, c.Sync.Result, c.Sync.Message)
 		require.Equal(t, stored.Lock, shown.Lock)
 		require.Equal(t, stored.Upgrade, shown.Upgrade)
 		require.Equal(t, "Degraded", c.Health.Status)
@@ -91,7 +92,7 @@ func TestStatus_ReaderReportsNoDecisionOfItsOwn(t *testing.T) {
 func TestStatus_AbandonedRebootExplainsNoOutage(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 2, func(s *scenario) {
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		var boot string
 		s.locked(func() { boot = s.machine("w-1").BootID() })
 		changeWithReboot(s)
@@ -118,7 +119,7 @@ func TestStatus_AbandonedRebootExplainsNoOutage(t *testing.T) {
 func TestStatus_ReaderStartsNoRollout(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 1, func(s *scenario) {
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		c, _ := s.readObserving()
 		require.True(t, c.Ready, c.Message)
 
@@ -126,19 +127,19 @@ func TestStatus_ReaderStartsNoRollout(t *testing.T) {
 		c, shown := s.readObserving()
 		require.Nil(t, shown.Rollout)
 		require.Equal(t, "ChangePending", shown.Machines["w-1"].Ready.Reason)
-		require.Equal(t, statefile.ResultPending, c.Sync.Result)
+		require.Equal(t, clusterstate.ResultPending, c.Sync.Result)
 	}, withoutAgent)
 }
 
 func TestStatus_ReaderKeepsAStoredFailure(t *testing.T) {
 	t.Parallel()
 	play(t, 3, 0, func(s *scenario) {
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		s.commit(apiServerFlag(model.FlagStopsAPIServer))
-		s.requireApplied(statefile.ResultFailure, "RolloutStopped")
+		s.requireApplied(clusterstate.ResultFailure, "RolloutStopped")
 		s.sleep(time.Hour)
 		c, _ := s.readObserving()
-		require.Equal(t, statefile.ResultFailure, c.Sync.Result)
+		require.Equal(t, clusterstate.ResultFailure, c.Sync.Result)
 		require.Equal(t, "RolloutStopped", c.Sync.Reason)
 	}, withoutAgent)
 }
@@ -180,7 +181,7 @@ func TestStatus_MachinesAreWatchedDuringAnInstall(t *testing.T) {
 	})
 	t.Run("apply", func(t *testing.T) {
 		play(t, 1, 1, func(s *scenario) {
-			s.requireApplied(statefile.ResultSuccess, "")
+			s.requireApplied(clusterstate.ResultSuccess, "")
 			slowInstall(s)
 			health := make(chan status.Health, 1)
 			s.apply(func(*process) { go func() { health <- watch(s) }() })
@@ -201,7 +202,7 @@ func TestObserve_KeepsARevertThatWasNotSent(t *testing.T) {
 		staged := true // A staged config delays the call.
 		s.misreport("cp-1", func() bool { return staged }, func(o *talos.Observation) { o.Persistent = before })
 		s.bump("v1.13.6", "v1.36.2")
-		s.await("the revert", func(state *statefile.State) bool {
+		s.await("the revert", func(state *clusterstate.State) bool {
 			step := state.Upgrade.Component
 			return step.From == step.To
 		})

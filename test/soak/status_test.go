@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -70,7 +70,7 @@ func TestStatus_TalosVersionComesFromNode(t *testing.T) {
 
 		s.editCluster("v1.13.6", "v1.13.7")
 		s.locked(func() { m.Version = "v1.13.7" })
-		s.await("the installer tag", func(*statefile.State) bool {
+		s.await("the installer tag", func(*clusterstate.State) bool {
 			return strings.HasSuffix(m.Persistent.Provider.Machine().Install().Image(), ":v1.13.7")
 		})
 		require.Empty(s.t, s.conditions())

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/kube/storage"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -80,7 +80,7 @@ func TestDetectedStorage_RebootsTheMachineThatDegradesIt(t *testing.T) {
 	play(t, 1, 2, func(s *scenario) {
 		s.runStorage(storage.LonghornAPI, "w-1", "w-2")
 		s.failReplica("w-2")
-		s.awaitOperation(s.signAction("reboot", "w-2", ""), statefile.OperationCompleted)
+		s.awaitOperation(s.signAction("reboot", "w-2", ""), clusterstate.OperationCompleted)
 		s.requireMostDegraded(1)
 	})
 }
@@ -89,7 +89,7 @@ func TestDetectedStorage_RemovalMovesReplicas(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 2, func(s *scenario) {
 		s.runStorage("", "w-1", "w-2")
-		s.awaitOperation(s.signAction("remove", "w-1", ""), statefile.OperationCompleted)
+		s.awaitOperation(s.signAction("remove", "w-1", ""), clusterstate.OperationCompleted)
 		s.requireMostDegraded(0)
 		s.storage(func(st *model.Storage) { require.True(s.t, st.Nodes["cp-1"].HasReplica) })
 	})
@@ -109,7 +109,7 @@ func TestDetectedStorage_RemovesAMachineThatIsDown(t *testing.T) {
 				fail(s)
 				s.sleep(10 * time.Minute)
 				more := map[string]string{"dead": "    gone: true\n"}[name]
-				s.awaitOperation(s.signAction("remove", "w-1", more), statefile.OperationCompleted)
+				s.awaitOperation(s.signAction("remove", "w-1", more), clusterstate.OperationCompleted)
 			})
 		})
 	}
@@ -142,7 +142,7 @@ func TestDetectedStorage_RepairsWhileKubernetesIsDown(t *testing.T) {
 		s.locked(func() { s.machine("cp-1").Hung, s.machine("cp-1").TouchedAt = "etcd", time.Now() })
 		s.restartAgent()
 		signed := time.Now()
-		s.awaitOperation(s.signAction("reboot", "cp-1", "    skipDrain: true\n"), statefile.OperationCompleted)
+		s.awaitOperation(s.signAction("reboot", "cp-1", "    skipDrain: true\n"), clusterstate.OperationCompleted)
 		require.Less(s.t, time.Since(signed), 10*time.Minute)
 	})
 }
@@ -157,7 +157,7 @@ func TestRestore_AgentChecksLocalData(t *testing.T) {
 		play(t, 1, 1, func(s *scenario) {
 			s.awaitFirstSnapshot()
 			require.True(s.t, s.restore(s.cluster, 0, ""))
-			s.awaitOperation("op-1", statefile.OperationCompleted)
+			s.awaitOperation("op-1", clusterstate.OperationCompleted)
 		}, withBackups, dedicated)
 	})
 	t.Run("a replica appears after the signature", func(t *testing.T) {
@@ -165,15 +165,15 @@ func TestRestore_AgentChecksLocalData(t *testing.T) {
 			s.awaitFirstSnapshot()
 			require.True(s.t, s.restore(s.cluster, 0, ""))
 			s.runStorage(storage.LonghornAPI, "cp-1")
-			op := s.awaitOperation("op-1", statefile.OperationPaused)
+			op := s.awaitOperation("op-1", clusterstate.OperationPaused)
 			require.Regexp(s.t, "^nothing was changed: .*last replica of 1 Longhorn volume.*--local-data-loss accepted", op.Failure().String())
 			s.storage(func(st *model.Storage) { require.False(s.t, st.Nodes["cp-1"].DiskChanged) })
 
 			s.control(s.cluster, op, false, "")
-			s.awaitOperation("op-1", statefile.OperationCancelled)
+			s.awaitOperation("op-1", clusterstate.OperationCancelled)
 			s.cluster.keepsLocalData = false
 			require.True(s.t, s.restore(s.cluster, 0, ""))
-			s.await("the accepted wipe", func(*statefile.State) bool { return s.cluster.c.Storage.Nodes["cp-1"].DiskChanged })
+			s.await("the accepted wipe", func(*clusterstate.State) bool { return s.cluster.c.Storage.Nodes["cp-1"].DiskChanged })
 		}, withBackups, dedicated)
 	})
 }

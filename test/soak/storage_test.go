@@ -10,7 +10,7 @@ import (
 
 	"ichor.maesh.dev/kube/storage"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -45,13 +45,13 @@ func (s *scenario) requireMostDegraded(want int) {
 
 func (s *scenario) awaitEviction(name string) {
 	s.t.Helper()
-	s.await("the eviction", func(*statefile.State) bool { return s.cluster.c.Storage.Nodes[name].EvictionRequested })
+	s.await("the eviction", func(*clusterstate.State) bool { return s.cluster.c.Storage.Nodes[name].EvictionRequested })
 }
 
 // awaitRestored requires that no eviction is left, and that only the named nodes are unschedulable.
 func (s *scenario) awaitRestored(unschedulable ...string) {
 	s.t.Helper()
-	s.await("the restored values", func(state *statefile.State) bool { return len(state.Evictions) == 0 })
+	s.await("the restored values", func(state *clusterstate.State) bool { return len(state.Evictions) == 0 })
 	s.storage(func(st *model.Storage) {
 		for name, n := range st.Nodes {
 			require.False(s.t, n.EvictionRequested, name)
@@ -72,7 +72,7 @@ func TestStorage_KeepsReplicas(t *testing.T) {
 					} else {
 						s.bump("v1.13.7", "v1.36.2")
 					}
-					s.await("the end", func(state *statefile.State) bool {
+					s.await("the end", func(state *clusterstate.State) bool {
 						require.NotContains(s.t, state.Ready.Reason, "Gate")
 						if u := state.Upgrade; u != nil {
 							require.Equal(s.t, "Upgrading", u.Reason, "the alerts depend on it")
@@ -93,7 +93,7 @@ func TestStorage_StaleCephHealth(t *testing.T) {
 	play(t, 1, 2, func(s *scenario) {
 		s.installStorage("rookCeph: {}")
 		s.commit(fileWith("valid"))
-		s.await("the drain", func(*statefile.State) bool {
+		s.await("the drain", func(*clusterstate.State) bool {
 			s.cluster.c.Storage.RookStopped = s.machine("w-1").Node.Unschedulable // The operator ran there.
 			return s.cluster.c.Storage.RookStopped
 		})
@@ -109,11 +109,11 @@ func TestStorage_Removal(t *testing.T) {
 	play(t, 1, 3, func(s *scenario) {
 		s.installStorage("longhorn: {}, rookCeph: {}")
 		s.setObject("Pod", "{metadata: {labels: {ceph-osd-id: '3'}}, spec: {nodeName: w-1}}")
-		op := s.awaitOperation(s.signAction("remove", "w-1", ""), statefile.OperationPaused)
+		op := s.awaitOperation(s.signAction("remove", "w-1", ""), clusterstate.OperationPaused)
 		require.Contains(s.t, op.FailureReason, "w-1 still has Ceph OSDs (osd.3)")
 		s.setObject("Pod", "")
 		s.control(s.cluster, op, true, "")
-		s.awaitOperation(op.Name, statefile.OperationCompleted)
+		s.awaitOperation(op.Name, clusterstate.OperationCompleted)
 		s.requireMostDegraded(0)
 		require.Empty(s.t, s.state().Evictions)
 		s.storage(func(st *model.Storage) { require.False(s.t, st.Nodes["w-1"].AllowScheduling) })
@@ -125,7 +125,7 @@ func TestStorage_ShutdownKeepsEvictionUntilReturn(t *testing.T) {
 	play(t, 1, 3, func(s *scenario) {
 		s.installStorage("longhorn: {evict: always}")
 		s.storage(func(st *model.Storage) { st.Nodes["w-1"].AllowScheduling = false })
-		s.awaitOperation(s.signAction("shutdown", "w-1", ""), statefile.OperationShutDown)
+		s.awaitOperation(s.signAction("shutdown", "w-1", ""), clusterstate.OperationShutDown)
 		time.Sleep(10 * time.Minute)
 		s.awaitEviction("w-1")
 		s.locked(func() { s.machine("w-1").PowerOn() })
@@ -153,11 +153,11 @@ func TestStorage_ImpossibleEvictionInRollout(t *testing.T) {
 
 func TestStorage_AgentKilled(t *testing.T) {
 	t.Parallel()
-	for _, end := range []statefile.OperationPhase{statefile.OperationCompleted, statefile.OperationPaused, statefile.OperationCancelled} {
+	for _, end := range []clusterstate.OperationPhase{clusterstate.OperationCompleted, clusterstate.OperationPaused, clusterstate.OperationCancelled} {
 		atEachPoint(t, "a reboot with Longhorn, "+string(end), 4, func(t *testing.T, n int) (killed bool) {
 			play(t, 1, 3, func(s *scenario) {
 				s.installStorage("longhorn: {evict: always}")
-				if end != statefile.OperationCompleted {
+				if end != clusterstate.OperationCompleted {
 					s.storage(func(st *model.Storage) { delete(st.Nodes, "w-3") })
 				}
 				first := s.hosts[0].process
@@ -165,15 +165,17 @@ func TestStorage_AgentKilled(t *testing.T) {
 				name, want := s.signAction("reboot", "w-1", ""), end
 				s.awaitEviction("w-1")
 				switch end {
-				case statefile.OperationCancelled:
+				case clusterstate.OperationCancelled:
 					s.control(s.cluster, s.state().Operations[0], false, "")
-				case statefile.OperationCompleted:
-					s.await("the end", func(state *statefile.State) bool { return state.Operations[0].Phase != statefile.OperationRunning })
-					if op := s.state().Operations[0]; op.Phase == statefile.OperationPaused {
+				case clusterstate.OperationCompleted:
+					s.await("the end", func(state *clusterstate.State) bool {
+						return state.Operations[0].Phase != clusterstate.OperationRunning
+					})
+					if op := s.state().Operations[0]; op.Phase == clusterstate.OperationPaused {
 						// The agent died between the intent and the reboot, which is never sent again.
 						require.Contains(s.t, op.FailureReason, "did not reboot")
 						s.control(s.cluster, op, false, "")
-						want = statefile.OperationCancelled
+						want = clusterstate.OperationCancelled
 					}
 				}
 				s.awaitOperation(name, want)
@@ -193,7 +195,7 @@ func TestStorage_PortableOSDMovesWithTheDrain(t *testing.T) {
 	play(t, 1, 2, func(s *scenario) {
 		s.installStorage("rookCeph: {}")
 		s.setObject("Pod", "{metadata: {labels: {ceph-osd-id: '3', portable: 'true'}}, spec: {nodeName: w-1}}")
-		s.awaitOperation(s.signAction("remove", "w-1", ""), statefile.OperationCompleted)
+		s.awaitOperation(s.signAction("remove", "w-1", ""), clusterstate.OperationCompleted)
 	})
 }
 
@@ -203,20 +205,20 @@ func TestStorage_LastReplicaStopsBeforeTheCordon(t *testing.T) {
 	play(t, 1, 2, func(s *scenario) {
 		s.installStorage("longhorn: {}")
 		s.setObject("Replica", replica)
-		op := s.awaitOperation(s.signAction("reboot", "w-1", ""), statefile.OperationPaused)
+		op := s.awaitOperation(s.signAction("reboot", "w-1", ""), clusterstate.OperationPaused)
 		require.Regexp(s.t, "last replica of db.*node-drain-policy", op.FailureReason)
 		require.Empty(s.t, s.journal("cordon"))
 		s.storage(func(st *model.Storage) { st.Objects["Setting"] = "value: allow-if-replica-is-stopped" })
 		s.control(s.cluster, op, true, "")
-		s.awaitOperation(op.Name, statefile.OperationCompleted)
+		s.awaitOperation(op.Name, clusterstate.OperationCompleted)
 
 		s.setObject("Replica", replica)
-		s.awaitOperation(s.signAction("reboot", "w-1", "    skipDrain: true\n"), statefile.OperationCompleted)
+		s.awaitOperation(s.signAction("reboot", "w-1", "    skipDrain: true\n"), clusterstate.OperationCompleted)
 	})
 	play(t, 1, 0, func(s *scenario) { // A sole node is not drained.
 		s.installStorage("longhorn: {}")
 		s.setObject("Replica", strings.Replace(replica, "w-1", "cp-1", 1))
 		s.storage(func(st *model.Storage) { st.Objects["Node"] = "metadata: {name: cp-1}" })
-		s.awaitOperation(s.signAction("reboot", "cp-1", ""), statefile.OperationCompleted)
+		s.awaitOperation(s.signAction("reboot", "cp-1", ""), clusterstate.OperationCompleted)
 	})
 }

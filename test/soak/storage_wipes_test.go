@@ -8,7 +8,7 @@ import (
 
 	"ichor.maesh.dev/kube/storage"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -28,7 +28,7 @@ func (s *scenario) installOnControlPlanes(replicas ...string) {
 }
 
 // conditionOf returns the message of a machine's condition, or "".
-func conditionOf(state *statefile.State, machine, kind string) string {
+func conditionOf(state *clusterstate.State, machine, kind string) string {
 	for _, c := range state.Machines[machine].Conditions {
 		if c.Type == kind {
 			return c.Message
@@ -57,10 +57,10 @@ func TestStorage_RejoinOnThreeNodes(t *testing.T) {
 				fault(s)
 				s.requireRejoined(s.follow("etcd rejoin cp-3"), "cp-3")
 				s.storage(func(st *model.Storage) { require.True(t, st.Nodes["cp-3"].AllowScheduling) })
-				s.await("the notice", func(state *statefile.State) bool { return conditionOf(state, "cp-3", "LonghornDiskChanged") != "" })
+				s.await("the notice", func(state *clusterstate.State) bool { return conditionOf(state, "cp-3", "LonghornDiskChanged") != "" })
 				require.Contains(t, conditionOf(s.state(), "cp-3", "LonghornDiskChanged"), "disable scheduling on disk main, remove the disk, and add /var/lib/longhorn again")
 				s.storage(func(st *model.Storage) { st.Nodes["cp-3"].DiskChanged = false })
-				s.await("its end", func(state *statefile.State) bool { return conditionOf(state, "cp-3", "LonghornDiskChanged") == "" })
+				s.await("its end", func(state *clusterstate.State) bool { return conditionOf(state, "cp-3", "LonghornDiskChanged") == "" })
 			})
 		})
 	}
@@ -74,10 +74,10 @@ func TestStorage_RejoinMovesALastReplica(t *testing.T) {
 			s.removeMember("cp-3")
 			rejoin, first := s.follow("etcd rejoin cp-3"), s.hosts[0].process
 			killAtEffect(first, n)
-			if op := s.awaitCompletedOrPaused(rejoin); op.Phase == statefile.OperationPaused {
+			if op := s.awaitCompletedOrPaused(rejoin); op.Phase == clusterstate.OperationPaused {
 				require.Contains(t, op.Message, "then sign a new one with 'ichor etcd rejoin cp-3'")
 				s.control(s.cluster, op, false, "")
-				s.awaitOperation(rejoin, statefile.OperationCancelled)
+				s.awaitOperation(rejoin, clusterstate.OperationCancelled)
 				rejoin = s.follow("etcd rejoin cp-3")
 			}
 			s.requireRejoined(rejoin, "cp-3")

@@ -9,12 +9,13 @@ import (
 
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/test/support/storetest"
 )
 
 // agentStore is the way from a process to the bucket: its calls take time, and end with the process.
 type agentStore struct {
-	statefile.Store
+	objectstore.Store
 	p *process
 	// at names the bucket: each has calls of its own.
 	at string
@@ -41,9 +42,9 @@ func (s *agentStore) pass(ctx context.Context, what, key string) error {
 	if err := s.p.point(ctx, s.lane(key), "before "+what+" "+key); err != nil {
 		return err
 	}
-	lost := statefile.ErrUnavailable
+	lost := objectstore.ErrUnavailable
 	if what == "put" {
-		lost = statefile.ErrUnacknowledged
+		lost = objectstore.ErrUnacknowledged
 	}
 	if cancelled(ctx) {
 		return fmt.Errorf("%s %s: %w: %w", what, key, lost, ctx.Err())
@@ -67,7 +68,7 @@ func (s *agentStore) pass(ctx context.Context, what, key string) error {
 }
 
 // Get implements statefile.Store.
-func (s *agentStore) Get(ctx context.Context, key, known string) (*statefile.Object, error) {
+func (s *agentStore) Get(ctx context.Context, key, known string) (*objectstore.Object, error) {
 	if err := s.pass(ctx, "get", key); err != nil {
 		return nil, err
 	}
@@ -75,7 +76,7 @@ func (s *agentStore) Get(ctx context.Context, key, known string) (*statefile.Obj
 }
 
 // Put implements statefile.Store.
-func (s *agentStore) Put(ctx context.Context, key string, data []byte, cond statefile.If) (string, error) {
+func (s *agentStore) Put(ctx context.Context, key string, data []byte, cond objectstore.If) (string, error) {
 	if err := s.pass(ctx, "put", key); err != nil {
 		return "", err
 	}
@@ -84,7 +85,7 @@ func (s *agentStore) Put(ctx context.Context, key string, data []byte, cond stat
 		return "", dead
 	}
 	if cancelled(ctx) { // As with the S3 client, the write may have happened.
-		return "", fmt.Errorf("put %s: %w: %w", key, statefile.ErrUnacknowledged, ctx.Err())
+		return "", fmt.Errorf("put %s: %w: %w", key, objectstore.ErrUnacknowledged, ctx.Err())
 	}
 	return etag, err
 }
@@ -98,7 +99,7 @@ func (s *agentStore) Delete(ctx context.Context, key string) error {
 }
 
 // List implements statefile.Store.
-func (s *agentStore) List(ctx context.Context, prefix, after string, fn func(statefile.ObjectInfo) error) error {
+func (s *agentStore) List(ctx context.Context, prefix, after string, fn func(objectstore.ObjectInfo) error) error {
 	if err := s.pass(ctx, "list", prefix); err != nil {
 		return err
 	}
@@ -112,7 +113,7 @@ type watchedStore struct {
 }
 
 // Put implements statefile.Store.
-func (s *watchedStore) Put(ctx context.Context, key string, data []byte, cond statefile.If) (string, error) {
+func (s *watchedStore) Put(ctx context.Context, key string, data []byte, cond objectstore.If) (string, error) {
 	name, isState := strings.CutSuffix(key, "/state.json")
 	ctx = context.WithoutCancel(ctx) // what reaches the bucket is done, whoever still waits for the answer
 	if !isState {
@@ -141,13 +142,13 @@ func (s *watchedStore) Put(ctx context.Context, key string, data []byte, cond st
 }
 
 // Get implements statefile.Store.
-func (s *watchedStore) Get(ctx context.Context, key, known string) (*statefile.Object, error) {
+func (s *watchedStore) Get(ctx context.Context, key, known string) (*objectstore.Object, error) {
 	return s.Memory.Get(context.WithoutCancel(ctx), key, known)
 }
 
 // readInboxInOrder reads one file at a time. Concurrent calls would draw their latencies in an order
 // that a seed does not determine.
-func readInboxInOrder(ctx context.Context, store statefile.Store, cluster string) (files []statefile.InboxFile, more bool, err error) {
+func readInboxInOrder(ctx context.Context, store objectstore.Store, cluster string) (files []statefile.InboxFile, more bool, err error) {
 	inbox, err := statefile.ListInbox(ctx, store, cluster)
 	if err != nil {
 		return nil, false, err

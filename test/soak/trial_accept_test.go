@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/model"
 )
@@ -22,7 +22,7 @@ func TestTrial_AcceptWorksOnce(t *testing.T) {
 		require.Equal(s.t, []string{"w-1", "w-2"}, s.hurtMachines())
 		require.Empty(s.t, s.calls("reboot"))
 		s.commit("")
-		s.requireVerdict(statefile.ResultSuccess, "")
+		s.requireVerdict(clusterstate.ResultSuccess, "")
 		require.Empty(s.t, s.hurtMachines())
 	}, unreported)
 }
@@ -40,26 +40,26 @@ func TestTrial_OutcomeNamesTheAcceptedLoss(t *testing.T) {
 		s.acceptDamage(s.cluster, valueToAccept(s.requireRegressed()))
 		s.sleep(20 * time.Second)
 		s.pushLive() // A bot's commit replaces the one that accepts, before that has an outcome.
-		require.Regexp(s.t, "^accepted after commit "+held[:12]+": .*w-1", s.requireVerdict(statefile.ResultSuccess, ""))
+		require.Regexp(s.t, "^accepted after commit "+held[:12]+": .*w-1", s.requireVerdict(clusterstate.ResultSuccess, ""))
 		require.Equal(s.t, []string{"w-1", "w-2"}, s.having("vm.swappiness"))
 		require.Empty(s.t, s.calls("reboot"))
 
 		s.sleep(24 * time.Hour)
 		require.Empty(s.t, s.read().Problems)
 		s.pushLive()
-		require.Empty(s.t, s.requireVerdict(statefile.ResultSuccess, ""), "a later outcome repeats the loss")
+		require.Empty(s.t, s.requireVerdict(clusterstate.ResultSuccess, ""), "a later outcome repeats the loss")
 	}, unreported)
 }
 
 func TestTrial_AcceptWithoutAnAgent(t *testing.T) {
 	tryChange(t, 2, func(s *scenario) {
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		held := s.harmOnlyFirstWorker()
-		s.requireApplied(statefile.ResultFailure, "WorkloadsRegressed")
+		s.requireApplied(clusterstate.ResultFailure, "WorkloadsRegressed")
 		status := s.read()
 		require.Contains(s.t, status.Problems[0].Remedy, "'git revert --no-edit -m 1 "+held[:12]+"'")
 		s.acceptDamage(s.cluster, valueToAccept(status.Sync.Message))
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		require.Contains(s.t, s.read().Sync.Message, "accepted after commit "+held[:12])
 		require.Equal(s.t, []string{"w-1", "w-2"}, s.having("vm.swappiness"))
 		require.Empty(s.t, s.calls("reboot"))
@@ -83,10 +83,10 @@ func TestTrial_AcceptSurvivesARestart(t *testing.T) {
 		t.Run(delay.String(), func(t *testing.T) {
 			tryChange(t, 2, func(s *scenario) {
 				s.harmOnlyFirstWorker()
-				s.acceptDamage(s.cluster, valueToAccept(s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed")))
+				s.acceptDamage(s.cluster, valueToAccept(s.requireVerdict(clusterstate.ResultFailure, "WorkloadsRegressed")))
 				s.sleep(delay)
 				s.restartAgent()
-				require.Contains(s.t, s.requireVerdict(statefile.ResultSuccess, ""), "accepted after commit")
+				require.Contains(s.t, s.requireVerdict(clusterstate.ResultSuccess, ""), "accepted after commit")
 			}, unreported)
 		})
 	}
@@ -105,7 +105,7 @@ func TestTrial_AcceptCoversNoLaterCommit(t *testing.T) {
 				s.locked(func() { s.machine("w-1").HurtsWith = swappiness })
 				s.patchOnly(sysctl(swappiness), "w-1")
 				s.push("a setting for w-1")
-				earlier := valueToAccept(s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed"))
+				earlier := valueToAccept(s.requireVerdict(clusterstate.ResultFailure, "WorkloadsRegressed"))
 				s.patchSecondWorker(sysctl(model.SettingCrashesPods))
 				wait(s)
 				s.acceptHold(s.cluster, earlier)
@@ -113,7 +113,7 @@ func TestTrial_AcceptCoversNoLaterCommit(t *testing.T) {
 				require.NotEqual(s.t, earlier, later)
 
 				s.acceptDamage(s.cluster, later)
-				outcome := s.requireVerdict(statefile.ResultSuccess, "")
+				outcome := s.requireVerdict(clusterstate.ResultSuccess, "")
 				require.Regexp(s.t, "w-1.*w-2", outcome)
 			}, unreported)
 		})
@@ -123,17 +123,17 @@ func TestTrial_AcceptCoversNoLaterCommit(t *testing.T) {
 func TestTrial_RevertEndsAnAcceptedLoss(t *testing.T) {
 	tryChange(t, 2, func(s *scenario) {
 		s.commitToWorkers(sysctl(model.SettingCrashesPods))
-		s.acceptHold(s.cluster, valueToAccept(s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed")))
-		s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed")
+		s.acceptHold(s.cluster, valueToAccept(s.requireVerdict(clusterstate.ResultFailure, "WorkloadsRegressed")))
+		s.requireVerdict(clusterstate.ResultFailure, "WorkloadsRegressed")
 		s.commit("")
-		require.Empty(s.t, s.requireVerdict(statefile.ResultSuccess, ""))
+		require.Empty(s.t, s.requireVerdict(clusterstate.ResultSuccess, ""))
 	}, unreported)
 }
 
 func TestTrial_AcceptIsNotStarvedByABot(t *testing.T) {
 	tryChange(t, 2, func(s *scenario) {
 		s.harmOnlyFirstWorker()
-		held := valueToAccept(s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed"))
+		held := valueToAccept(s.requireVerdict(clusterstate.ResultFailure, "WorkloadsRegressed"))
 		s.pushLive()
 		s.sleep(30 * time.Second)
 		s.acceptDamage(s.cluster, held)
@@ -142,7 +142,7 @@ func TestTrial_AcceptIsNotStarvedByABot(t *testing.T) {
 			s.pushLive()
 		}
 		require.Nil(s.t, s.read().Sync.Held)
-		require.Contains(s.t, s.requireVerdict(statefile.ResultSuccess, ""), "accepted after commit")
+		require.Contains(s.t, s.requireVerdict(clusterstate.ResultSuccess, ""), "accepted after commit")
 	}, unreported)
 }
 
@@ -157,11 +157,11 @@ func TestTrial_AcceptCoversNoLateFault(t *testing.T) {
 		})
 		s.patchOnly(sysctl(swappiness), "w-1")
 		s.push("a setting for w-1")
-		earlier := valueToAccept(s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed"))
+		earlier := valueToAccept(s.requireVerdict(clusterstate.ResultFailure, "WorkloadsRegressed"))
 		s.patchSecondWorker(sysctl(model.SettingFailsLate))
 		s.awaitCallTo("config-try", "w-2")
 		s.acceptDamage(s.cluster, earlier)
-		s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed")
+		s.requireVerdict(clusterstate.ResultFailure, "WorkloadsRegressed")
 	}, unreported, withPlugins, func(s *scenario) { s.cluster.addRollout("workloads: {settle: 4m}") })
 }
 
@@ -175,8 +175,8 @@ func (s *scenario) patchSecondWorker(patch string) {
 func TestTrial_RevertLeavesARotationAlone(t *testing.T) {
 	tryChange(t, 2, func(s *scenario) {
 		s.commitToWorkers(sysctl(model.SettingCrashesPods))
-		harmful := valueToAccept(s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed"))
-		s.awaitOperation(s.signRotation(s.cluster, secretbundle.AuthorityTalos), statefile.OperationCompleted)
+		harmful := valueToAccept(s.requireVerdict(clusterstate.ResultFailure, "WorkloadsRegressed"))
+		s.awaitOperation(s.signRotation(s.cluster, secretbundle.AuthorityTalos), clusterstate.OperationCompleted)
 		s.cluster.rotations.pending = false
 		s.cluster.rotations.finished++
 		s.push("the end of the rotation")

@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -25,7 +25,7 @@ func TestTrial_RevertOnAnotherRolePassesTheHold(t *testing.T) {
 			play(t, controlPlanes, 2, func(s *scenario) {
 				web := s.startWeb(2)
 				s.commit(apiServerFlag(model.FlagRefusesPods))
-				s.requireVerdict(statefile.ResultSuccess, "")
+				s.requireVerdict(clusterstate.ResultSuccess, "")
 				s.patchOnly(fileWith("valid"), s.workerNames()...)
 				s.push("a file for the workers")
 				message := s.requireRegressed()
@@ -48,10 +48,10 @@ func TestTrial_RevertOfBothCommitsReachesWaitingMachines(t *testing.T) {
 	play(t, 3, 0, func(s *scenario) {
 		web := s.startWeb(3)
 		s.commit(apiServerFlag(model.FlagRefusesPods))
-		s.requireVerdict(statefile.ResultSuccess, "")
+		s.requireVerdict(clusterstate.ResultSuccess, "")
 		s.fleet.bad["clusters/prod/all.yaml"] = fileWith("valid")
 		s.push("a file")
-		s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed")
+		s.requireVerdict(clusterstate.ResultFailure, "WorkloadsRegressed")
 		s.commit("")
 		s.acceptHold(s.cluster, valueToAccept(s.requireRegressed()))
 		s.requireSuccessWith(web)
@@ -73,7 +73,7 @@ func TestTrial_NewVersionDoesNotPassAHeldConfig(t *testing.T) {
 	t.Parallel()
 	play(t, 3, 2, func(s *scenario) {
 		s.commitToWorkers(sysctl(model.SettingLosesDevice))
-		s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed")
+		s.requireVerdict(clusterstate.ResultFailure, "WorkloadsRegressed")
 		for _, next := range []versions{{"v1.13.6", "v1.36.2"}, {"v1.13.7", "v1.36.2"}} {
 			s.bump(next.talos, next.kubernetes)
 			s.requireRegressed()
@@ -99,7 +99,7 @@ func TestTrial_NewerCommitStopsAtItsOwnDamage(t *testing.T) {
 	tryChange(t, 4, func(s *scenario) {
 		s.patchOnly(sysctl(model.SettingCrashesPods), "w-1")
 		s.push("a sysctl for w-1")
-		s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed")
+		s.requireVerdict(clusterstate.ResultFailure, "WorkloadsRegressed")
 		s.patchSecondPool("machine: {sysctls: {"+model.SettingCrashesPods+": '2'}}", "w-2", "w-3", "w-4")
 		s.requireRegressed()
 		require.Equal(s.t, []string{"w-1", "w-2"}, s.hurtMachines())
@@ -129,7 +129,7 @@ func TestTrial_RepairReachesTheMachineWithAnOlderFault(t *testing.T) {
 	tryChange(t, 3, func(s *scenario) {
 		web := s.startWeb(3)
 		s.commitToWorkers(sysctl(model.SettingStopsMounts))
-		s.requireVerdict(statefile.ResultSuccess, "")
+		s.requireVerdict(clusterstate.ResultSuccess, "")
 		s.commitToWorkers(fileWith("good"))
 		s.requireSuccessWith(web)
 	})
@@ -153,9 +153,9 @@ func TestTrial_HeldChangeStopsAtTheFirstFailingMachine(t *testing.T) {
 
 func TestTrial_PlanMarksTheHeldSteps(t *testing.T) {
 	tryChange(t, 2, func(s *scenario) {
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		s.commitToWorkers(sysctl(model.SettingLosesDevice))
-		s.requireApplied(statefile.ResultFailure, "WorkloadsRegressed")
+		s.requireApplied(clusterstate.ResultFailure, "WorkloadsRegressed")
 		s.pushLive()
 		var held []string
 		for line := range strings.Lines(s.applyPlanText()) {
@@ -165,7 +165,7 @@ func TestTrial_PlanMarksTheHeldSteps(t *testing.T) {
 		}
 		require.Len(s.t, held, 1)
 		require.Contains(s.t, held[0], "w-2")
-		s.requireApplied(statefile.ResultFailure, "WorkloadsRegressed")
+		s.requireApplied(clusterstate.ResultFailure, "WorkloadsRegressed")
 		require.Equal(s.t, []string{"cp-1", "w-1"}, s.having("vm.max_map_count"))
 	}, withoutAgent)
 }
@@ -173,10 +173,10 @@ func TestTrial_PlanMarksTheHeldSteps(t *testing.T) {
 // exposeEarlierRefusal lets a commit that refuses pods succeed. The drain of w-1 then fails the next one.
 func (s *scenario) exposeEarlierRefusal() {
 	s.commit(apiServerFlag(model.FlagRefusesPods))
-	s.requireVerdict(statefile.ResultSuccess, "")
+	s.requireVerdict(clusterstate.ResultSuccess, "")
 	s.patchOnly(fileWith("valid"), "w-1")
 	s.push("a file for w-1")
-	s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed")
+	s.requireVerdict(clusterstate.ResultFailure, "WorkloadsRegressed")
 }
 
 // Each drain loses a further pod of a workload that was already worse.
@@ -214,7 +214,7 @@ func TestTrial_RefusalLiftsNoOtherHold(t *testing.T) {
 	play(t, 3, 2, func(s *scenario) {
 		s.startWeb(2)
 		s.refusePodsAndDrain()
-		s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed")
+		s.requireVerdict(clusterstate.ResultFailure, "WorkloadsRegressed")
 		s.refuseBesideAnotherFlag(sysctl(model.SettingLosesDevice))
 		s.requireRegressed()
 		s.pushLive()

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -51,17 +51,17 @@ func TestTrial_SignedRetryOfAFailedInstallIsHeld(t *testing.T) {
 
 func TestTrial_SignedUpgradeWithoutARequestIsHeld(t *testing.T) {
 	tryChange(t, 2, func(s *scenario) {
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		s.hurtingUpgrade(model.SettingLosesDevice)
-		s.requireApplied(statefile.ResultPending, "UpgradePending")
-		s.editState(func(state *statefile.State) { // As for machines that were adopted behind Git.
+		s.requireApplied(clusterstate.ResultPending, "UpgradePending")
+		s.editState(func(state *clusterstate.State) { // As for machines that were adopted behind Git.
 			for _, m := range state.Machines {
 				m.Upgrade = nil
 			}
 		})
 		for _, name := range []string{"cp-1", "w-1"} {
 			s.signUpgrade(s.cluster, name, "")
-			s.requireApplied(statefile.ResultFailure, "WorkloadsRegressed")
+			s.requireApplied(clusterstate.ResultFailure, "WorkloadsRegressed")
 		}
 		require.Equal(s.t, []string{"cp-1"}, s.hurtMachines())
 	}, withoutAgent, manualReboots)
@@ -69,20 +69,20 @@ func TestTrial_SignedUpgradeWithoutARequestIsHeld(t *testing.T) {
 
 func TestTrial_ConvertedHoldProtectsAnUnreachableMachine(t *testing.T) {
 	tryChange(t, 2, func(s *scenario) {
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		s.commitToWorkers(sysctl(model.SettingLosesDevice))
-		s.requireApplied(statefile.ResultFailure, "WorkloadsRegressed")
-		s.editState(func(state *statefile.State) { state.Trial.Sent = nil }) // A stored trial may lack the lists.
+		s.requireApplied(clusterstate.ResultFailure, "WorkloadsRegressed")
+		s.editState(func(state *clusterstate.State) { state.Trial.Sent = nil }) // A stored trial may lack the lists.
 		s.power(false, "w-2")
 		s.apply(nil)
 		s.power(true, "w-2")
 		s.sleep(5 * time.Minute)
 		s.pushLive()
-		s.requireApplied(statefile.ResultFailure, "WorkloadsRegressed")
+		s.requireApplied(clusterstate.ResultFailure, "WorkloadsRegressed")
 		require.Equal(s.t, []string{"w-1"}, s.hurtMachines())
 
 		s.commitToWorkers(sysctl("vm.swappiness"))
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 	}, withoutAgent)
 }
 

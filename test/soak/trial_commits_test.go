@@ -10,7 +10,7 @@ import (
 
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/engine/core"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -18,10 +18,10 @@ import (
 
 func (s *scenario) awaitPassed(names ...string) {
 	s.t.Helper()
-	s.await("the machines to pass", func(state *statefile.State) bool {
+	s.await("the machines to pass", func(state *clusterstate.State) bool {
 		return state.Trial != nil && !slices.ContainsFunc(names, func(name string) bool {
 			m := state.Trial.Machines[name]
-			return m == nil || m.Phase != statefile.MachinePassed
+			return m == nil || m.Phase != clusterstate.MachinePassed
 		})
 	})
 }
@@ -55,7 +55,7 @@ func TestTrial_RevertOfAnUnrelatedCommitKeepsTheFailure(t *testing.T) {
 		s.pushLive()
 		s.awaitStatus("w-1", "^RollingOut")
 		s.showFault()
-		s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed")
+		s.requireVerdict(clusterstate.ResultFailure, "WorkloadsRegressed")
 		s.cluster.live = 0
 		s.push("the revert of the harmless commit")
 		s.requireRegressed()
@@ -65,7 +65,7 @@ func TestTrial_RevertOfAnUnrelatedCommitKeepsTheFailure(t *testing.T) {
 func TestTrial_RevertedSettingReturnsWithAnother(t *testing.T) {
 	tryChange(t, 2, func(s *scenario) {
 		s.commitToWorkers(fileWith(model.SettingCrashesPods))
-		s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed")
+		s.requireVerdict(clusterstate.ResultFailure, "WorkloadsRegressed")
 		s.cluster.frozen = true
 		s.commit("")
 		s.sleep(2 * time.Minute)
@@ -81,7 +81,7 @@ func TestTrial_UnrelatedCommitKeepsTheHoldForKilledPods(t *testing.T) {
 	tryChange(t, 2, func(s *scenario) {
 		s.startWeb(2)
 		s.commitToWorkers(sysctl(model.SettingRejectsPods))
-		s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed")
+		s.requireVerdict(clusterstate.ResultFailure, "WorkloadsRegressed")
 		s.pushLive()
 		s.sleep(2 * trialRest)
 		require.Equal(s.t, []string{"w-1"}, s.hurtMachines())
@@ -96,7 +96,7 @@ func TestTrial_UnrelatedCommitKeepsTheHoldForFailuresElsewhere(t *testing.T) {
 			web.FailWhere(func(int, *model.Machine, time.Duration) bool { return broken })
 		})
 		s.commit(sysctl("vm.swappiness"))
-		s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed")
+		s.requireVerdict(clusterstate.ResultFailure, "WorkloadsRegressed")
 		s.commit("machine: {sysctls: {vm.swappiness: '1', vm.max_map_count: '1'}}")
 		s.sleep(2 * trialRest)
 		require.Equal(s.t, []string{"cp-1", "w-2"}, s.having("vm.swappiness"), "only a machine whose pods fail may get it")
@@ -106,10 +106,10 @@ func TestTrial_UnrelatedCommitKeepsTheHoldForFailuresElsewhere(t *testing.T) {
 func TestTrial_RevertedMachineDiesLater(t *testing.T) {
 	tryChange(t, 3, func(s *scenario) {
 		s.commitToWorkers(sysctl(model.SettingLosesDevice))
-		s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed")
+		s.requireVerdict(clusterstate.ResultFailure, "WorkloadsRegressed")
 		s.locked(func() { s.machine("w-1").HurtsWith = "version" }) // Every config has that key.
 		s.commit("")
-		s.requireVerdict(statefile.ResultSuccess, "")
+		s.requireVerdict(clusterstate.ResultSuccess, "")
 		s.sleep(trialRest)
 		s.die("w-1")
 		s.pushLive()
@@ -121,7 +121,7 @@ func TestTrial_RevertedMachineDiesLater(t *testing.T) {
 func TestTrial_RevertAfterAnUnrelatedCommitWithADeadMachine(t *testing.T) {
 	tryChange(t, 3, func(s *scenario) {
 		s.commitToWorkers(sysctl(model.SettingLosesDevice))
-		s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed")
+		s.requireVerdict(clusterstate.ResultFailure, "WorkloadsRegressed")
 		s.pushLive()
 		s.sleep(trialRest)
 		s.die("w-1")
@@ -139,10 +139,10 @@ func TestTrial_AcceptedPodsStayAccepted(t *testing.T) {
 	tryChange(t, 2, func(s *scenario) {
 		s.patchOnly(sysctl(model.SettingCrashesPods), "w-1")
 		s.pushLive()
-		s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed")
-		s.awaitOperation(s.signAction("reboot", "w-1", "    skipGates: true\n"), statefile.OperationCompleted)
+		s.requireVerdict(clusterstate.ResultFailure, "WorkloadsRegressed")
+		s.awaitOperation(s.signAction("reboot", "w-1", "    skipGates: true\n"), clusterstate.OperationCompleted)
 		s.pushLive()
-		s.requireVerdict(statefile.ResultSuccess, "")
+		s.requireVerdict(clusterstate.ResultSuccess, "")
 	}, unreported)
 }
 
@@ -150,7 +150,7 @@ func TestTrial_RevertOfManifestsWithAChangeOfTheWorkers(t *testing.T) {
 	tryChange(t, 2, func(s *scenario) {
 		web := s.startWeb(2)
 		s.commit(brokenProxy)
-		s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed")
+		s.requireVerdict(clusterstate.ResultFailure, "WorkloadsRegressed")
 		s.cluster.live++
 		s.commit("")
 		s.sleep(3 * trialRest)
@@ -163,7 +163,7 @@ func TestTrial_RevertOfManifestsAndTheirVersion(t *testing.T) {
 		web := s.startWeb(2)
 		s.cluster.versions = versions{"v1.13.7", "v1.36.2"}
 		s.commit(brokenProxy)
-		s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed")
+		s.requireVerdict(clusterstate.ResultFailure, "WorkloadsRegressed")
 		s.cluster.versions = versions{"v1.13.6", "v1.36.2"}
 		s.commit("")
 		s.sleep(3 * trialRest)
@@ -205,7 +205,7 @@ func TestTrial_SettlesWhileAnotherMachineIsNotReady(t *testing.T) {
 				s.locked(func() { s.cluster.c.LateAfter = 80 * time.Second })
 				s.patchOnly(sysctl(model.SettingFailsLate), "w-1")
 				s.push("a sysctl with a late fault")
-				s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed")
+				s.requireVerdict(clusterstate.ResultFailure, "WorkloadsRegressed")
 			}, withHiddenFault, inWavesOf(2))
 		})
 	}
@@ -213,13 +213,13 @@ func TestTrial_SettlesWhileAnotherMachineIsNotReady(t *testing.T) {
 
 func TestTrial_ApplySettlesWhileAMachineIsPaused(t *testing.T) {
 	tryChange(t, 2, func(s *scenario) {
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		s.startWeb(2)
 		s.cluster.paused = "w-2"
 		s.locked(func() { s.cluster.c.LateAfter = 100 * time.Second })
 		s.patchOnly(sysctl(model.SettingFailsLate), "w-1")
 		s.push("a sysctl with a late fault")
-		s.requireApplied(statefile.ResultFailure, "WorkloadsRegressed")
+		s.requireApplied(clusterstate.ResultFailure, "WorkloadsRegressed")
 	}, withHiddenFault, withoutAgent)
 }
 
@@ -229,7 +229,7 @@ func TestTrial_RemovalDuringAChangeIsNotBlamedOnIt(t *testing.T) {
 		s.patchOnly(sysctl("vm.swappiness"), "w-1")
 		s.push("a sysctl for w-1")
 		s.awaitPassed("w-1")
-		s.awaitOperation(s.signAction("remove", "w-2", ""), statefile.OperationCompleted)
+		s.awaitOperation(s.signAction("remove", "w-2", ""), clusterstate.OperationCompleted)
 		s.sleep(2 * trialRest)
 		require.False(s.t, regressed(s.state(), "w-1"), s.state().Ready.Message)
 	}, withHiddenFault, unreported)
@@ -241,9 +241,9 @@ func TestTrial_UnrelatedCordonKeepsTheFailure(t *testing.T) {
 		s.startWorkload(model.Workload{Name: "web", Selector: key + "=apps"}, 2)
 		s.cluster.poolKey = key + "s"
 		s.push("a mistyped label")
-		s.requireVerdict(statefile.ResultSuccess, "")
+		s.requireVerdict(clusterstate.ResultSuccess, "")
 		s.commitToWorkers(fileWith("valid"))
-		s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed")
+		s.requireVerdict(clusterstate.ResultFailure, "WorkloadsRegressed")
 		s.setCordon("cp-1", true, "")
 		s.sleep(2 * trialRest)
 		require.Equal(s.t, []string{"w-1"}, s.having("valid"), "%v", s.read().Sync.CommitOutcome)
@@ -253,7 +253,7 @@ func TestTrial_UnrelatedCordonKeepsTheFailure(t *testing.T) {
 func TestTrial_AlarmKeepsTheHold(t *testing.T) {
 	tryChange(t, 2, func(s *scenario) {
 		s.commitToWorkers(sysctl(model.SettingCrashesPods))
-		s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed")
+		s.requireVerdict(clusterstate.ResultFailure, "WorkloadsRegressed")
 		s.fill(100)
 		s.sleep(2 * trialRest)
 		require.Equal(s.t, []string{"w-1"}, s.hurtMachines())
@@ -268,7 +268,7 @@ func TestTrial_HoldWritesNoState(t *testing.T) {
 		}
 		s.startWeb(2)
 		s.hurtingUpgrade(model.SettingStopsMounts)
-		s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed")
+		s.requireVerdict(clusterstate.ResultFailure, "WorkloadsRegressed")
 		requireIdle()
 		s.bump("v1.13.6", "v1.36.2")
 		requireIdle()
@@ -278,7 +278,7 @@ func TestTrial_HoldWritesNoState(t *testing.T) {
 func TestTrial_RenameKeepsTheHold(t *testing.T) {
 	tryChange(t, 2, func(s *scenario) {
 		s.commitToWorkers(sysctl(model.SettingLosesDevice))
-		s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed")
+		s.requireVerdict(clusterstate.ResultFailure, "WorkloadsRegressed")
 		const file = "clusters/prod/machines/w-1.yaml"
 		s.fleet.bad[file] = strings.Replace(s.fleet.bad[file], "{name: w-1", "{name: w-9", 1)
 		s.push("a new name")
@@ -296,8 +296,8 @@ func TestTrial_SignedRebootKeepsTheHold(t *testing.T) {
 				s.startWeb(2)
 				s.showFault()
 				s.commitToWorkers(sysctl(hurt))
-				s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed")
-				s.awaitOperation(s.signAction("reboot", "w-1", ""), statefile.OperationCompleted)
+				s.requireVerdict(clusterstate.ResultFailure, "WorkloadsRegressed")
+				s.awaitOperation(s.signAction("reboot", "w-1", ""), clusterstate.OperationCompleted)
 				s.sleep(trialRest)
 				require.Equal(s.t, []string{"w-1"}, s.hurtMachines())
 			}, unreported)
@@ -310,7 +310,7 @@ func TestTrial_ScaleDownKeepsTheHold(t *testing.T) {
 		web := s.startWeb(2)
 		s.showFault()
 		s.commitToWorkers(sysctl(model.SettingFailsLate))
-		s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed")
+		s.requireVerdict(clusterstate.ResultFailure, "WorkloadsRegressed")
 		s.locked(func() { web.Scale(-1) })
 		s.sleep(trialRest)
 		require.Equal(s.t, []string{"w-1"}, s.hurtMachines())
@@ -380,7 +380,7 @@ func TestTrial_ConfigReachesOneOfTwoDamagedMachines(t *testing.T) {
 	play(t, 1, 3, func(s *scenario) {
 		s.cluster.versions = versions{"v1.13.6", "v1.36.3"}
 		s.commit(sysctl("soak.harmless"))
-		s.await("the second kubelet", func(*statefile.State) bool {
+		s.await("the second kubelet", func(*clusterstate.State) bool {
 			return strings.HasSuffix(s.machine("w-1").Active.Images.Kubelet, "v1.36.3")
 		})
 		s.locked(func() { s.cluster.c.HurtingImages["ghcr.io/siderolabs/kubelet:v1.36.3"] = model.SettingCrashesPods })

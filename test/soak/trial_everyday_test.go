@@ -7,15 +7,15 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
 // settleCommit waits until the newest commit has a result, or has been pending for 25 minutes.
-func (s *scenario) settleCommit() (got statefile.CommitOutcome) {
+func (s *scenario) settleCommit() (got clusterstate.CommitOutcome) {
 	for range 50 {
 		s.sleep(30 * time.Second)
-		if got = s.read().OutcomeOf(s.w.git.Tip()); got.Result != statefile.ResultPending {
+		if got = s.read().OutcomeOf(s.w.git.Tip()); got.Result != clusterstate.ResultPending {
 			break
 		}
 	}
@@ -115,7 +115,7 @@ func TestEverydayHolds(t *testing.T) {
 				got := s.settleCommit()
 				require.Empty(t, s.hurtMachines())
 				if !strings.HasPrefix(name, "dead") {
-					require.Equal(t, statefile.ResultSuccess, got.Result, got.Message)
+					require.Equal(t, clusterstate.ResultSuccess, got.Result, got.Message)
 				}
 			}, withHiddenFault, unreported)
 		})

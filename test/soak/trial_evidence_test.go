@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -32,7 +32,7 @@ func TestTrial_DaemonSetUpdateKeepsALostDevice(t *testing.T) {
 				s.commitToWorkers(sysctl(c.hurt))
 				s.awaitStatus("w-1", "^CheckingWorkloads")
 				if c.reported {
-					s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed")
+					s.requireVerdict(clusterstate.ResultFailure, "WorkloadsRegressed")
 				}
 				s.locked(func() { c.replace(s.machine("w-1"), 30*time.Second) })
 				s.requireRegressed()
@@ -61,7 +61,7 @@ func TestTrial_PodsOfACordonedNodeMayFindNoRoom(t *testing.T) {
 		s.setCordon("w-2", true, "")
 		s.forbidHolds()
 		s.commitToWorkers(fileWith("valid"))
-		s.requireVerdict(statefile.ResultSuccess, "")
+		s.requireVerdict(clusterstate.ResultSuccess, "")
 	}, unreported, func(s *scenario) { s.cluster.addRollout("maxUnavailableWorkers: 2") })
 }
 
@@ -70,7 +70,7 @@ func TestTrial_CorrectedValueForgetsEndedPods(t *testing.T) {
 	tryChange(t, 2, func(s *scenario) {
 		web := s.startWeb(2)
 		s.commitToWorkers("machine: {sysctls: {reserved: '" + model.SettingRejectsPods + ": 22Gi'}}")
-		s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed")
+		s.requireVerdict(clusterstate.ResultFailure, "WorkloadsRegressed")
 		s.commitToWorkers("machine: {sysctls: {reserved: small}}")
 		s.requireSuccessWith(web)
 	})
@@ -91,7 +91,7 @@ func TestTrial_OperatorMustReplaceAnEvictedPod(t *testing.T) {
 	tryChange(t, 2, func(s *scenario) {
 		s.startWorkload(model.Workload{Name: "postgres", Operator: true}, 2)
 		s.commit(apiServerFlag(model.FlagRefusesPods))
-		s.requireVerdict(statefile.ResultSuccess, "")
+		s.requireVerdict(clusterstate.ResultSuccess, "")
 		s.patchOnly(fileWith("valid"), s.workerNames()...)
 		s.push("a file for the workers")
 		require.Contains(s.t, s.requireRegressed(), "shop/postgres lacks 1 of its replicas")
@@ -107,7 +107,7 @@ func TestTrial_StartingMachineGetsABaselineWithItsPods(t *testing.T) {
 		s.patchOnly(sysctl(model.SettingFailsLate), "w-1")
 		s.push("a sysctl for w-1")
 		s.power(true, "w-1")
-		s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed")
+		s.requireVerdict(clusterstate.ResultFailure, "WorkloadsRegressed")
 	}, unreported)
 }
 
@@ -120,7 +120,7 @@ func TestTrial_OutcomeNamesVanishedPods(t *testing.T) {
 		s.awaitStatus("w-1", "^CheckingWorkloads.*shop/web")
 		s.sleep(time.Minute)
 		s.locked(func() { web.Scale(-1) })
-		require.Contains(s.t, s.requireVerdict(statefile.ResultSuccess, ""), "removed before they recovered")
+		require.Contains(s.t, s.requireVerdict(clusterstate.ResultSuccess, ""), "removed before they recovered")
 		_, text := s.notices(0)
 		require.Contains(s.t, text, "Note: pods of Deployment shop/web failed on w-1")
 	}, unreported)
@@ -153,7 +153,7 @@ func TestTrial_StartsWithTheBusiestWorker(t *testing.T) {
 				})
 				s.locked(func() { s.cluster.c.LateAfter = 24 * time.Hour })
 				by.commit(s, model.SettingFailsLate)
-				s.await("a changed worker", func(*statefile.State) bool { return first != "" })
+				s.await("a changed worker", func(*clusterstate.State) bool { return first != "" })
 				require.Equal(s.t, "w-2", first)
 			}, unreported)
 		})
@@ -180,7 +180,7 @@ func TestTrial_UnrelatedSettingIsNoEvidenceForEndedPods(t *testing.T) {
 			tryChange(t, 2, func(s *scenario) {
 				s.startWeb(2)
 				commit(s)
-				s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed")
+				s.requireVerdict(clusterstate.ResultFailure, "WorkloadsRegressed")
 				s.pushLive()
 				require.Contains(s.t, s.requireRegressed(), "until such a pod works on w-1")
 				require.NotContains(s.t, s.hurtMachines(), "w-2")
@@ -193,7 +193,7 @@ func TestTrial_ScaleDownDoesNotRepairRefusedPods(t *testing.T) {
 	tryChange(t, 2, func(s *scenario) {
 		web := s.startWeb(4)
 		s.refusePodsAndDrain()
-		s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed")
+		s.requireVerdict(clusterstate.ResultFailure, "WorkloadsRegressed")
 		s.locked(func() { web.Scale(-2) })
 		require.Contains(s.t, s.requireRegressed(), "since it was scaled down")
 		require.Equal(s.t, []string{"w-1"}, s.having("valid"))
@@ -219,10 +219,10 @@ func TestTrial_OutcomeNamesAnExcusedPod(t *testing.T) {
 				})
 				s.patchOnly(sysctl(setting), machines...)
 				s.push("a setting")
-				require.Regexp(t, `fewer working pods .* Deployment shop/web is not ready on w-2`, s.requireVerdict(statefile.ResultSuccess, ""))
+				require.Regexp(t, `fewer working pods .* Deployment shop/web is not ready on w-2`, s.requireVerdict(clusterstate.ResultSuccess, ""))
 
 				s.commit("")
-				require.NotContains(t, s.requireVerdict(statefile.ResultSuccess, ""), "fewer working pods")
+				require.NotContains(t, s.requireVerdict(clusterstate.ResultSuccess, ""), "fewer working pods")
 			})
 		})
 	}

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/model"
 )
@@ -16,7 +16,7 @@ import (
 
 func TestFeature_SinglePassesFinishAPull(t *testing.T) {
 	tryChange(t, 2, func(s *scenario) {
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		s.startWeb(2)
 		s.commitToWorkers(mirrorPatch("https://mirror.example.com"))
 		s.w.foreground = func(ctx context.Context, p *process) { _, _ = p.agent.Once(ctx) }
@@ -31,11 +31,11 @@ func TestFeature_SinglePassesFinishAPull(t *testing.T) {
 func TestFeature_RevertAfterARotation(t *testing.T) {
 	tryChange(t, 1, func(s *scenario) {
 		s.commitToWorkers(sysctl(model.SettingLosesDevice))
-		s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed")
-		s.awaitOperation(s.signRotation(s.cluster, secretbundle.AuthorityKubernetes), statefile.OperationCompleted)
+		s.requireVerdict(clusterstate.ResultFailure, "WorkloadsRegressed")
+		s.awaitOperation(s.signRotation(s.cluster, secretbundle.AuthorityKubernetes), clusterstate.OperationCompleted)
 		s.locked(func() { s.machine("w-1").HurtsWith = "version" }) // The fault outlasts its revert.
 		s.commit("")
-		s.requireVerdict(statefile.ResultSuccess, "")
+		s.requireVerdict(clusterstate.ResultSuccess, "")
 	}, unreported)
 }
 
@@ -46,12 +46,12 @@ func TestFeature_ApplyCoversACorrection(t *testing.T) {
 	} {
 		t.Run(harm, func(t *testing.T) {
 			tryChange(t, 2, func(s *scenario) {
-				s.requireApplied(statefile.ResultSuccess, "")
+				s.requireApplied(clusterstate.ResultSuccess, "")
 				commit(s)
-				s.requireApplied(statefile.ResultFailure, "WorkloadsRegressed")
+				s.requireApplied(clusterstate.ResultFailure, "WorkloadsRegressed")
 				s.cluster.versions = versions{"v1.13.8", "v1.36.4"}
 				s.commit(fileWith("valid"))
-				s.requireApplied(statefile.ResultSuccess, "")
+				s.requireApplied(clusterstate.ResultSuccess, "")
 				require.False(s.t, s.stopped)
 			}, withoutAgent)
 		})
@@ -62,12 +62,12 @@ func TestFeature_ApplyWithConfigFirst(t *testing.T) {
 	t.Parallel()
 	play(t, 3, 1, func(s *scenario) {
 		s.commit(apiServerFlag(model.FlagRemovedIn136))
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		s.bump("v1.13.6", "v1.36.2")
-		s.requireApplied(statefile.ResultFailure, "UpgradeStopped")
+		s.requireApplied(clusterstate.ResultFailure, "UpgradeStopped")
 		s.cluster.versions = versions{"v1.13.7", "v1.36.2"}
 		s.commit(fileWith("valid"))
-		s.requireApplied(statefile.ResultSuccess, "") // The forecast cannot foresee that the config repairs the step.
+		s.requireApplied(clusterstate.ResultSuccess, "") // The forecast cannot foresee that the config repairs the step.
 		require.False(s.t, s.stopped)
 		require.Len(s.t, s.calls("install"), 4)
 	}, startingAt("v1.13.6", "v1.35.2"), withElection, withoutAgent)
@@ -77,7 +77,7 @@ func TestFeature_RollbackOfACorrection(t *testing.T) {
 	tryChange(t, 2, func(s *scenario) {
 		web := s.startWeb(2)
 		s.commitToWorkers(sysctl(model.SettingRejectsPods))
-		s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed")
+		s.requireVerdict(clusterstate.ResultFailure, "WorkloadsRegressed")
 		s.commitToWorkers("machine: {kubelet: {extraArgs: {" + model.FlagStopsKubelet + ": '1'}}}")
 		s.awaitStatus("w-1", "^RolloutStopped")
 		s.sleep(trialRest)
@@ -95,7 +95,7 @@ func TestFeature_CorrectionIsNotNotifiedAsFailed(t *testing.T) {
 		s.requireRegressed()
 		s.notices(0)
 		s.commitToWorkers(sysctl("vm.swappiness"))
-		s.requireVerdict(statefile.ResultSuccess, "")
+		s.requireVerdict(clusterstate.ResultSuccess, "")
 		_, text := s.notices(0)
 		require.NotContains(s.t, text, s.w.git.Tip()[:12]+" failed")
 	})
@@ -117,7 +117,7 @@ func TestFeature_RetriedTaintIsChecked(t *testing.T) {
 				repair()
 			}
 		})
-		s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed")
+		s.requireVerdict(clusterstate.ResultFailure, "WorkloadsRegressed")
 	}, unreported)
 }
 
@@ -135,16 +135,16 @@ func TestTrial_RemedyOfAFailedDrainNamesTheHold(t *testing.T) {
 func TestFeature_TwoGlimpsesAreNoLastingFailure(t *testing.T) {
 	tryChange(t, 1, func(s *scenario) {
 		s.hurtingUpgrade(model.SettingLosesDevice)
-		s.await("a finding", func(state *statefile.State) bool {
-			return state.Trial != nil && state.Trial.Phase == statefile.TrialWatching && len(state.Trial.Findings) > 0
+		s.await("a finding", func(state *clusterstate.State) bool {
+			return state.Trial != nil && state.Trial.Phase == clusterstate.TrialWatching && len(state.Trial.Findings) > 0
 		})
 		s.locked(func() { s.keepAway(s.hosts[0].process, true) })
 		s.sleep(20 * time.Minute)
 		before := s.state().Writer
-		s.await("the next agent", func(state *statefile.State) bool { return state.Writer != before })
+		s.await("the next agent", func(state *clusterstate.State) bool { return state.Writer != before })
 		s.sleep(time.Minute)
-		require.Equal(s.t, statefile.ResultPending, s.read().Sync.Result)
+		require.Equal(s.t, clusterstate.ResultPending, s.read().Sync.Result)
 		s.sleep(2 * time.Minute)
-		require.Equal(s.t, statefile.ResultFailure, s.read().Sync.Result)
+		require.Equal(s.t, clusterstate.ResultFailure, s.read().Sync.Result)
 	})
 }

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/test/model"
 )
@@ -23,7 +23,7 @@ func failingAfter(delay time.Duration) func(*scenario) {
 
 func (s *scenario) awaitFindingOf(name string) {
 	s.t.Helper()
-	s.await("a finding", func(state *statefile.State) bool {
+	s.await("a finding", func(state *clusterstate.State) bool {
 		return state.Trial != nil && len(state.Trial.Findings) > 0 && state.Trial.Findings[0].Name == name
 	})
 }
@@ -78,7 +78,7 @@ func TestKernel_OtherEndsOfTheHold(t *testing.T) {
 				end(s)
 				s.sleep(time.Minute)
 				s.awaitReady()
-				s.requireVerdict(statefile.ResultSuccess, "")
+				s.requireVerdict(clusterstate.ResultSuccess, "")
 			}, failingAfter(10*time.Second), unreported)
 		})
 	}
@@ -114,7 +114,7 @@ func TestKernel_OverwriteAloneFailsNothing(t *testing.T) {
 				s.commitToWorkers(patch)
 				s.awaitPassed("w-1")
 				s.startPodOn("w-1")
-				require.Empty(t, s.requireVerdict(statefile.ResultSuccess, ""))
+				require.Empty(t, s.requireVerdict(clusterstate.ResultSuccess, ""))
 			})
 		})
 	}

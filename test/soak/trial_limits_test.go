@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -29,12 +29,12 @@ func TestTrial_PendingPodThatIsScaledAwayHoldsNothing(t *testing.T) {
 	tryChange(t, 1, func(s *scenario) {
 		web := s.startWeb(3)
 		s.commitToWorkers(sysctl("vm.swappiness"))
-		s.await("the change of w-1", func(*statefile.State) bool { return s.machine("w-1").Active.Has("vm.swappiness") })
+		s.await("the change of w-1", func(*clusterstate.State) bool { return s.machine("w-1").Active.Has("vm.swappiness") })
 		s.locked(func() { web.Scale(-1) })
 		s.sleep(50 * time.Second)
 		s.leavePending(web)
 		began := time.Now()
-		s.requireVerdict(statefile.ResultSuccess, "")
+		s.requireVerdict(clusterstate.ResultSuccess, "")
 		require.Less(t, time.Since(began), 2*time.Minute)
 	}, unreported)
 }
@@ -43,7 +43,7 @@ func TestTrial_UnrelatedSettingCarriesNoVersionPastAHold(t *testing.T) {
 	t.Parallel()
 	play(t, 3, 2, func(s *scenario) {
 		s.commitToWorkers(sysctl(model.SettingCrashesPods))
-		s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed")
+		s.requireVerdict(clusterstate.ResultFailure, "WorkloadsRegressed")
 		s.fleet.bad["clusters/prod/all.yaml"] = sysctl("vm.swappiness")
 		s.cluster.versions = versions{"v1.13.7", "v1.36.2"}
 		s.setSchematic(model.Schematic{KernelArgs: []string{"quiet"}})
@@ -58,7 +58,7 @@ func TestTrial_FailedDrainIsRememberedDuringAHold(t *testing.T) {
 	play(t, 1, 3, func(s *scenario) {
 		s.patchOnly(sysctl(model.SettingCrashesPods), "cp-1")
 		s.push("hurts cp-1")
-		s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed")
+		s.requireVerdict(clusterstate.ResultFailure, "WorkloadsRegressed")
 		s.holdDrain("w-1")
 		files := s.fleet.files()
 		s.fleet.bad["clusters/prod/more.yaml"] = fileWith("valid")

@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -66,7 +66,7 @@ func TestNewPods_HarmIsHeldUntilItsRevert(t *testing.T) {
 				require.Contains(t, s.requireRegressed(), c.cause)
 				require.Equal(t, c.machine, s.harmingNewPods())
 				s.commit("")
-				require.Empty(t, s.requireVerdict(statefile.ResultSuccess, ""))
+				require.Empty(t, s.requireVerdict(clusterstate.ResultSuccess, ""))
 				require.Empty(t, s.harmingNewPods())
 				_, left := s.probePods()
 				require.Zero(t, left)
@@ -82,7 +82,7 @@ func TestNewPods_ProbedAgainAtTheEnd(t *testing.T) {
 		s.commit(stoppedScheduler)
 		require.Contains(t, s.requireRegressed(), "no scheduler has taken it")
 		s.commit("")
-		s.requireVerdict(statefile.ResultSuccess, "")
+		s.requireVerdict(clusterstate.ResultSuccess, "")
 	}, onTrial)
 }
 
@@ -115,7 +115,7 @@ func TestNewPods_OtherEndsOfAHold(t *testing.T) {
 				end(s)
 				s.sleep(time.Minute)
 				s.awaitReady()
-				s.requireVerdict(statefile.ResultSuccess, "")
+				s.requireVerdict(clusterstate.ResultSuccess, "")
 			}, unreported)
 		})
 	}
@@ -136,18 +136,18 @@ func TestNewPods_EarlierFailureIsNamedAndBlocksNothing(t *testing.T) {
 	tryChange(t, 2, func(s *scenario) {
 		s.ignoreWorkloads("new-pods")
 		s.commitToWorkers(sysctl(model.SettingStopsSandboxes))
-		s.requireVerdict(statefile.ResultSuccess, "")
+		s.requireVerdict(clusterstate.ResultSuccess, "")
 		created, _ := s.probePods()
 		require.Zero(t, created)
 
 		s.ignoreWorkloads("")
 		s.forbidHolds()
 		s.pushLive()
-		require.Contains(t, s.requireVerdict(statefile.ResultSuccess, ""), "new pods were not tested on w-1: a probe pod did not start before the change")
+		require.Contains(t, s.requireVerdict(clusterstate.ResultSuccess, ""), "new pods were not tested on w-1: a probe pod did not start before the change")
 		s.commit("")
-		s.requireVerdict(statefile.ResultSuccess, "")
+		s.requireVerdict(clusterstate.ResultSuccess, "")
 		s.pushLive()
-		require.Empty(t, s.requireVerdict(statefile.ResultSuccess, ""), "a later outcome repeats the doubt")
+		require.Empty(t, s.requireVerdict(clusterstate.ResultSuccess, ""), "a later outcome repeats the doubt")
 	}, unreported)
 }
 
@@ -155,10 +155,10 @@ func TestNewPods_EarlierClusterDNSBlocksNothing(t *testing.T) {
 	tryChange(t, 2, func(s *scenario) {
 		s.ignoreWorkloads("cluster-dns")
 		s.commitToWorkers(wrongClusterDNS)
-		s.requireVerdict(statefile.ResultSuccess, "")
+		s.requireVerdict(clusterstate.ResultSuccess, "")
 		s.ignoreWorkloads("")
 		s.pushLive()
-		s.requireVerdict(statefile.ResultSuccess, "")
+		s.requireVerdict(clusterstate.ResultSuccess, "")
 	}, unreported)
 }
 
@@ -175,7 +175,7 @@ func TestNewPods_HarmlessSettingsPass(t *testing.T) {
 				s.startWeb(4)
 				s.forbidHolds()
 				s.commit(patch)
-				require.Empty(t, s.requireVerdict(statefile.ResultSuccess, ""))
+				require.Empty(t, s.requireVerdict(clusterstate.ResultSuccess, ""))
 			}, unreported)
 		})
 	}
@@ -184,7 +184,7 @@ func TestNewPods_HarmlessSettingsPass(t *testing.T) {
 func TestNewPods_NextMachineTestsForAFullOne(t *testing.T) {
 	tryChange(t, 2, func(s *scenario) {
 		s.commitToWorkers(lowPodLimit)
-		s.requireVerdict(statefile.ResultSuccess, "")
+		s.requireVerdict(clusterstate.ResultSuccess, "")
 		s.startWorkload(model.Workload{Name: "web", Pinned: "w-1"}, 2)
 		s.commitToWorkers("machine: {kubelet: {extraConfig: {maxPods: 3}}, sysctls: {" + model.SettingStopsSandboxes + ": '1'}}")
 		require.Contains(t, s.requireRegressed(), "a new pod does not start on w-2")
@@ -198,7 +198,7 @@ func TestNewPods_SignedRebootIsProbed(t *testing.T) {
 		s.sleep(time.Hour)
 		created, _ := s.probePods()
 		require.Zero(t, created, "a staged config is probed")
-		s.awaitOperation(s.signAction("reboot", "w-1", ""), statefile.OperationCompleted)
+		s.awaitOperation(s.signAction("reboot", "w-1", ""), clusterstate.OperationCompleted)
 		require.Contains(t, s.requireRegressed(), "a new pod does not start on w-1")
 	}, manualReboots)
 }
@@ -220,12 +220,12 @@ func TestNewPods_NoPodInAPlanOrInObserveMode(t *testing.T) {
 
 func TestNewPods_WithoutAnAgent(t *testing.T) {
 	tryChange(t, 2, func(s *scenario) {
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		s.commitToWorkers(sysctl(model.SettingStopsSandboxes))
-		s.requireApplied(statefile.ResultFailure, "WorkloadsRegressed")
+		s.requireApplied(clusterstate.ResultFailure, "WorkloadsRegressed")
 		require.Equal(t, "w-1", s.harmingNewPods())
 		s.commit("")
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		_, left := s.probePods()
 		require.Zero(t, left)
 	}, func(s *scenario) { s.noAgent, s.unready = true, true })
@@ -244,7 +244,7 @@ func TestNewPods_AgentKilled(t *testing.T) {
 			killed = first.isDead()
 			first.after(0, nil)
 			s.commit("")
-			s.requireVerdict(statefile.ResultSuccess, "")
+			s.requireVerdict(clusterstate.ResultSuccess, "")
 			_, left := s.probePods()
 			require.Zero(t, left)
 		}, onTrial, unreported)

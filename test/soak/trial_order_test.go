@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -29,10 +29,10 @@ func TestOrder_CorrectedConfigPrecedesTheUpgrade(t *testing.T) {
 					}
 				})
 				s.bump("v1.13.6", "v1.36.2")
-				s.await("a crash loop", func(*statefile.State) bool { return len(crashedFor) > 0 })
+				s.await("a crash loop", func(*clusterstate.State) bool { return len(crashedFor) > 0 })
 				s.sleep(time.Minute)
 				s.commit("")
-				s.requireVerdict(statefile.ResultSuccess, "")
+				s.requireVerdict(clusterstate.ResultSuccess, "")
 				s.locked(func() {
 					require.Len(t, crashedFor, 1, "a second API server got the version with the flag")
 					for _, down := range crashedFor {
@@ -51,7 +51,7 @@ func (s *scenario) interruptPull(talos, kubernetes string) {
 	s.awaitCluster("pulling")
 	s.w.befell("a busy API server")
 	s.locked(func() { s.machine("cp-1").API.Started = time.Now() })
-	s.requireVerdict(statefile.ResultSuccess, "")
+	s.requireVerdict(clusterstate.ResultSuccess, "")
 }
 
 func TestOrder_FailedHealthCheckKeepsTheConfigWithItsImage(t *testing.T) {
@@ -94,12 +94,12 @@ func TestOrder_StagedConfigDoesNotBlockTheUpgradeThatHoldsIt(t *testing.T) {
 	t.Parallel()
 	play(t, 3, 0, func(s *scenario) {
 		s.commit(fileWith("valid"))
-		s.await("a staged config", func(state *statefile.State) bool { return state.Machines["cp-2"].StagedDigest != "" })
+		s.await("a staged config", func(state *clusterstate.State) bool { return state.Machines["cp-2"].StagedDigest != "" })
 		// The leader is upgraded last.
 		s.locked(func() { s.machine("cp-2").Etcd.Leader = s.machine("cp-2").Member })
 		s.cluster.reboots = "automatic"
 		s.bump("v1.13.7", "v1.36.2")
-		s.requireVerdict(statefile.ResultSuccess, "")
+		s.requireVerdict(clusterstate.ResultSuccess, "")
 		require.Len(t, s.calls("reboot"), 3)
 	}, withReboots("manual"))
 }
@@ -111,7 +111,7 @@ func TestCanary_FailingPodDoesNotStageAConfigOnASecondMachine(t *testing.T) {
 		s.commitToWorkers("machine: {sysctls: {harmless: '1'}}")
 		s.awaitPassed("w-1", "w-2")
 		s.commitToWorkers(fileWith("valid"))
-		s.await("a staged config", func(state *statefile.State) bool { return state.Machines["w-1"].StagedDigest != "" })
+		s.await("a staged config", func(state *clusterstate.State) bool { return state.Machines["w-1"].StagedDigest != "" })
 		s.eachSecond(func() {
 			pinned.FailWhere(func(int, *model.Machine, time.Duration) bool { return !s.machine("w-2").Active.Has("valid") })
 			staged := func(m *model.Machine) bool { return m.Persistent.Has("valid") && !m.Active.Has("valid") }
@@ -121,14 +121,14 @@ func TestCanary_FailingPodDoesNotStageAConfigOnASecondMachine(t *testing.T) {
 		})
 		s.cluster.reboots = "automatic"
 		s.bump("v1.13.7", "v1.36.2")
-		s.requireVerdict(statefile.ResultSuccess, "")
+		s.requireVerdict(clusterstate.ResultSuccess, "")
 	}, withPlugins, manualReboots, withHiddenFault)
 }
 
 // powerCycleOnceStaged boots a machine into its next staged config without Ichor.
 func (s *scenario) powerCycleOnceStaged(name string) {
 	s.t.Helper()
-	s.await("a staged config", func(state *statefile.State) bool { return state.Machines[name].StagedDigest != "" })
+	s.await("a staged config", func(state *clusterstate.State) bool { return state.Machines[name].StagedDigest != "" })
 	s.sleep(time.Minute)
 	s.power(false, name)
 	s.power(true, name)
@@ -150,7 +150,7 @@ func TestOrder_UpgradeStartsAtTheMachineBetweenItsKeyBoots(t *testing.T) {
 				m.Etcd.Leader = m.Member
 			}
 		})
-		s.requireVerdict(statefile.ResultSuccess, "")
+		s.requireVerdict(clusterstate.ResultSuccess, "")
 	}, withEncryptedState, manualReboots)
 }
 
@@ -161,7 +161,7 @@ func TestOrder_RegressedMachineDoesNotWaitForTheCanaryThatItHolds(t *testing.T) 
 		s.commitToWorkers("machine: {sysctls: {harmless: '1'}}")
 		s.awaitPassed("w-1", "w-2")
 		s.pushKeys(nodeKey, tpmKey)
-		s.await("a staged config", func(state *statefile.State) bool { return state.Machines["w-1"].StagedDigest != "" })
+		s.await("a staged config", func(state *clusterstate.State) bool { return state.Machines["w-1"].StagedDigest != "" })
 		s.eachSecond(func() {
 			pinned.FailWhere(func(int, *model.Machine, time.Duration) bool { return !s.machine("w-2").Active.Has("valid") })
 		})
@@ -173,7 +173,7 @@ func TestOrder_RegressedMachineDoesNotWaitForTheCanaryThatItHolds(t *testing.T) 
 		s.cluster.versions = versions{"v1.13.7", "v1.36.2"}
 		s.fleet.bad["clusters/prod/pool.yaml"] = fileWith("valid")
 		s.pushKeys(nodeKey)
-		s.requireVerdict(statefile.ResultSuccess, "")
+		s.requireVerdict(clusterstate.ResultSuccess, "")
 	}, withPlugins, withEncryptedState, manualReboots, withHiddenFault)
 }
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -43,7 +43,7 @@ func TestTrial_ChangedMachineIsComparedAfterItsPause(t *testing.T) {
 				s.sleep(15 * time.Minute)
 
 				s.pauseKeeping("", model.SettingFailsLate)
-				s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed")
+				s.requireVerdict(clusterstate.ResultFailure, "WorkloadsRegressed")
 			}, withHiddenFault, unreported)
 		})
 	}
@@ -91,7 +91,7 @@ func TestTrial_CordonDuringAPauseExcusesNoLaterChange(t *testing.T) {
 		s.sleep(time.Hour)
 
 		s.changeDuringPause("w-1", fileWith(model.SettingNoRoom), "w-2", "w-3", "w-4")
-		s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed")
+		s.requireVerdict(clusterstate.ResultFailure, "WorkloadsRegressed")
 	}, unreported, func(s *scenario) { s.cluster.addRollout("maxUnavailableWorkers: 2") })
 }
 
@@ -132,7 +132,7 @@ func TestTrial_DeadMachineNeedsAPauseAndOneAccept(t *testing.T) {
 func TestTrial_PauseOfTheHarmedMachineEndsNoHold(t *testing.T) {
 	tryChange(t, 3, func(s *scenario) {
 		s.changeDuringPause("", sysctl(model.SettingLosesDriver), s.workerNames()...)
-		s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed")
+		s.requireVerdict(clusterstate.ResultFailure, "WorkloadsRegressed")
 
 		s.changeDuringPause("w-1", sysctl(model.SettingLosesDriver), s.workerNames()...)
 		s.sleep(trialRest)

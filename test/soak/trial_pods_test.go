@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -50,9 +50,9 @@ func TestTrial_CorrectionReachesTheFailingPods(t *testing.T) {
 			tryChange(t, 3, func(s *scenario) {
 				web := s.startWeb(3)
 				s.commitToWorkers(sysctl(model.SettingStopsMounts))
-				s.requireVerdict(statefile.ResultSuccess, "")
+				s.requireVerdict(clusterstate.ResultSuccess, "")
 				s.commitToWorkers("machine: {sysctls: {" + model.SettingStopsMounts + ": '1'}, files: [{path: /var/f, op: create, permissions: 0o644, content: 'valid: 1'}]}")
-				s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed")
+				s.requireVerdict(clusterstate.ResultFailure, "WorkloadsRegressed")
 				correct(s)
 				s.requireSuccessWith(web)
 			})
@@ -129,7 +129,7 @@ func TestTrial_WorkloadOfTheManifests(t *testing.T) {
 			tryChange(t, 2, func(s *scenario) {
 				dns := s.startWorkload(model.Workload{Name: "coredns", Manifest: "11-core-dns"}, 2)
 				s.commit(coreDNS(harm))
-				s.requireVerdict(statefile.ResultFailure, reason)
+				s.requireVerdict(clusterstate.ResultFailure, reason)
 				s.commit(coreDNS("v2"))
 				s.requireSuccessWith(dns)
 			}, func(s *scenario) { s.cluster.c.LateAfter = 40 * time.Second })
@@ -181,7 +181,7 @@ func TestTrial_RecoveredCrashLoopIsProtected(t *testing.T) {
 				s.awaitPassed("w-1", "w-2", "w-3")
 				s.requireReadyPod(web)
 				s.commitToWorkers(fileWith(model.SettingStopsMounts))
-				s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed")
+				s.requireVerdict(clusterstate.ResultFailure, "WorkloadsRegressed")
 			}, unreported)
 		})
 	}

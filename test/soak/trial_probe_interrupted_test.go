@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -43,7 +43,7 @@ func TestNewPods_OtherWorkDuringAProbe(t *testing.T) {
 		"removal": func(s *scenario) {
 			s.die("w-1")
 			s.sleep(5 * time.Minute)
-			s.awaitOperation(s.signAction("remove", "w-1", "    gone: true\n"), statefile.OperationCompleted)
+			s.awaitOperation(s.signAction("remove", "w-1", "    gone: true\n"), clusterstate.OperationCompleted)
 			clear(s.fleet.bad)
 			s.deleteFile("w-1")
 			s.commitToWorkers(sysctl(swappiness))
@@ -55,7 +55,7 @@ func TestNewPods_OtherWorkDuringAProbe(t *testing.T) {
 		},
 		"restore": func(s *scenario) {
 			require.True(s.t, s.restore(s.cluster, 0, ""))
-			s.awaitOperation("op-1", statefile.OperationCompleted)
+			s.awaitOperation("op-1", clusterstate.OperationCompleted)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -75,7 +75,7 @@ func TestNewPods_OtherWorkDuringAProbe(t *testing.T) {
 func TestNewPods_FullNodeEndsNoHold(t *testing.T) {
 	tryChange(t, 2, func(s *scenario) {
 		s.commitToWorkers(lowPodLimit)
-		s.requireVerdict(statefile.ResultSuccess, "")
+		s.requireVerdict(clusterstate.ResultSuccess, "")
 		s.commitToWorkers("machine: {kubelet: {extraConfig: {maxPods: 3}}, sysctls: {" + model.SettingStopsSandboxes + ": '1'}}")
 		require.Contains(t, s.requireRegressed(), "a new pod does not start on w-1")
 		s.startWorkload(model.Workload{Name: "batch", Pinned: "w-1"}, 2)

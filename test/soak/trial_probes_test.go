@@ -10,7 +10,7 @@ import (
 
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/engine/core"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -84,7 +84,7 @@ func TestTrial_OneUnreadyReplica(t *testing.T) {
 func hurtAfterRevert(t *testing.T, harmless versions, upgrade func(*scenario, string)) {
 	tryChange(t, 2, func(s *scenario) {
 		s.bump(harmless.talos, harmless.kubernetes)
-		s.requireVerdict(statefile.ResultSuccess, "")
+		s.requireVerdict(clusterstate.ResultSuccess, "")
 		s.bump("v1.13.6", "v1.36.2")
 		s.sleep(2 * time.Minute)
 		upgrade(s, model.SettingCrashesPods)
@@ -107,7 +107,7 @@ func TestTrial_PartialRevert(t *testing.T) {
 	play(t, 3, 0, func(s *scenario) {
 		s.cluster.versions = versions{"v1.13.7", "v1.36.2"}
 		s.commit(fileWith(model.SettingCrashesPods))
-		s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed")
+		s.requireVerdict(clusterstate.ResultFailure, "WorkloadsRegressed")
 		s.bump("v1.13.6", "v1.36.2")
 		s.sleep(2 * trialRest)
 		require.Len(s.t, s.hurtMachines(), 1)
@@ -121,7 +121,7 @@ func TestLong_TrialFullRevert(t *testing.T) {
 	tryChange(t, 2, func(s *scenario) {
 		s.cluster.versions = versions{"v1.13.7", "v1.36.2"}
 		s.commit(fileWith(model.SettingCrashesPods))
-		s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed")
+		s.requireVerdict(clusterstate.ResultFailure, "WorkloadsRegressed")
 		s.cluster.versions = versions{"v1.13.6", "v1.36.2"}
 		s.commit("")
 		s.awaitReady()
@@ -225,7 +225,7 @@ func TestTrial_RevertSyncsNoRejectedManifests(t *testing.T) {
 		s.startWeb(2)
 		s.locked(func() { s.cluster.c.HurtingImages["v1.14.1"] = model.SettingStopsMounts })
 		s.bump("v1.14.1", "v1.36.2")
-		s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed")
+		s.requireVerdict(clusterstate.ResultFailure, "WorkloadsRegressed")
 		s.bump("v1.13.6", "v1.36.2")
 		s.sleep(2 * trialRest)
 		objects, syncs := s.synced()
@@ -237,7 +237,7 @@ func TestTrial_RevertSyncsNoRejectedManifests(t *testing.T) {
 func (s *scenario) proposeAgain(hurt string) (problems string) {
 	s.startWeb(2)
 	s.hurtingUpgrade(hurt)
-	s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed")
+	s.requireVerdict(clusterstate.ResultFailure, "WorkloadsRegressed")
 	before := s.hurtMachines()
 	s.bump("v1.13.6", "v1.36.2")
 	s.sleep(trialRest)
@@ -267,7 +267,7 @@ func TestTrial_PauseTheAffectedMachine(t *testing.T) {
 	tryChange(t, 3, func(s *scenario) {
 		s.startWeb(6)
 		s.hurtingUpgrade(model.SettingStopsMounts)
-		s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed")
+		s.requireVerdict(clusterstate.ResultFailure, "WorkloadsRegressed")
 		s.cluster.paused = "w-1"
 		s.push("pause w-1")
 		s.requireRegressed()

@@ -11,13 +11,14 @@ import (
 	remedytext "ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
 // holdInHistory returns the hold of a commit as the stored history has it.
-func (s *scenario) holdInHistory(commit string) statefile.Hold {
+func (s *scenario) holdInHistory(commit string) clusterstate.Hold {
 	s.t.Helper()
-	entry := xslices.Find(s.read().History, func(e statefile.HistoryEntry) bool { return e.Hash == commit })
+	entry := xslices.Find(s.read().History, func(e clusterstate.HistoryEntry) bool { return e.Hash == commit })
 	require.NotNil(s.t, entry)
 	require.NotNil(s.t, entry.Hold)
 	return *entry.Hold
@@ -50,7 +51,7 @@ func TestHold_SaysWhatIsDown(t *testing.T) {
 		require.Empty(s.t, c.Detail())
 
 		s.commit("")
-		s.requireVerdict(statefile.ResultSuccess, "")
+		s.requireVerdict(clusterstate.ResultSuccess, "")
 		recorded := s.holdInHistory(held)
 		require.Regexp(s.t, `web has 2 of 4 pods down on w-1`, recorded.Cause)
 		require.NotZero(s.t, recorded.EndedAt)
@@ -68,7 +69,7 @@ func TestHold_OnTheLastMachineIsAccepted(t *testing.T) {
 		require.Contains(s.t, hold.Cause, "which all of its machines already have")
 
 		s.acceptDamage(s.cluster, held[:12])
-		s.requireVerdict(statefile.ResultSuccess, "")
+		s.requireVerdict(clusterstate.ResultSuccess, "")
 		require.True(s.t, s.holdInHistory(held).Accepted)
 	}, withPlugins, unreported)
 }
@@ -90,7 +91,7 @@ func TestHold_IsAcceptedAfterItsRevert(t *testing.T) {
 		require.Contains(s.t, s.holdInHistory(held).String(), "the loss was not accepted")
 
 		s.acceptDamage(s.cluster, held[:12])
-		s.requireVerdict(statefile.ResultSuccess, "")
+		s.requireVerdict(clusterstate.ResultSuccess, "")
 		require.True(s.t, s.holdInHistory(held).Accepted)
 		require.Contains(s.t, s.holdInHistory(held).String(), "the loss was accepted later")
 	}, withPlugins, unreported)
@@ -106,7 +107,7 @@ func TestHold_WithADeadMachine(t *testing.T) {
 			c := s.read()
 			hold := xslices.Find(c.Problems, func(p status.Problem) bool { return strings.HasPrefix(p.Reason, "Workloads") })
 			require.NotNil(s.t, hold)
-			if c.Sync.Result == statefile.ResultFailure {
+			if c.Sync.Result == clusterstate.ResultFailure {
 				require.Empty(s.t, hold.Deadline, "the commit has already failed")
 			}
 			text := remedytext.ChoicesOf(hold.Remedies).Sentence()

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -26,7 +26,7 @@ func TestTrial_HeldSettingReachesNoFurtherMachine(t *testing.T) {
 				require.Equal(t, []string{"w-1"}, s.hurtMachines())
 
 				s.commit("")
-				s.requireVerdict(statefile.ResultSuccess, "")
+				s.requireVerdict(clusterstate.ResultSuccess, "")
 			})
 		})
 	}
@@ -49,7 +49,7 @@ func repairHeldValue(t *testing.T, repair string) {
 		}
 		for _, value := range []string{"10", "77"} {
 			s.commitToWorkers(swappinessOf(value))
-			s.await("both workers", func(state *statefile.State) bool {
+			s.await("both workers", func(state *clusterstate.State) bool {
 				return state.Rollout == nil && has(s.machine("w-1"), value) && has(s.machine("w-2"), value)
 			})
 			s.awaitPassed("w-1", "w-2")

@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -73,12 +73,12 @@ func (s *scenario) taintNoExecute(names ...string) {
 }
 
 // requireVerdict checks the first result of the newest commit that is not pending, and returns its message.
-func (s *scenario) requireVerdict(result statefile.Result, reason string) string {
+func (s *scenario) requireVerdict(result clusterstate.Result, reason string) string {
 	s.t.Helper()
-	var got statefile.CommitOutcome
+	var got clusterstate.CommitOutcome
 	s.until(45*time.Minute, func() bool {
 		got = s.read().OutcomeOf(s.w.git.Tip())
-		return got.Result != statefile.ResultPending
+		return got.Result != clusterstate.ResultPending
 	})
 	s.sleep(2 * time.Second) // The monitor judges a success at its next tick.
 	require.Equal(s.t, result, got.Result, "%s: %s", got.Reason, got.Message)
@@ -89,10 +89,10 @@ func (s *scenario) requireVerdict(result statefile.Result, reason string) string
 // requireRegressed checks that the newest commit fails for its workloads and stays failed. It returns the message.
 func (s *scenario) requireRegressed() string {
 	s.t.Helper()
-	s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed")
+	s.requireVerdict(clusterstate.ResultFailure, "WorkloadsRegressed")
 	s.sleep(trialRest)
 	status := s.read()
-	require.Equal(s.t, statefile.ResultFailure, status.Sync.Result, "the hold has ended: %s", status.Sync.Message)
+	require.Equal(s.t, clusterstate.ResultFailure, status.Sync.Result, "the hold has ended: %s", status.Sync.Message)
 	require.NotEqual(s.t, "Healthy", status.Health.Status)
 	return status.Sync.Message
 }
@@ -100,7 +100,7 @@ func (s *scenario) requireRegressed() string {
 // requireSuccessWith checks that the newest commit succeeds, with every pod of the workload ready.
 func (s *scenario) requireSuccessWith(w *model.Workload) {
 	s.t.Helper()
-	s.requireVerdict(statefile.ResultSuccess, "")
+	s.requireVerdict(clusterstate.ResultSuccess, "")
 	s.locked(func() {
 		ready, all := w.Ready()
 		require.Equal(s.t, all, ready, "ready pods")
@@ -110,7 +110,7 @@ func (s *scenario) requireSuccessWith(w *model.Workload) {
 
 // forbidHolds fails the scenario if work stops, or if a regression is reported even once.
 func (s *scenario) forbidHolds() {
-	s.forbidStops(func(state *statefile.State) {
+	s.forbidStops(func(state *clusterstate.State) {
 		for name := range state.Machines {
 			if regressed(state, name) {
 				s.w.monitor.breach("%s is held: %s", name, state.Ready.Message)

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -25,7 +25,7 @@ func (s *scenario) moveTierTo(name string) {
 // startTierOn starts a workload that only one machine accepts.
 func (s *scenario) startTierOn(name string) *model.Workload {
 	s.moveTierTo(name)
-	s.requireVerdict(statefile.ResultSuccess, "")
+	s.requireVerdict(clusterstate.ResultSuccess, "")
 	return s.startWorkload(model.Workload{Name: "web", Selector: "tier=web"}, 2)
 }
 
@@ -37,7 +37,7 @@ func (s *scenario) startInPool() *model.Workload {
 func (s *scenario) holdMistypedLabel() *model.Workload {
 	web := s.startInPool()
 	s.mislabelWorkers(s.cluster)
-	s.requireVerdict(statefile.ResultFailure, "WouldStrandWorkloads")
+	s.requireVerdict(clusterstate.ResultFailure, "WouldStrandWorkloads")
 	return web
 }
 
@@ -72,9 +72,9 @@ func TestStranding_LabelMovesWithManualReboots(t *testing.T) {
 		manualReboots(s)
 		s.moveTierTo("w-2")
 		s.sleep(trialRest)
-		require.Equal(s.t, statefile.ResultPending, s.read().Sync.Result, s.read().Sync.Message)
-		s.awaitOperation(s.signAction("reboot", "w-2", ""), statefile.OperationCompleted)
-		s.awaitOperation(s.signAction("reboot", "w-1", ""), statefile.OperationCompleted)
+		require.Equal(s.t, clusterstate.ResultPending, s.read().Sync.Result, s.read().Sync.Message)
+		s.awaitOperation(s.signAction("reboot", "w-2", ""), clusterstate.OperationCompleted)
+		s.awaitOperation(s.signAction("reboot", "w-1", ""), clusterstate.OperationCompleted)
 		s.requireSuccessWith(web)
 	})
 }
@@ -101,7 +101,7 @@ func TestStranding_MistypedLabelWithAnImage(t *testing.T) {
 		web := s.startInPool()
 		s.cluster.poolKey = "pol"
 		s.pushImage()
-		s.until(45*time.Minute, func() bool { return s.read().Sync.Result == statefile.ResultFailure })
+		s.until(45*time.Minute, func() bool { return s.read().Sync.Result == clusterstate.ResultFailure })
 		s.requireReadyPod(web)
 	}, withPools)
 }
@@ -111,7 +111,7 @@ func TestStranding_LabelLostInACorrection(t *testing.T) {
 		web := s.startTierOn("w-1")
 		s.fleet.bad["clusters/prod/pool.yaml"] = strings.Replace(tierWithReboot, "{", "{sysctls: {"+model.SettingLosesDevice+": '1'}, ", 1)
 		s.push("w-1 loses a device")
-		s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed")
+		s.requireVerdict(clusterstate.ResultFailure, "WorkloadsRegressed")
 		s.requireReadyPod(web)
 		s.commit("")
 		s.sleep(2 * trialRest)
@@ -125,8 +125,8 @@ func TestStranding_LabelLostAfterAHarmlessSync(t *testing.T) {
 		web := s.startTierOn("cp-1")
 		s.fleet.bad["clusters/prod/controlplane.yaml"] = coreDNS("v2")
 		s.push("another CoreDNS")
-		s.await("the sync", func(state *statefile.State) bool {
-			return state.Trial != nil && state.Trial.Sync == statefile.SyncEnded
+		s.await("the sync", func(state *clusterstate.State) bool {
+			return state.Trial != nil && state.Trial.Sync == clusterstate.SyncEnded
 		})
 		s.fleet.bad["clusters/prod/pool.yaml"] = fileWith("valid")
 		s.push("cp-1 loses the label")
@@ -156,7 +156,7 @@ func TestStranding_CorrectionIsNotFailed(t *testing.T) {
 	tryChange(t, 2, func(s *scenario) {
 		web := s.startTierOn("w-1")
 		s.commit("")
-		s.requireVerdict(statefile.ResultFailure, "WouldStrandWorkloads")
+		s.requireVerdict(clusterstate.ResultFailure, "WouldStrandWorkloads")
 		s.notices(time.Minute)
 		s.moveTierTo("w-2")
 		s.requireSuccessWith(web)
@@ -182,7 +182,7 @@ func TestStranding_RevertAfterARestart(t *testing.T) {
 func TestStranding_SignedReboot(t *testing.T) {
 	tryChange(t, 2, func(s *scenario) {
 		web := s.holdMistypedLabel()
-		s.awaitOperation(s.signAction("reboot", "w-2", ""), statefile.OperationCompleted)
+		s.awaitOperation(s.signAction("reboot", "w-2", ""), clusterstate.OperationCompleted)
 		s.requireStranding(web)
 	}, withPools)
 }
@@ -191,7 +191,7 @@ func TestStranding_TalosAPIOfOneMachineIsDown(t *testing.T) {
 	tryChange(t, 2, func(s *scenario) {
 		web := s.startWeb(2)
 		s.taintNoExecute("w-1", "w-2")
-		s.requireVerdict(statefile.ResultFailure, "WouldStrandWorkloads")
+		s.requireVerdict(clusterstate.ResultFailure, "WouldStrandWorkloads")
 		s.locked(func() { s.hosts[0].link(s.machine("w-2").IP).mode = "refused" })
 		s.sleep(2 * time.Minute)
 		s.locked(func() { s.hosts[0].link(s.machine("w-2").IP).mode = "" })
@@ -201,15 +201,15 @@ func TestStranding_TalosAPIOfOneMachineIsDown(t *testing.T) {
 
 func TestStranding_Apply(t *testing.T) {
 	tryChange(t, 2, func(s *scenario) {
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		s.moveTierTo("w-1")
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		web := s.startWorkload(model.Workload{Name: "web", Selector: "tier=web"}, 2)
 		s.commit("")
-		s.requireApplied(statefile.ResultFailure, "WouldStrandWorkloads")
+		s.requireApplied(clusterstate.ResultFailure, "WouldStrandWorkloads")
 		require.Contains(s.t, s.hosts[0].process.plans["prod"].text, "fails with WouldStrandWorkloads")
 		s.moveTierTo("w-2")
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		require.NotContains(s.t, s.hosts[0].process.plans["prod"].text, "fails with WouldStrandWorkloads")
 		require.False(s.t, s.stopped)
 		s.requireReadyPod(web)
@@ -221,11 +221,11 @@ func TestStranding_SignedUpgradePauses(t *testing.T) {
 		s.startInPool()
 		s.cluster.versions = versions{"v1.13.7", "v1.36.2"}
 		s.mislabelWorkers(s.cluster)
-		s.requireVerdict(statefile.ResultFailure, "WouldStrandWorkloads")
+		s.requireVerdict(clusterstate.ResultFailure, "WouldStrandWorkloads")
 		s.signUpgrade(s.cluster, "w-1", "")
 		s.sleep(2 * trialRest)
 		op := s.state().Operations[0]
-		require.Equal(s.t, statefile.OperationPaused, op.Phase, op.Message)
+		require.Equal(s.t, clusterstate.OperationPaused, op.Phase, op.Message)
 		require.Contains(s.t, op.Message, "--skip-gates")
 	}, withPools)
 }
@@ -285,7 +285,7 @@ func TestStranding_CorrectionMovesTheLabel(t *testing.T) {
 		web := s.startTierOn("w-1")
 		s.fleet.bad["clusters/prod/pool.yaml"] = strings.Replace(tierWithReboot, "{", "{sysctls: {"+model.SettingLosesDevice+": '1'}, ", 1)
 		s.push("w-1 loses a device")
-		s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed")
+		s.requireVerdict(clusterstate.ResultFailure, "WorkloadsRegressed")
 		s.moveTierTo("w-2")
 		s.requireSuccessWith(web)
 		require.Equal(s.t, []string{"w-1", "w-2", "w-1"}, s.calls("reboot"), "w-2 gains the label before w-1 loses it")

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -15,9 +15,9 @@ func withPools(s *scenario) { s.cluster.poolKey = "pool" }
 // requireStranding checks that the newest commit fails while every worker still accepts the workload.
 func (s *scenario) requireStranding(w *model.Workload) {
 	s.t.Helper()
-	require.Contains(s.t, s.requireVerdict(statefile.ResultFailure, "WouldStrandWorkloads"), w.Ref().Name)
+	require.Contains(s.t, s.requireVerdict(clusterstate.ResultFailure, "WouldStrandWorkloads"), w.Ref().Name)
 	s.sleep(trialRest)
-	require.Equal(s.t, statefile.ResultFailure, s.read().Sync.Result)
+	require.Equal(s.t, clusterstate.ResultFailure, s.read().Sync.Result)
 	s.locked(func() {
 		for _, name := range s.workerNames() {
 			require.True(s.t, w.Fits(s.machine(name)), name)
@@ -60,7 +60,7 @@ func TestTrial_TaintOnEveryWorker(t *testing.T) {
 		s.requireStranding(db)
 		s.cluster.rollout = strings.Replace(s.cluster.rollout, "workloads: {", "workloads: {ignore: [shop/postgres], ", 1)
 		s.push("the loss is intended")
-		s.requireVerdict(statefile.ResultSuccess, "")
+		s.requireVerdict(clusterstate.ResultSuccess, "")
 		s.locked(func() { require.True(s.t, db.Pending()) })
 	})
 }

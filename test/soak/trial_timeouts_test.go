@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -52,7 +52,7 @@ func TestTrial_MachineThatIsOffOnRequestFailsNoCommit(t *testing.T) {
 	play(t, 1, 3, func(s *scenario) {
 		s.commitToWorkers(sysctl(model.SettingCrashesPods))
 		s.awaitProblem("WorkloadsWorse", 20*time.Minute)
-		s.awaitOperation(s.signAction("shutdown", "w-1", ""), statefile.OperationShutDown)
+		s.awaitOperation(s.signAction("shutdown", "w-1", ""), clusterstate.OperationShutDown)
 
 		require.False(t, s.until(20*time.Minute, func() bool { return regressed(s.state(), "w-1") }), "a false alarm")
 		require.Equal(t, []string{"w-1"}, s.having(model.SettingCrashesPods), "the change is still held")

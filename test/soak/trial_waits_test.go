@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -59,8 +59,8 @@ func TestHold_WrongFixThatSkipsTheGateGoesNoFurther(t *testing.T) {
 		require.True(s.t, hold.Remedies[0].Runs("git", "revert"), hold.Remedy)
 		require.Contains(s.t, hold.Remedy, skipGatesOfFirstWorker)
 
-		s.awaitOperation(s.typed(skipGatesOfFirstWorker), statefile.OperationCompleted)
-		s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed")
+		s.awaitOperation(s.typed(skipGatesOfFirstWorker), clusterstate.OperationCompleted)
+		s.requireVerdict(clusterstate.ResultFailure, "WorkloadsRegressed")
 		require.Equal(s.t, []string{"w-1"}, s.having("again"))
 	}, unreported)
 }
@@ -148,7 +148,7 @@ func TestHold_RevertBehindAGateAndABudgetKeepsBothExits(t *testing.T) {
 		s.holdDrain("w-1")
 		s.commit("")
 		s.sleep(2 * time.Minute)
-		first := s.awaitOperation(s.typed(skipGatesOfFirstWorker), statefile.OperationPaused)
+		first := s.awaitOperation(s.typed(skipGatesOfFirstWorker), clusterstate.OperationPaused)
 		const exit = "ichor node reboot w-1 --skip-gates --skip-drain --cluster prod"
 		require.Contains(s.t, s.shownRemedies(), exit)
 

@@ -10,7 +10,7 @@ import (
 
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/reconcile/report/status"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -46,14 +46,14 @@ func TestTrial_WarnsWhileItWaits(t *testing.T) {
 		require.Contains(s.t, warning.Title, held[:12])
 		require.Contains(s.t, warning.Remedy, "'git revert --no-edit -m 1 "+held[:12]+"'")
 		require.Equal(s.t, held[:12], valueToAccept(warning.Remedy))
-		require.Equal(s.t, statefile.ResultPending, s.read().Sync.Result)
+		require.Equal(s.t, clusterstate.ResultPending, s.read().Sync.Result)
 		require.Equal(s.t, held, s.read().Sync.Held.Hash)
 
 		left := warning.TimeLeft(time.Now())
 		require.InDelta(s.t, 8, left.Minutes(), 0.5)
 		s.sleep(left - 10*time.Second)
 		require.Equal(s.t, "Degraded", s.read().Health.Status)
-		require.Equal(s.t, statefile.ResultPending, s.read().Sync.Result)
+		require.Equal(s.t, clusterstate.ResultPending, s.read().Sync.Result)
 		titles, _ := s.notices(0)
 		require.Empty(s.t, titles)
 		s.awaitProblem("WorkloadsRegressed", 40*time.Second)
@@ -81,10 +81,10 @@ func TestTrial_UnrelatedCommitsDoNotRestartTheTimer(t *testing.T) {
 				require.Equal(s.t, []string{"w-1"}, s.hurtMachines())
 
 				s.signBackup()
-				s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed")
+				s.requireVerdict(clusterstate.ResultFailure, "WorkloadsRegressed")
 				status := s.read()
 				require.Equal(s.t, held, status.Sync.Held.Hash)
-				require.Equal(s.t, statefile.ResultFailure, status.OutcomeOf(held).Result)
+				require.Equal(s.t, clusterstate.ResultFailure, status.OutcomeOf(held).Result)
 				require.Contains(s.t, status.Problems[0].Remedy, "'git revert --no-edit -m 1 "+held[:12]+"'")
 				titles, _ := s.notices(0)
 				require.Equal(s.t, "prod: commit "+held[:12]+" failed (WorkloadsRegressed)", titles[0])
@@ -133,7 +133,7 @@ func TestTrial_DeadWorkerDoesNotHideTheHarmfulCommit(t *testing.T) {
 		s.startWeb(3)
 		s.commitToWorkers(fileWith(model.SettingNoRoom))
 		harmful := s.w.git.Tip()
-		s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed")
+		s.requireVerdict(clusterstate.ResultFailure, "WorkloadsRegressed")
 		s.pushLive()
 		s.sleep(5 * time.Minute)
 		s.die("w-3")
@@ -146,12 +146,12 @@ func TestTrial_RevertLeavesPausesAndBackupsAlone(t *testing.T) {
 	tryChange(t, 2, func(s *scenario) {
 		s.commitToWorkers(sysctl(model.SettingCrashesPods))
 		harmful := s.w.git.Tip()
-		s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed")
+		s.requireVerdict(clusterstate.ResultFailure, "WorkloadsRegressed")
 
 		const file = "clusters/prod/backup.yaml"
 		s.fleet.bad[file] = strings.Replace(s.fleet.files()[file], "keepLast: 3", "keepLast: 500", 1)
 		s.pushLive()
-		s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed")
+		s.requireVerdict(clusterstate.ResultFailure, "WorkloadsRegressed")
 		s.fleet.bad["clusters/prod/machines/w-1.yaml"] = strings.Replace(s.fleet.files()["clusters/prod/machines/w-1.yaml"],
 			"name: w-1", "name: w-1, annotations: {ichor.maesh.dev/paused: 'a new disk'}", 1)
 		s.push("pause w-1")

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // In these scenarios, a fault coincides with work that takes a machine out of sight.
@@ -21,9 +21,9 @@ func TestUnobserved_EtcdHangsAfterDefragmentation(t *testing.T) {
 		name := s.signAction("etcd-defrag", "cp-2", "")
 		s.awaitCall("defragment", "cp-2")
 		require.Equal(s.t, "Degraded machine/cp-2", s.problems())
-		require.Contains(s.t, s.awaitOperation(name, statefile.OperationRunning).Message, "waiting for etcd on cp-2 to respond")
+		require.Contains(s.t, s.awaitOperation(name, clusterstate.OperationRunning).Message, "waiting for etcd on cp-2 to respond")
 		s.hang("", "cp-2")
-		s.awaitOperation(name, statefile.OperationCompleted)
+		s.awaitOperation(name, clusterstate.OperationCompleted)
 	}, judgingReports, func(s *scenario) {
 		s.w.hand = func(ctx context.Context, _ *session, call taken, send func(context.Context) error) error {
 			err := send(ctx)
@@ -39,8 +39,8 @@ func TestUnobserved_RebootWhileAnotherWorkerPowersOff(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 2, func(s *scenario) {
 		s.locked(func() { s.machine("w-2").Delays["away"] = 15 * time.Minute })
-		s.awaitOperation(s.signAction("shutdown", "w-2", ""), statefile.OperationShutDown)
-		s.awaitOperation(s.signAction("reboot", "w-1", ""), statefile.OperationCompleted)
+		s.awaitOperation(s.signAction("shutdown", "w-2", ""), clusterstate.OperationShutDown)
+		s.awaitOperation(s.signAction("reboot", "w-1", ""), clusterstate.OperationCompleted)
 		require.True(s.t, s.machine("w-2").Powered, "w-2 is silent, but not yet off")
 	}, judgingReports)
 }
@@ -50,13 +50,13 @@ func TestUnobserved_ControlPlaneStaysSilentAfterItsTry(t *testing.T) {
 	play(t, 1, 0, func(s *scenario) {
 		m := s.machine("cp-1")
 		s.commit(apiServerFlag("valid"))
-		s.await("the try", func(*statefile.State) bool { return m.BeforeTry != nil })
+		s.await("the try", func(*clusterstate.State) bool { return m.BeforeTry != nil })
 		s.locked(func() {
 			s.hosts[0].link(m.IP).mode = "hangs"
 			m.Etcd.Fill(m.Quota(), m.Quota()/10)
 		})
 		require.Equal(s.t, "Healthy", s.problems(), "the try may have locked the agent out")
-		s.await("Talos's rollback", func(*statefile.State) bool { return m.BeforeTry == nil })
+		s.await("Talos's rollback", func(*clusterstate.State) bool { return m.BeforeTry == nil })
 		s.sleep(time.Minute)
 		require.Equal(s.t, "Degraded", s.read().Health.Status)
 	}, judgingReports)
@@ -66,7 +66,7 @@ func TestUnobserved_AlarmOfAnEtcdThatIsShutDown(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 1, func(s *scenario) {
 		s.fill(10)
-		s.awaitOperation(s.signAction("shutdown", "cp-1", ""), statefile.OperationShutDown)
+		s.awaitOperation(s.signAction("shutdown", "cp-1", ""), clusterstate.OperationShutDown)
 		_, before := s.notices(0)
 		require.NotContains(s.t, before, "refuses writes")
 		_, whileOff := s.notices(5 * time.Minute)

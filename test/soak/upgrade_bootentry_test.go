@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -65,11 +65,11 @@ func TestBootEntry_RevertStartsNoBrokenSystem(t *testing.T) {
 			s.machine("cp-1").EntriesUnreadable = true
 		}, `start "Talos \(v1.13.6\)" \(not a "Reset".*press Shift\+D`, func(s *scenario) {
 			s.atConsole("cp-1", (*model.Machine).SelectDefaultEntry)
-			s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", bootEntryChecked), statefile.OperationCompleted)
+			s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", bootEntryChecked), clusterstate.OperationCompleted)
 		}},
 		"GRUB": {func(*scenario) {}, `start "Talos v1.13.6" \(not a "Reset".*talosctl -n 10.0.1.11 rollback`, func(s *scenario) {
 			s.atConsole("cp-1", (*model.Machine).Rollback)
-			s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", bootEntryChecked), statefile.OperationCompleted)
+			s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", bootEntryChecked), clusterstate.OperationCompleted)
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -134,12 +134,12 @@ func TestBootEntry_ReadOutranksTheOperator(t *testing.T) {
 		s.bump("v1.13.7", "v1.36.2")
 		s.awaitCluster("^InstallFailed")
 		s.breakImage(":v1.13.7", 0)
-		refused := s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", bootEntryChecked), statefile.OperationPaused)
+		refused := s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", bootEntryChecked), clusterstate.OperationPaused)
 		require.Contains(s.t, refused.Message, "press Shift+D")
 		s.control(s.cluster, refused, false, "")
 
 		s.atConsole("cp-1", (*model.Machine).SelectDefaultEntry)
-		s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", ""), statefile.OperationCompleted)
+		s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", ""), clusterstate.OperationCompleted)
 		s.awaitUpgraded()
 	}, withSDBoot)
 }
@@ -175,7 +175,7 @@ func TestBootEntry_LostDefault(t *testing.T) {
 		require.NotContains(s.t, s.conditions()+s.state().Ready.Message, "rollback")
 
 		s.atConsole("cp-1", (*model.Machine).SelectDefaultEntry)
-		s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", ""), statefile.OperationCompleted)
+		s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", ""), clusterstate.OperationCompleted)
 		s.awaitUpgraded()
 	}, withSDBoot)
 }
@@ -216,10 +216,10 @@ func TestBootEntry_SignedRebootNeedsSkipGates(t *testing.T) {
 		boot := s.machine("cp-1").BootID()
 		for action, more := range map[string]string{"reboot": "", "etcd-rejoin": "    confirm: cp-1\n"} {
 			name := s.signAction(action, "cp-1", more)
-			s.awaitOperation(name, statefile.OperationPaused)
+			s.awaitOperation(name, clusterstate.OperationPaused)
 			require.Regexp(t, "the default boot entry .* press Shift", s.operationNamed(name).Message)
 			s.typed("ichor operation cancel " + name)
-			s.awaitOperation(name, statefile.OperationCancelled)
+			s.awaitOperation(name, clusterstate.OperationCancelled)
 		}
 		blockers := s.blockers("ichor node reboot cp-1")
 		require.Contains(t, blockers, "the default boot entry")
@@ -242,7 +242,7 @@ func TestBootEntry_RollbackOnGRUBWaitsForTheConsole(t *testing.T) {
 		require.Len(s.t, s.calls("reboot"), 1)
 		s.commitVersion("v1.13.6", "")
 		s.atConsole("cp-1", (*model.Machine).SelectWorkingEntry)
-		s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", bootEntryChecked), statefile.OperationCompleted)
+		s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", bootEntryChecked), clusterstate.OperationCompleted)
 		s.awaitUpgraded()
 	})
 }

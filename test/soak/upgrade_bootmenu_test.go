@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -78,7 +78,7 @@ func TestBootMenu_RevertOffersAnInstallFirst(t *testing.T) {
 
 		remedies, err := printedRemedies(s.state())
 		require.NoError(s.t, err)
-		s.awaitOperation(s.runRemedy(s.cluster, s.state(), remedies[0]), statefile.OperationCompleted)
+		s.awaitOperation(s.runRemedy(s.cluster, s.state(), remedies[0]), clusterstate.OperationCompleted)
 		s.awaitReady()
 		require.Len(s.t, s.calls("reboot"), 2)
 		require.Empty(s.t, s.conditions())

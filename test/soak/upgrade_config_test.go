@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/render"
 	"ichor.maesh.dev/test/model"
 )
@@ -60,7 +60,7 @@ func TestUpgradeConfig_FlagsForTheNextKubernetesComeLast(t *testing.T) {
 	play(t, 1, 1, func(s *scenario) {
 		s.cluster.live += 2 // It changes a flag of the API server.
 		s.bump("v1.13.7", "v1.36.2")
-		s.await("the try", func(state *statefile.State) bool { return state.Rollout != nil })
+		s.await("the try", func(state *clusterstate.State) bool { return state.Rollout != nil })
 		require.Empty(s.t, s.each(s.cluster.behind))
 	}, startingAt("v1.13.6", "v1.35.2"))
 }
@@ -72,7 +72,7 @@ func TestUpgradeConfig_WaitsWithItsImage(t *testing.T) {
 		s.awaitStatus("w-1", "^ChangePending: .*'ichor node upgrade w-1 --cluster prod'")
 		time.Sleep(30 * time.Minute)
 		require.Empty(s.t, s.having(firstImageSetting))
-		s.awaitOperation(s.signUpgrade(s.cluster, "w-1", ""), statefile.OperationCompleted)
+		s.awaitOperation(s.signUpgrade(s.cluster, "w-1", ""), clusterstate.OperationCompleted)
 		require.Equal(s.t, []string{"w-1"}, s.having(firstImageSetting))
 		require.Equal(s.t, "s s1", s.each(schematicOf))
 	}, manualReboots)
@@ -125,7 +125,7 @@ func TestUpgradeConfig_FallbackRestoresThePreviousConfig(t *testing.T) {
 		s.locked(func() { s.machine("cp-2").StopsBootWith = firstImageSetting })
 		s.pushImage()
 		s.awaitCluster("^RolledBack: ")
-		s.await("the previous config", func(*statefile.State) bool {
+		s.await("the previous config", func(*clusterstate.State) bool {
 			return s.machine("cp-2").NotReady() == "" && !s.machine("cp-2").Persistent.Has(firstImageSetting)
 		})
 		time.Sleep(30 * time.Minute)
@@ -152,7 +152,7 @@ func TestUpgradeConfig_BrokenPairGoesBackTogether(t *testing.T) {
 		s.awaitStatus(broken, fmt.Sprintf("'ichor node upgrade %s --cluster prod'", broken))
 		time.Sleep(30 * time.Minute)
 		require.Equal(s.t, []string{broken}, s.having("soak.for-image-2"))
-		s.awaitOperation(s.signUpgrade(s.cluster, broken, ""), statefile.OperationCompleted)
+		s.awaitOperation(s.signUpgrade(s.cluster, broken, ""), clusterstate.OperationCompleted)
 		s.awaitUpgraded()
 		require.Empty(s.t, s.having("soak.for-image-2"))
 	})
@@ -162,7 +162,7 @@ func TestUpgradeConfig_InWaves(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 6, func(s *scenario) {
 		s.pushImage()
-		s.await("a wave", func(state *statefile.State) bool { return len(state.Flights) >= 2 })
+		s.await("a wave", func(state *clusterstate.State) bool { return len(state.Flights) >= 2 })
 		s.awaitUpgraded()
 		require.Len(s.t, s.calls("reboot"), 7)
 		require.Empty(s.t, s.calls("config-try"))
@@ -250,7 +250,7 @@ func TestUpgradeConfig_RetryBootsTheOldImageWithoutIt(t *testing.T) {
 		time.Sleep(5 * time.Minute)
 		s.locked(func() { clear(s.cluster.c.Images) })
 		before := len(s.journal(changingCalls...))
-		s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", ""), statefile.OperationCompleted)
+		s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", ""), clusterstate.OperationCompleted)
 		require.Equal(s.t, []string{"reboot cp-1", "config-stage cp-1", "install cp-1", "reboot cp-1"}, s.journal(changingCalls...)[before:])
 	})
 }
@@ -267,7 +267,7 @@ func TestUpgradeConfig_DoesNotBootAHalfInstalledSystem(t *testing.T) {
 		s.locked(func() { clear(s.cluster.c.Images) })
 		s.locked(func() { s.machine("cp-1").TouchedAt = time.Now(); s.machine("cp-1").Rollback() })
 		time.Sleep(5 * time.Minute)
-		s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", bootEntryChecked), statefile.OperationCompleted)
+		s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", bootEntryChecked), clusterstate.OperationCompleted)
 		s.awaitUpgraded()
 	})
 }
@@ -372,7 +372,7 @@ func TestUpgradeConfig_RollsBackToAConfigFromAfterTheVersionChange(t *testing.T)
 		require.Equal(s.t, "v1.13.6", s.machine("w-1").Version)
 
 		s.commitToWorkers(fileWith(model.SettingStopsBoot))
-		s.await("the boot", func(*statefile.State) bool { return s.machine("w-1").Version == "v1.13.7" })
+		s.await("the boot", func(*clusterstate.State) bool { return s.machine("w-1").Version == "v1.13.7" })
 		require.Equal(s.t, []string{"w-1"}, s.having(model.SettingStopsBoot))
 		s.sleep(30 * time.Minute)
 		require.Empty(s.t, s.having(model.SettingStopsBoot))

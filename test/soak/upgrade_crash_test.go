@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/support/crashmatrix"
 )
 
@@ -45,7 +45,7 @@ func TestUpgrade_AgentKilled(t *testing.T) {
 					s.push("the upgrade")
 				}
 				if c.signed {
-					s.awaitOperation("op-1", statefile.OperationCompleted)
+					s.awaitOperation("op-1", clusterstate.OperationCompleted)
 					require.Equal(s.t, "v1.13.7 v1.13.6 v1.13.6 v1.13.6", s.each(talosOf))
 					require.Empty(s.t, s.each(cordonOf))
 				} else {

@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -39,7 +39,7 @@ func TestUpgrade_SignedRebootsThroughTheFirmware(t *testing.T) {
 		s.breakImage(":v1.13.7", model.ImageOnlyKexec)
 		s.bump("v1.13.7", "v1.36.2")
 		s.awaitCluster("UpgradePending")
-		op := s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", ""), statefile.OperationPaused)
+		op := s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", ""), clusterstate.OperationPaused)
 		require.Contains(s.t, op.Message, "cp-1 is unreachable")
 	}, withReboots("manual"))
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -60,14 +60,14 @@ func TestUpgrade_KeepsTheWayBack(t *testing.T) {
 				require.False(s.t, s.runsDefault("cp-1"))
 				const remedy = "talosctl -n 10.0.1.11 rollback.*ichor node upgrade cp-1 --boot-entry-checked"
 				require.Regexp(s.t, remedy, s.state().Ready.Message)
-				refused := s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", ""), statefile.OperationPaused)
+				refused := s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", ""), clusterstate.OperationPaused)
 				require.Regexp(s.t, remedy, refused.Message)
 				s.control(s.cluster, refused, false, "")
 
 				s.breakImage(":v1.13.7", 0)
 				s.locked(func() { s.machine("cp-1").TouchedAt = time.Now(); s.machine("cp-1").Rollback() })
 				time.Sleep(5 * time.Minute)
-				s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", bootEntryChecked), statefile.OperationCompleted)
+				s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", bootEntryChecked), clusterstate.OperationCompleted)
 				s.awaitUpgraded()
 				require.Empty(s.t, s.conditions())
 			})
@@ -80,10 +80,10 @@ func TestUpgrade_BootEntryCheckCoversOneInstall(t *testing.T) {
 	play(t, 1, 0, func(s *scenario) {
 		s.breakImage(":v1.13.7", model.ImageUnbootable)
 		s.bump("v1.13.7", "v1.36.2")
-		op := s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", bootEntryChecked), statefile.OperationPaused)
+		op := s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", bootEntryChecked), clusterstate.OperationPaused)
 		s.control(s.cluster, op, true, "")
 		time.Sleep(15 * time.Minute)
-		require.Equal(s.t, 2, s.awaitOperation(op.Name, statefile.OperationPaused).Pause)
+		require.Equal(s.t, 2, s.awaitOperation(op.Name, clusterstate.OperationPaused).Pause)
 		require.Len(s.t, s.calls("install"), 1)
 	}, manualReboots)
 }
@@ -95,7 +95,7 @@ func TestUpgrade_InstallsWhatTheRegistryHasNow(t *testing.T) {
 		s.bump("v1.13.7", "v1.36.2")
 		s.awaitCluster("^InstallFailed")
 		s.breakImage(":v1.13.7", 0) // The workers have pulled the broken image ahead.
-		op := s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", ""), statefile.OperationCompleted)
+		op := s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", ""), clusterstate.OperationCompleted)
 		require.Regexp(s.t, "sha256:[0-9a-f]{64}", op.Message)
 		s.awaitUpgraded()
 		require.Equal(s.t, []string{"cp-1", "cp-1", "w-1", "w-2"}, s.calls("install"))
@@ -138,13 +138,13 @@ func TestUpgrade_OneCallNeedsTheInstallersResult(t *testing.T) {
 				name := s.signUpgrade(s.cluster, "cp-1", "")
 				time.Sleep(15 * time.Minute)
 				op := s.state().Operations[0]
-				require.Equal(s.t, statefile.OperationPaused, op.Phase, name)
+				require.Equal(s.t, clusterstate.OperationPaused, op.Phase, name)
 				require.Contains(s.t, op.Message, want)
 				require.Contains(s.t, s.conditions(), "UpgradePending")
 
 				s.control(s.cluster, op, false, "")
 				s.breakImage(":v1.13.6", 0)
-				s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", bootEntryChecked), statefile.OperationCompleted)
+				s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", bootEntryChecked), clusterstate.OperationCompleted)
 				s.awaitUpgraded()
 				require.Equal(s.t, "quiet", s.each(func(m *model.Machine) string { return m.KernelArgs }))
 				require.Empty(s.t, s.conditions())
@@ -159,7 +159,7 @@ func TestUpgrade_KernelArgsOnSystemdBoot(t *testing.T) {
 		s.commit(kernelArgsPatch)
 		s.awaitReady()
 		require.NotContains(s.t, s.conditions(), "UpgradePending")
-		s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", ""), statefile.OperationCompleted)
+		s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", ""), clusterstate.OperationCompleted)
 		require.Regexp(s.t, "NotInEffect: .*extraKernelArgs", s.conditions())
 		s.commit("")
 		s.awaitReady()

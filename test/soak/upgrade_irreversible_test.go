@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 func withoutAnyBackup(s *scenario) { s.cluster.backups, s.cluster.lacksBackup = false, true }
@@ -55,7 +55,7 @@ func TestUpgrade_IrreversibleFinishesOnceStarted(t *testing.T) {
 			play(t, 3, 0, func(s *scenario) {
 				s.cluster.suspendedBackup = true
 				s.bump(c.to.talos, c.to.kubernetes)
-				s.await("the first machine's step", func(state *statefile.State) bool {
+				s.await("the first machine's step", func(state *clusterstate.State) bool {
 					return state.Upgrade != nil && (state.Upgrade.Node != nil || state.Upgrade.Component != nil)
 				})
 				s.cluster.suspendedBackup = false

@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 	"ichor.maesh.dev/talos/render"
 	"ichor.maesh.dev/test/model"
@@ -71,7 +71,7 @@ func TestKubernetesUpgrade_FinishesWithSchedulerLeftBehind(t *testing.T) {
 	play(t, 3, 0, func(s *scenario) {
 		s.fleet.bad["clusters/prod/controlplane.yaml"] = "cluster: {scheduler: {image: 'registry.k8s.io/kube-scheduler:v1.35.2'}}"
 		s.bump("v1.13.6", "v1.36.2")
-		s.await("the second API server", func(state *statefile.State) bool {
+		s.await("the second API server", func(state *clusterstate.State) bool {
 			return state.Upgrade != nil && state.Upgrade.Component != nil && state.Upgrade.Component.Machine == "cp-2"
 		})
 		s.hosts[0].process.kill("to be replaced")

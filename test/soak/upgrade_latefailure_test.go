@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -30,7 +30,7 @@ func TestUpgrade_LateFailureKeepsTheWayBack(t *testing.T) {
 		"revert":           func(s *scenario) { fail(s); s.bump("v1.13.6", "v1.36.2"); s.awaitReady() },
 		"reinstall": func(s *scenario) {
 			s.breakImage(":v1.13.6", model.ImageFailsLate)
-			s.control(s.cluster, s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", ""), statefile.OperationPaused), false, "")
+			s.control(s.cluster, s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", ""), clusterstate.OperationPaused), false, "")
 		},
 		"one-call upgrade": func(s *scenario) {
 			s.commit(kernelArgsPatch)
@@ -43,7 +43,7 @@ func TestUpgrade_LateFailureKeepsTheWayBack(t *testing.T) {
 				prepare(s)
 				time.Sleep(15 * time.Minute)
 				require.Contains(s.t, s.conditions(), "BootEntryUnknown")
-				refused := s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", ""), statefile.OperationPaused)
+				refused := s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", ""), clusterstate.OperationPaused)
 				require.Regexp(s.t, "talosctl -n 10.0.1.11 rollback.*ichor node upgrade cp-1 --boot-entry-checked", refused.Message)
 				s.control(s.cluster, refused, false, "")
 				require.Len(s.t, s.journal("install", "legacy-upgrade", "reboot"), 1)
@@ -54,7 +54,7 @@ func TestUpgrade_LateFailureKeepsTheWayBack(t *testing.T) {
 				s.breakImage(":v1.13.7", 0)
 				s.locked(func() { s.machine("cp-1").TouchedAt = time.Now(); s.machine("cp-1").Rollback() })
 				time.Sleep(5 * time.Minute)
-				s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", bootEntryChecked), statefile.OperationCompleted)
+				s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", bootEntryChecked), clusterstate.OperationCompleted)
 				s.awaitUpgraded()
 				require.Empty(s.t, s.conditions())
 			})

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/render"
 	"ichor.maesh.dev/test/model"
 )
@@ -16,8 +16,8 @@ func TestKubernetesUpgrade_ContinuesWithoutAPausedWorkerOnceAccepted(t *testing.
 	t.Parallel()
 	play(t, 1, 2, func(s *scenario) {
 		s.bump("v1.13.6", "v1.36.3")
-		s.await("the step of w-1", func(state *statefile.State) bool {
-			return slices.ContainsFunc(state.AllFlights(), func(f statefile.Flight) bool { return f.Component != nil && f.Machine() == "w-1" })
+		s.await("the step of w-1", func(state *clusterstate.State) bool {
+			return slices.ContainsFunc(state.AllFlights(), func(f clusterstate.Flight) bool { return f.Component != nil && f.Machine() == "w-1" })
 		})
 		s.hang("kubelet", "w-1")
 		s.awaitCluster("^UpgradeStopped: ")

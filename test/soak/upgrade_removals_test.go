@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 const (
@@ -67,7 +67,7 @@ func TestUpgrade_RemovedFeatureIsRefusedOrDeletedFirst(t *testing.T) {
 		require.Nil(s.t, s.state().Upgrade)
 
 		s.commit("")
-		s.await("the first image", func(state *statefile.State) bool { return state.Upgrade != nil && state.Upgrade.Component != nil })
+		s.await("the first image", func(state *clusterstate.State) bool { return state.Upgrade != nil && state.Upgrade.Component != nil })
 		s.locked(func() { require.False(s.t, s.machine("cp-1").Active.Has("UserNamespacesPodSecurityStandards")) })
 		s.awaitUpgraded()
 	}, startingAt("v1.13.6", "v1.34.2"))
@@ -86,7 +86,7 @@ func TestUpgrade_LateKubeletLosesRemovedFlagFirst(t *testing.T) {
 		require.NotEmpty(s.t, s.calls("set-image"))
 
 		s.commit("")
-		s.await("the worker's kubelet", func(state *statefile.State) bool {
+		s.await("the worker's kubelet", func(state *clusterstate.State) bool {
 			return state.Upgrade != nil && state.Upgrade.Component != nil && state.Upgrade.Component.Machine == "w-1"
 		})
 		s.locked(func() { require.False(s.t, s.machine("w-1").Active.Has("pod-infra-container-image")) })

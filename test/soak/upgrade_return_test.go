@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -27,7 +27,7 @@ func TestImageReturn_FromAFirstSchematicThatFails(t *testing.T) {
 		require.Empty(s.t, s.calls("config-try"))
 		require.NotRegexp(s.t, "declare|spec.install.image", s.state().Ready.Message+s.state().Machines["cp-1"].Ready.Message)
 
-		s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", ""), statefile.OperationCompleted)
+		s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", ""), clusterstate.OperationCompleted)
 		s.awaitUpgraded()
 		require.Empty(s.t, s.having(firstImageSetting))
 	})
@@ -79,7 +79,7 @@ func TestPausedUpgrade_EndsOnlyWithACommitOfAnotherImage(t *testing.T) {
 		s.sleep(5 * time.Minute)
 		name := s.signUpgrade(s.cluster, "cp-1", "")
 		s.sleep(50 * time.Minute)
-		require.Equal(s.t, statefile.OperationPaused, s.operationNamed(name).Phase, "the rollback of its config is no commit")
+		require.Equal(s.t, clusterstate.OperationPaused, s.operationNamed(name).Phase, "the rollback of its config is no commit")
 
 		s.atConsole("cp-1", (*model.Machine).PowerCycle)
 		s.commitVersion("v1.13.8", "")

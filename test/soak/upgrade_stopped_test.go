@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -16,9 +16,9 @@ func TestUpgrade_PausedOperationBlocksNoOther(t *testing.T) {
 	play(t, 1, 0, func(s *scenario) {
 		s.breakImage(":v1.13.7", model.ImageFallsBack)
 		s.bump("v1.13.7", "v1.36.2")
-		s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", ""), statefile.OperationPaused)
+		s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", ""), clusterstate.OperationPaused)
 		s.breakImage(":v1.13.7", 0)
-		s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", bootEntryChecked), statefile.OperationCompleted)
+		s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", bootEntryChecked), clusterstate.OperationCompleted)
 	}, manualReboots)
 }
 
@@ -34,7 +34,7 @@ func TestUpgrade_RetryKeepsLastWorkingBootEntry(t *testing.T) {
 	play(t, 1, 2, func(s *scenario) {
 		s.bump("v1.13.7", "v1.36.2")
 		s.stopAtWorker(":v1.13.7")
-		require.Contains(s.t, s.awaitOperation(s.signUpgrade(s.cluster, "w-1", ""), statefile.OperationPaused).Message, "last working")
+		require.Contains(s.t, s.awaitOperation(s.signUpgrade(s.cluster, "w-1", ""), clusterstate.OperationPaused).Message, "last working")
 		require.Equal(s.t, []string{"cp-1", "w-1"}, s.calls("install"))
 	})
 }
@@ -75,7 +75,7 @@ func TestUpgrade_IncludesChangeThatNeedsReboot(t *testing.T) {
 		s.cluster.reboot++
 		s.bump("v1.13.7", "v1.36.2")
 		s.awaitStatus("cp-1", "^ChangePending: .*with its upgrade")
-		s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", ""), statefile.OperationCompleted)
+		s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", ""), clusterstate.OperationCompleted)
 		s.awaitUpgraded()
 		require.Len(s.t, s.calls("reboot"), 1)
 	}, manualReboots)

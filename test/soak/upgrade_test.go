@@ -13,7 +13,7 @@ import (
 
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 	"ichor.maesh.dev/test/model"
 )
@@ -47,15 +47,15 @@ func (s *scenario) breakImage(suffix string, fault model.ImageFault) {
 func (s *scenario) awaitCluster(pattern string) {
 	s.t.Helper()
 	match := regexp.MustCompile(pattern)
-	s.await(pattern, func(state *statefile.State) bool {
+	s.await(pattern, func(state *clusterstate.State) bool {
 		return match.MatchString(state.Ready.Reason + ": " + state.Ready.Message)
 	})
 }
 
-func (s *scenario) awaitOperation(name string, phase statefile.OperationPhase) (op *statefile.OperationState) {
+func (s *scenario) awaitOperation(name string, phase clusterstate.OperationPhase) (op *clusterstate.OperationState) {
 	s.t.Helper()
-	s.await(name+" to be "+string(phase), func(state *statefile.State) bool {
-		return slices.ContainsFunc(state.Operations, func(o *statefile.OperationState) bool { op = o; return o.Name == name && o.Phase == phase })
+	s.await(name+" to be "+string(phase), func(state *clusterstate.State) bool {
+		return slices.ContainsFunc(state.Operations, func(o *clusterstate.OperationState) bool { op = o; return o.Name == name && o.Phase == phase })
 	})
 	return op
 }
@@ -114,7 +114,7 @@ func TestUpgrade_ByCommitsAlone(t *testing.T) {
 			name     string
 			installs int
 		}{{"Talos", 0}, {"etcd", 2}, {"Kubernetes", 5}} {
-			s.await("the snapshot", func(state *statefile.State) bool { return strings.HasSuffix(state.Upgrade.Snapshot, occasion.name) })
+			s.await("the snapshot", func(state *clusterstate.State) bool { return strings.HasSuffix(state.Upgrade.Snapshot, occasion.name) })
 			require.Equal(s.t, occasion.installs, strings.Count(s.each(talosOf), "v1.14.1"))
 		}
 		s.awaitUpgraded()
@@ -185,10 +185,10 @@ func TestUpgrade_SignedRetryRebootsBeforeSecondInstall(t *testing.T) {
 		s.breakImage(":v1.13.7", model.ImageFailsInstall)
 		s.bump("v1.13.7", "v1.36.2")
 		s.awaitCluster("^InstallFailed")
-		op := s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", ""), statefile.OperationPaused)
+		op := s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", ""), clusterstate.OperationPaused)
 		s.breakImage(":v1.13.7", 0)
 		s.control(s.cluster, op, true, "")
-		s.awaitOperation(op.Name, statefile.OperationCompleted)
+		s.awaitOperation(op.Name, clusterstate.OperationCompleted)
 		s.awaitUpgraded()
 		require.Equal(s.t, slices.Repeat([]string{"install cp-1", "reboot cp-1"}, 3), s.journal("install", "reboot"))
 	})
@@ -200,7 +200,7 @@ func TestUpgrade_SignedUpgradeRepairsUnreadyMachine(t *testing.T) {
 		s.bump("v1.13.7", "v1.36.2")
 		s.stopAtWorker(":v1.13.7")
 		s.bump("v1.13.8", "v1.36.2")
-		s.awaitOperation(s.signUpgrade(s.cluster, "w-1", ""), statefile.OperationCompleted)
+		s.awaitOperation(s.signUpgrade(s.cluster, "w-1", ""), clusterstate.OperationCompleted)
 		s.awaitUpgraded()
 	})
 }
@@ -258,9 +258,9 @@ func TestUpgrade_DowngradeNeedsSignatureAndReadableEtcd(t *testing.T) {
 		s.bump("v1.14.1", "v1.36.2")
 		s.awaitUpgraded()
 		s.bump("v1.13.6", "v1.36.2")
-		require.Contains(s.t, s.awaitOperation(s.signUpgrade(s.cluster, "w-1", ""), statefile.OperationPaused).Message, "--allow-downgrade")
-		require.Contains(s.t, s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", allow), statefile.OperationPaused).Message, "cannot read storage version v3.7")
-		s.awaitOperation(s.signUpgrade(s.cluster, "w-1", allow), statefile.OperationCompleted)
+		require.Contains(s.t, s.awaitOperation(s.signUpgrade(s.cluster, "w-1", ""), clusterstate.OperationPaused).Message, "--allow-downgrade")
+		require.Contains(s.t, s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", allow), clusterstate.OperationPaused).Message, "cannot read storage version v3.7")
+		s.awaitOperation(s.signUpgrade(s.cluster, "w-1", allow), clusterstate.OperationCompleted)
 		require.Equal(s.t, "v1.14.1 v1.13.6 v1.14.1", s.each(talosOf))
 	})
 }
@@ -305,7 +305,7 @@ func TestUpgrade_ImageChanges(t *testing.T) {
 		}
 		s.fleet.bad["clusters/prod/all.yaml"] = "machine: {install: {image: '" + factory + ":v1.13.7'}}"
 		s.push("an image in a patch")
-		require.Contains(s.t, s.requireResult(statefile.ResultFailure).Sync.Message, "dead-field")
+		require.Contains(s.t, s.requireResult(clusterstate.ResultFailure).Sync.Message, "dead-field")
 		require.Equal(s.t, "v1.13.6", s.each(talosOf))
 	})
 }
@@ -381,7 +381,7 @@ func TestUpgrade_ExistingDifferenceWaitsForAdopt(t *testing.T) {
 		require.Empty(s.t, s.calls("install"))
 		op := s.sign(s.cluster.c, "  kind: adopt\n  adopt:\n    machineRef:\n      name: cp-1\n      uuid: "+m.UUID+"\n", true, time.Hour)
 		s.push("adopt")
-		s.awaitOperation(op, statefile.OperationCompleted)
+		s.awaitOperation(op, clusterstate.OperationCompleted)
 		s.awaitUpgraded()
 	})
 }
@@ -394,7 +394,7 @@ func TestUpgrade_Policies(t *testing.T) {
 		s.awaitReady()
 		require.Contains(s.t, s.conditions(), "reboots are manual")
 		require.NotEmpty(s.t, s.having("vm.max_map_count"), "config changes roll out meanwhile")
-		s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", ""), statefile.OperationCompleted)
+		s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", ""), clusterstate.OperationCompleted)
 
 		opens := time.Now().UTC().Add(20 * time.Minute)
 		s.cluster.reboots = fmt.Sprintf("window, windows: [{schedule: '%d %d * * *', duration: 1h}]", opens.Minute(), opens.Hour())
@@ -499,7 +499,7 @@ func TestUpgrade_WaitNamesTheRemediesOfAFailedDrain(t *testing.T) {
 		s.awaitCluster("a config is staged.* on w-1")
 		require.Contains(s.t, s.state().Ready.Message, "'ichor node reboot w-1 --skip-drain")
 
-		s.awaitOperation(s.signAction("reboot", "w-1", "    skipDrain: true\n"), statefile.OperationCompleted)
+		s.awaitOperation(s.signAction("reboot", "w-1", "    skipDrain: true\n"), clusterstate.OperationCompleted)
 		s.awaitReady()
 	})
 }

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/machineconfig/talosrelease"
 	"ichor.maesh.dev/test/model"
 )
@@ -33,7 +33,7 @@ func TestUpgrade_UntestedVersionNeedsBackup(t *testing.T) {
 		s.cluster.backups = true
 		s.bumpToUntested()
 		snapshotAfter := func(installs int, occasion string) {
-			s.await("the snapshot for "+occasion, func(state *statefile.State) bool {
+			s.await("the snapshot for "+occasion, func(state *clusterstate.State) bool {
 				return state.Upgrade != nil && strings.HasSuffix(state.Upgrade.Snapshot, ":"+occasion)
 			})
 			require.Equal(s.t, installs, s.state().Upgrade.Done)
@@ -50,7 +50,7 @@ func TestUpgrade_UntestedVersionOnSignedWorkerNeedsSnapshot(t *testing.T) {
 	play(t, 1, 2, func(s *scenario) {
 		s.locked(func() { s.machine("cp-1").Inject(model.Fault{Method: "EtcdSnapshot", Kind: model.EndEarly}) })
 		s.bumpToUntested()
-		require.Regexp(s.t, "cannot take the snapshot.*; repair the backup, then resume", s.awaitOperation(s.signUpgrade(s.cluster, "w-1", ""), statefile.OperationPaused).Message)
+		require.Regexp(s.t, "cannot take the snapshot.*; repair the backup, then resume", s.awaitOperation(s.signUpgrade(s.cluster, "w-1", ""), clusterstate.OperationPaused).Message)
 		require.Empty(s.t, s.calls("install"))
 	}, atLatestTalos, withBackups, manualReboots)
 }

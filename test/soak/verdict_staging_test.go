@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/reconcile/report/status"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // Staging continues with its applied commit, which is the one that the follower waits for.
@@ -16,7 +16,7 @@ func TestVerdict_FollowerOutlastsALaterRefusalInStaging(t *testing.T) {
 	playWithStaging(t, func(s *scenario) {
 		s.stagingCluster().reboot++ // This makes its rollout last.
 		s.share(2)
-		s.await("the wait", func(state *statefile.State) bool { return state.SharedWait != nil })
+		s.await("the wait", func(state *clusterstate.State) bool { return state.SharedWait != nil })
 		file := "clusters/edge/cluster.yaml"
 		require.Contains(s.t, s.fleet.files(), file)
 		s.fleet.bad[file] = s.fleet.files()[file] + "  mistake: true\n"

@@ -10,6 +10,7 @@ import (
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 )
 
@@ -31,9 +32,9 @@ func (s *scenario) observedVerdict() status.Verdict {
 	reader := status.StatusReader{
 		Store:  s.w.store,
 		Sealer: func(string) (*statefile.Sealer, error) { return s.cluster.c.keys.Sealer, nil },
-		Observe: func(context.Context, *statefile.State) (*statefile.State, *statefile.Details, error) {
+		Observe: func(context.Context, *clusterstate.State) (*clusterstate.State, *clusterstate.Details, error) {
 			_, state := s.readObserving()
-			return state, &statefile.Details{}, nil
+			return state, &clusterstate.Details{}, nil
 		},
 	}
 	status, err := reader.Read(s.t.Context(), []string{"prod"})
@@ -77,7 +78,7 @@ func TestVerdict_RolloutIsPendingAndNeedsNobody(t *testing.T) {
 		s.cluster.reboot++
 		s.cluster.versions = upgradePath[1]
 		s.push("a reboot and an upgrade")
-		s.await("the commit", func(state *statefile.State) bool { return state.Revision.Applied == s.w.git.Tip() })
+		s.await("the commit", func(state *clusterstate.State) bool { return state.Revision.Applied == s.w.git.Tip() })
 		require.True(s.t, s.until(3*time.Hour, func() bool {
 			v := s.read().Verdict
 			require.NotEqual(s.t, status.VerdictFault, v.Status, "%+v", v)
@@ -117,7 +118,7 @@ func TestVerdict_MissingMemberIsAFault(t *testing.T) {
 	play(t, 3, 1, func(s *scenario) {
 		s.die("cp-3")
 		s.sleep(10 * time.Minute)
-		s.awaitOperation(s.follow("node remove cp-3 --gone"), statefile.OperationCompleted)
+		s.awaitOperation(s.follow("node remove cp-3 --gone"), clusterstate.OperationCompleted)
 		require.True(s.t, s.requireVerdictOf(status.VerdictFault, "EtcdMembersMissing").NeedsPerson)
 		c := s.read()
 		require.Equal(s.t, "Degraded", c.Health.Status)
@@ -198,7 +199,7 @@ func TestStatus_NamesPendingVersions(t *testing.T) {
 
 		s.cluster.frozen = false
 		s.push("end the freeze")
-		s.requireResult(statefile.ResultSuccess)
+		s.requireResult(clusterstate.ResultSuccess)
 		s.sleep(time.Minute)
 		talosVersion, kubernetesVersion := s.read().Versions()
 		require.Equal(s.t, []string{"v1.13.7", "v1.36.3"}, []string{talosVersion, kubernetesVersion})
@@ -268,7 +269,7 @@ func TestVerdict_FollowerSharesTheWaitOfStaging(t *testing.T) {
 		require.True(s.t, s.verdictAfter(15*time.Minute).NeedsPerson)
 
 		s.pauseStaging(false)
-		s.await("the commit", func(state *statefile.State) bool { return state.Revision.Applied == s.w.git.Tip() })
+		s.await("the commit", func(state *clusterstate.State) bool { return state.Revision.Applied == s.w.git.Tip() })
 		require.True(s.t, s.until(time.Hour, func() bool {
 			v := s.read().Verdict
 			require.False(s.t, v.NeedsPerson, "%+v", v)

@@ -8,10 +8,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
-func conditionMessage(state *statefile.State, machine, kind string) string {
+func conditionMessage(state *clusterstate.State, machine, kind string) string {
 	for _, c := range state.Machines[machine].Conditions {
 		if c.Type == kind {
 			return c.Message
@@ -32,9 +32,11 @@ func TestFullEtcd_ExplainsLostVIP(t *testing.T) {
 				require.Contains(s.t, s.state().Ready.Message, "a control plane that restarts cannot hold the virtual IP 10.0.1.10 until the alarm is disarmed")
 
 				s.seeToQuota(s.cluster, s.state())
-				s.await("the loss of the VIP", func(*statefile.State) bool { return s.cluster.c.VIPHolder() == nil })
+				s.await("the loss of the VIP", func(*clusterstate.State) bool { return s.cluster.c.VIPHolder() == nil })
 				require.Len(s.t, s.calls("reboot"), 3, "the address lasts until the last reboot")
-				s.await("the remedy", func(state *statefile.State) bool { return strings.Contains(state.Ready.Message, "'ichor etcd disarm ") })
+				s.await("the remedy", func(state *clusterstate.State) bool {
+					return strings.Contains(state.Ready.Message, "'ichor etcd disarm ")
+				})
 				s.sleep(5 * time.Minute)
 				s.locked(func() { require.False(s.t, served()) })
 				const explanation = "no control plane can take the virtual IP 10.0.1.10 during the alarm, and disarming it restores the endpoint"

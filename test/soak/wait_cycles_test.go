@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/fleettest"
 )
@@ -68,7 +68,7 @@ func configFaults() map[string]configFault {
 			controlPlanes: 1, workers: 1,
 			cause: func(s *scenario) {
 				s.commitFile("controlplane.yaml", s.firewallFor("cp-1", "w-1"))
-				s.requireResult(statefile.ResultSuccess)
+				s.requireResult(clusterstate.ResultSuccess)
 				s.cluster.count = 3
 				s.locked(func() {
 					s.want(s.cluster, "cp-2", schema.RoleControlPlane, true)
@@ -114,7 +114,7 @@ var decisions = map[string]func(*scenario){
 func (s *scenario) upgradeAsPrinted(names ...string) {
 	for _, name := range names {
 		require.Contains(s.t, s.describeMachines(), "ichor node upgrade "+name)
-		s.awaitOperation(s.signUpgrade(s.cluster, name, ""), statefile.OperationCompleted)
+		s.awaitOperation(s.signUpgrade(s.cluster, name, ""), clusterstate.OperationCompleted)
 	}
 }
 
@@ -131,7 +131,7 @@ func TestWaits_NoneDependsOnTheChangeThatItHolds(t *testing.T) {
 					fault.correct(s)
 					add(s)
 					s.push("the correction")
-					succeeded := func() bool { return s.read().OutcomeOf(s.w.git.Tip()).Result == statefile.ResultSuccess }
+					succeeded := func() bool { return s.read().OutcomeOf(s.w.git.Tip()).Result == clusterstate.ResultSuccess }
 					if decide := decisions[name+"/"+companion]; decide != nil {
 						s.sleep(30 * time.Minute)
 						decide(s)

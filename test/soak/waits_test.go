@@ -14,7 +14,7 @@ import (
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/test/model"
 )
@@ -89,7 +89,7 @@ func TestDeadline_OfAComponent(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 1, func(s *scenario) {
 		upgradeKubernetes(s)
-		s.await("the kubelet of w-1", func(*statefile.State) bool {
+		s.await("the kubelet of w-1", func(*clusterstate.State) bool {
 			return strings.HasPrefix(machineIn(s.read(), "w-1").Work.Step, "starting")
 		})
 		s.die("w-1")
@@ -114,7 +114,7 @@ func TestDeadline_OfTheSettlingTime(t *testing.T) {
 				require.False(t, slices.ContainsFunc(c.Machines, func(m status.MachineStatus) bool { return !m.Ready }), "a machine is left")
 			}
 			return c.SettlesAt()
-		}, func(c *status.ClusterStatus) bool { return c.Sync.Result == statefile.ResultSuccess })
+		}, func(c *status.ClusterStatus) bool { return c.Sync.Result == clusterstate.ResultSuccess })
 	}, onTrial)
 }
 
@@ -142,7 +142,7 @@ func TestDeadline_OfAnOperation(t *testing.T) {
 func TestDeadline_OfARunBesideADeadWorker(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 1, func(s *scenario) {
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		s.die("w-1")
 		s.pushLive()
 		var promised time.Time
@@ -212,7 +212,7 @@ func TestOperation_SurvivesOneFailedRead(t *testing.T) {
 						*o = talos.Observation{At: o.At, Problem: "reading its stage: context deadline exceeded"}
 					})
 					op := s.awaitCompletedOrPaused(name)
-					require.Equal(t, statefile.OperationCompleted, op.Phase, op.Message)
+					require.Equal(t, clusterstate.OperationCompleted, op.Phase, op.Message)
 				}, unreported)
 			})
 		}
@@ -227,7 +227,7 @@ func TestOperation_PausesPromptlyAfterTheClockIsSetBack(t *testing.T) {
 		s.locked(func() { s.hosts[0].ahead -= 30 * time.Minute })
 		began := time.Now()
 		op := s.awaitCompletedOrPaused(s.signAction("restart-service", "w-1", "    service: kubelet\n"))
-		require.Equal(t, statefile.OperationPaused, op.Phase)
+		require.Equal(t, clusterstate.OperationPaused, op.Phase)
 		require.Less(t, time.Since(began), 2*time.Minute)
 	}, unreported)
 }
@@ -241,7 +241,7 @@ func TestNewMachine_IsReportedIfItGoesDownAfterItsFirstBoot(t *testing.T) {
 		early := true
 		s.misreport("w-1", func() bool { return early }, func(o *talos.Observation) { o.Persistent, o.PersistentDigest = o.Active, o.ActiveDigest })
 		s.push("add w-1")
-		s.await("its adoption", func(state *statefile.State) bool {
+		s.await("its adoption", func(state *clusterstate.State) bool {
 			return state.Machines["w-1"] != nil && state.Machines["w-1"].Managed
 		})
 		s.locked(func() { early = false })
@@ -254,12 +254,12 @@ func TestNewMachine_IsReportedIfItGoesDownAfterItsFirstBoot(t *testing.T) {
 func TestRollback_IsHealthyAgainWithoutAnAgent(t *testing.T) {
 	t.Parallel()
 	play(t, 3, 0, func(s *scenario) {
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		s.commit(etcdFlag(model.FlagStopsEtcd))
-		s.requireApplied(statefile.ResultFailure, "RolloutStopped")
+		s.requireApplied(clusterstate.ResultFailure, "RolloutStopped")
 		s.sleep(5 * time.Minute)
 		c, _ := s.readObserving()
-		require.Equal(t, []any{reason.HealthHealthy, statefile.ResultFailure}, []any{c.Health.Status, c.Sync.Result})
+		require.Equal(t, []any{reason.HealthHealthy, clusterstate.ResultFailure}, []any{c.Health.Status, c.Sync.Result})
 	}, withoutAgent, unreported)
 }
 
@@ -272,7 +272,7 @@ func (s *scenario) applyWithLateReturn(name string) {
 			s.power(false, name)
 		}()
 	})
-	require.NotEqual(s.t, statefile.ResultSuccess, c.Sync.Result)
+	require.NotEqual(s.t, clusterstate.ResultSuccess, c.Sync.Result)
 	s.power(true, name)
 	s.sleep(5 * time.Minute)
 }
@@ -280,11 +280,11 @@ func (s *scenario) applyWithLateReturn(name string) {
 func TestLateReturn_IsNotProvedByOneObservation(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 2, func(s *scenario) {
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		s.commitToWorkers(fileWith("valid"))
 		s.applyWithLateReturn("w-1")
 		c, _ := s.readObserving()
-		require.Equal(t, statefile.ResultFailure, c.Sync.Result)
+		require.Equal(t, clusterstate.ResultFailure, c.Sync.Result)
 	}, withoutAgent, unreported)
 }
 
@@ -299,14 +299,14 @@ func TestLateReturn_ContinuesWithTheNextApply(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			play(t, 1, 2, func(s *scenario) {
-				s.requireApplied(statefile.ResultSuccess, "")
+				s.requireApplied(clusterstate.ResultSuccess, "")
 				change(s)
 				s.applyWithLateReturn("w-1")
 				c, _ := s.readObserving()
 				stopped := c.Problems[slices.IndexFunc(c.Problems, func(p status.Problem) bool { return p.Reason == c.Sync.Reason })]
 				require.Contains(t, stopped.Cause, "w-1 is back now")
 				require.NotContains(t, stopped.Remedy, "--gone")
-				s.requireApplied(statefile.ResultSuccess, "")
+				s.requireApplied(clusterstate.ResultSuccess, "")
 				cordoned, _ := s.cordonOn("w-1")
 				require.False(t, cordoned)
 				require.Equal(t, 1, s.rebootsOf("w-2"))
@@ -318,13 +318,13 @@ func TestLateReturn_ContinuesWithTheNextApply(t *testing.T) {
 func TestOwnRun_DoesNotWaitForTheRestOfAnUpgrade(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 2, func(s *scenario) {
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		s.bump("v1.13.8", "v1.36.2")
 		s.applyWithLateReturn("w-1")
 		began := time.Now()
 		s.runOwn(s.signAction(schema.ActionUpgrade, "w-1", "    image: ghcr.io/siderolabs/installer:v1.13.8\n"))
 		require.Less(t, time.Since(began), 15*time.Minute)
 		require.NotContains(t, s.calls("install"), "w-2")
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 	}, withoutAgent)
 }

@@ -12,7 +12,7 @@ import (
 
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/engine/core"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/cputime"
 )
@@ -34,8 +34,8 @@ func upgradeWorkers(t *testing.T, workers, parallel int, before ...func(*scenari
 			prepare(s)
 		}
 		s.bump("v1.13.7", "v1.36.2")
-		done := func(machines int) func(*statefile.State) bool {
-			return func(state *statefile.State) bool { return state.Upgrade == nil || state.Upgrade.Done >= machines }
+		done := func(machines int) func(*clusterstate.State) bool {
+			return func(state *clusterstate.State) bool { return state.Upgrade == nil || state.Upgrade.Done >= machines }
 		}
 		s.await("the control planes", done(3))
 		began, used := time.Now(), cputime.Used(t)

@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // The agent dies after each state write and call, from the end of the first worker on.
@@ -25,7 +25,7 @@ func TestWaves_AgentKilled(t *testing.T) {
 func killInWave(s *scenario, change waveChange, point int) (killed bool) {
 	first := s.hosts[0].process
 	s.locked(func() {
-		s.w.onWrite = func(state *statefile.State) {
+		s.w.onWrite = func(state *clusterstate.State) {
 			if len(state.Proved) > 0 {
 				s.w.onWrite = nil
 				killAtEffect(first, point)
@@ -34,7 +34,7 @@ func killInWave(s *scenario, change waveChange, point int) (killed bool) {
 	})
 	change.commit(s)
 	machines := []string{"cp-1", "w-1", "w-2", "w-3"}
-	s.await("the end", func(*statefile.State) bool { return len(s.unsettledCluster(s.cluster)) == 0 })
+	s.await("the end", func(*clusterstate.State) bool { return len(s.unsettledCluster(s.cluster)) == 0 })
 	if change.call == "install" || change.call == "reboot" {
 		require.ElementsMatch(s.t, machines, s.calls("reboot"))
 	}

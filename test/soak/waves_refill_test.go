@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // With waves of two, w-1 goes alone, and w-2 is slow beside w-3.
@@ -24,7 +24,7 @@ func TestWaves_RefillFreeSlots(t *testing.T) {
 					s.locked(func() { s.machine("w-2").Delays["away"] = 9 * time.Minute })
 					boot := s.machine("w-2").Boot
 					change.commit(s)
-					s.await("w-2 to boot", func(*statefile.State) bool { return s.machine("w-2").Boot > boot })
+					s.await("w-2 to boot", func(*clusterstate.State) bool { return s.machine("w-2").Boot > boot })
 					require.Equal(s.t, !gated, slices.Contains(s.calls("reboot"), "w-5"))
 					s.awaitUpgraded()
 				}, inWavesOf(2), func(s *scenario) {

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/reconcile/report/status"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -53,13 +53,13 @@ func (s *scenario) waves(action string) string {
 // awaitConverged waits until the model shows what Git declares, with nothing left open.
 func (s *scenario) awaitConverged() {
 	s.t.Helper()
-	s.await("convergence", func(*statefile.State) bool { return len(s.unsettledCluster(s.cluster)) == 0 })
+	s.await("convergence", func(*clusterstate.State) bool { return len(s.unsettledCluster(s.cluster)) == 0 })
 }
 
 // awaitWave waits until the workers are in flight.
 func (s *scenario) awaitWave(names ...string) {
 	s.t.Helper()
-	s.await(fmt.Sprint("the wave of ", names), func(state *statefile.State) bool {
+	s.await(fmt.Sprint("the wave of ", names), func(state *clusterstate.State) bool {
 		return slices.Equal(status.StatusOf(state, nil).InFlight, names)
 	})
 }
@@ -122,7 +122,7 @@ func TestWaves_DrainWaitsForItsWave(t *testing.T) {
 		s.locked(func() { s.machine("w-2").Delays["away"] = 15 * time.Minute })
 		s.bump("v1.13.7", "v1.36.2")
 		s.awaitWave("w-2", "w-3")
-		s.await("w-2 to finish", func(state *statefile.State) bool {
+		s.await("w-2 to finish", func(state *clusterstate.State) bool {
 			require.Equal(s.t, "Upgrading", state.Ready.Reason, state.Ready.Message)
 			return len(state.Flights) == 0
 		})
@@ -142,7 +142,7 @@ func TestWaves_DrainDoesNotHoldUpARepair(t *testing.T) {
 		s.awaitStatus("w-2", "installing Talos v1.13.7")
 		s.locked(func() { s.machine("w-2").Hung, s.machine("w-2").TouchedAt = "kubelet", time.Now() })
 		s.awaitStatus("w-3", "^DrainFailed")
-		s.awaitOperation(s.signAction("restart-service", "w-2", "    service: kubelet\n"), statefile.OperationCompleted)
+		s.awaitOperation(s.signAction("restart-service", "w-2", "    service: kubelet\n"), clusterstate.OperationCompleted)
 		release()
 		s.awaitUpgraded()
 	}, inWavesOf(2))
@@ -155,7 +155,7 @@ func TestWaves_WorkerDiesDuringItsDrain(t *testing.T) {
 			play(t, 1, 4, func(s *scenario) {
 				s.holdDrain("w-2")
 				change.commit(s)
-				s.await("the cordon", func(*statefile.State) bool { return s.machine("w-2").Node.Unschedulable })
+				s.await("the cordon", func(*clusterstate.State) bool { return s.machine("w-2").Node.Unschedulable })
 				s.locked(func() {
 					s.machine("w-2").PowerOff()
 					s.machine("w-2").Dead, s.machine("w-2").TouchedAt = true, time.Now()
@@ -164,7 +164,7 @@ func TestWaves_WorkerDiesDuringItsDrain(t *testing.T) {
 				status := fmt.Sprint(s.state().Ready.Message, s.state().Machines["w-2"].Ready.Message)
 				require.NotContains(s.t, status, "--skip-drain")
 				require.Contains(s.t, status, "node remove w-2 --gone")
-				s.awaitOperation(s.follow("node remove w-2"), statefile.OperationCompleted)
+				s.awaitOperation(s.follow("node remove w-2"), clusterstate.OperationCompleted)
 				s.person()
 				s.awaitConverged()
 			}, inWavesOf(2))
@@ -180,7 +180,7 @@ func TestWaves_StuckDrainsAreRetriedAlone(t *testing.T) {
 				second, third := s.holdDrain("w-2"), s.holdDrain("w-3")
 				change.commit(s)
 				s.awaitStatus("w-2", "could not drain w-2")
-				s.await("the uncordons", func(state *statefile.State) bool {
+				s.await("the uncordons", func(state *clusterstate.State) bool {
 					return len(state.Flights) == 0 && !s.machine("w-2").Node.Unschedulable && !s.machine("w-3").Node.Unschedulable
 				})
 				second()
@@ -200,7 +200,7 @@ func TestWaves_FailedUpgrades(t *testing.T) {
 		s.awaitWave("w-2", "w-3")
 		s.breakImage(":v1.13.7", model.ImageFailsInstall) // The next wave pulls it again.
 		s.awaitCluster("^InstallFailed")
-		s.await("the uncordons", func(state *statefile.State) bool {
+		s.await("the uncordons", func(state *clusterstate.State) bool {
 			return state.Lock == nil && !slices.ContainsFunc(s.cluster.c.Machines, func(m *model.Machine) bool { return m.Node.Unschedulable })
 		})
 		release()
@@ -209,7 +209,7 @@ func TestWaves_FailedUpgrades(t *testing.T) {
 		s.breakImage(":v1.13.7", 0)
 		for _, name := range []string{"w-6", "w-4", "w-5"} { // Each remedy works, in any order.
 			s.awaitStatus(name, "^InstallFailed")
-			s.awaitOperation(s.follow("node upgrade "+name), statefile.OperationCompleted)
+			s.awaitOperation(s.follow("node upgrade "+name), clusterstate.OperationCompleted)
 		}
 		s.awaitUpgraded()
 	}, inWavesOf(4))
@@ -221,7 +221,7 @@ func TestWaves_OthersFinishWhenOneDies(t *testing.T) {
 		t.Run(change.name, func(t *testing.T) {
 			play(t, 1, 4, func(s *scenario) {
 				change.commit(s)
-				s.await("the call to w-2", func(*statefile.State) bool {
+				s.await("the call to w-2", func(*clusterstate.State) bool {
 					return slices.ContainsFunc(s.cluster.c.Journal, func(c model.Call) bool { return c.Action == change.call && c.Machine.Name == "w-2" })
 				})
 				s.locked(func() {
@@ -236,7 +236,7 @@ func TestWaves_OthersFinishWhenOneDies(t *testing.T) {
 				require.Equal(s.t, want, s.waves(change.call))
 				require.True(s.t, s.state().Machines["w-3"].Ready.Status)
 				require.Nil(s.t, s.state().Lock)
-				s.awaitOperation(s.follow("node remove w-2"), statefile.OperationCompleted)
+				s.awaitOperation(s.follow("node remove w-2"), clusterstate.OperationCompleted)
 				s.person()
 				s.awaitConverged()
 			}, inWavesOf(2))
@@ -263,7 +263,7 @@ func TestWaves_EndInObserveMode(t *testing.T) {
 				s.holdDrain("w-2")
 				s.holdDrain("w-3")
 				change.commit(s)
-				s.await("the cordons", func(*statefile.State) bool {
+				s.await("the cordons", func(*clusterstate.State) bool {
 					return s.machine("w-2").Node.Unschedulable && s.machine("w-3").Node.Unschedulable
 				})
 				s.cluster.spec = "  mode: observe\n"

@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -42,7 +42,7 @@ func TestBusyHistories(t *testing.T) {
 				s.forbidHolds()
 				s.locked(func() { s.cluster.c.WorkloadReads = 0 })
 				harmlessChanges[seed%uint64(len(harmlessChanges))](s)
-				s.requireVerdict(statefile.ResultSuccess, "")
+				s.requireVerdict(clusterstate.ResultSuccess, "")
 				s.locked(func() { require.Positive(s.t, s.cluster.c.WorkloadReads, "no workloads were compared") })
 			}, withWorkloads, unreported, func(s *scenario) {
 				s.cluster.inWaves(1 + lot.IntN(workers-1))
@@ -117,7 +117,7 @@ var newPodHarms = []carrier{
 // refusePodsAndDrain commits a flag that refuses new pods, and then a harmless change that reboots the workers.
 func (s *scenario) refusePodsAndDrain() {
 	s.commit(apiServerFlag(model.FlagRefusesPods))
-	s.await("the flag", func(*statefile.State) bool { return s.machine("cp-1").Persistent.Has(model.FlagRefusesPods) })
+	s.await("the flag", func(*clusterstate.State) bool { return s.machine("cp-1").Persistent.Has(model.FlagRefusesPods) })
 	s.patchOnly(fileWith("valid"), s.workerNames()...)
 	s.push("a file for the workers")
 }
@@ -214,7 +214,7 @@ func playHarm(t *testing.T, seed uint64, harm string, by carrier) {
 		if model.Draw(seed, "bot after the repair")%3 == 0 {
 			s.commitLikeABot()
 		}
-		s.requireVerdict(statefile.ResultSuccess, "")
+		s.requireVerdict(clusterstate.ResultSuccess, "")
 		require.Empty(s.t, s.hurtMachines())
 		require.Empty(s.t, s.each(cordonOf))
 		s.locked(func() { require.Empty(s.t, s.cluster.c.DamageSince(before)) })

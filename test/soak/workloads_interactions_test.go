@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/model"
 )
@@ -24,7 +24,7 @@ func TestHold_RotationDuringHold(t *testing.T) {
 		s.patchOnly(sysctl(model.SettingLosesDevice), "w-2")
 		s.push("a sysctl for w-2")
 		s.requireHeld("w-2 had 2", "w-2")
-		s.awaitOperation(s.signRotation(s.cluster, secretbundle.AuthorityKubernetes), statefile.OperationCompleted)
+		s.awaitOperation(s.signRotation(s.cluster, secretbundle.AuthorityKubernetes), clusterstate.OperationCompleted)
 	}, withPlugins)
 }
 
@@ -83,7 +83,7 @@ func TestHold_UnchangedReceiverIsNotBlamed(t *testing.T) {
 		delete(s.fleet.bad, "clusters/prod/other.yaml")
 		s.push("the revert")
 		s.sleep(time.Hour)
-		require.Equal(s.t, statefile.ResultSuccess, s.read().Sync.Result)
+		require.Equal(s.t, clusterstate.ResultSuccess, s.read().Sync.Result)
 	}, withPlugins)
 }
 
@@ -91,7 +91,7 @@ func TestHold_SignedRebootsOfStagedMachines(t *testing.T) {
 	playHold(t, 1, 2, func(s *scenario) {
 		s.commit(fileWith(model.SettingCrashesPods))
 		s.sleep(10 * time.Minute)
-		s.awaitOperation(s.signAction("reboot", "cp-1", ""), statefile.OperationCompleted)
+		s.awaitOperation(s.signAction("reboot", "cp-1", ""), clusterstate.OperationCompleted)
 		s.signAction("reboot", "w-1", "")
 		s.sleep(time.Hour)
 		require.Equal(s.t, []string{"cp-1"}, s.hurtMachines())
@@ -107,7 +107,7 @@ func TestHold_SignedRebootsAfterTheCanary(t *testing.T) {
 		})
 		s.patchOnly(fileWith("valid"), "w-1", "w-2", "w-3", "w-4")
 		s.push("a file for the workers")
-		s.awaitOperation(s.follow("reboot w-1"), statefile.OperationCompleted)
+		s.awaitOperation(s.follow("reboot w-1"), clusterstate.OperationCompleted)
 		s.sleep(10 * time.Minute)
 		for _, name := range []string{"w-2", "w-3", "w-4"} {
 			s.signAction("reboot", name, "")
@@ -120,11 +120,11 @@ func TestHold_SignedRebootsAfterTheCanary(t *testing.T) {
 // Without leader election, or with another lease name, the old Lease stays and is never renewed.
 func TestHold_AbandonedLeaseDoesNotHangApply(t *testing.T) {
 	playHold(t, 3, 0, func(s *scenario) {
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		s.locked(func() { s.cluster.c.Plugins = false })
 		s.sleep(time.Hour)
 		s.bump("v1.13.7", "v1.36.2")
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 	}, withElection, withoutAgent)
 }
 
@@ -143,9 +143,9 @@ func TestHold_SecondBadVersionKeepsAManager(t *testing.T) {
 
 func TestHold_ApplyEndsAtUnprovedManager(t *testing.T) {
 	playHold(t, 3, 1, func(s *scenario) {
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		fatalManagers[0].commit(s, model.FlagStopsManager)
-		s.requireApplied(statefile.ResultFailure, "ControllerManagerUnproved")
+		s.requireApplied(clusterstate.ResultFailure, "ControllerManagerUnproved")
 		s.declare("workloads: {ignore: [kube-system/kube-controller-manager]}")
 		s.apply(nil) // It must end although the controller managers now crash in turn.
 		require.Len(s.t, s.having(model.FlagStopsManager), 3)
@@ -193,14 +193,14 @@ func TestHold_ScaleDuringHold(t *testing.T) {
 
 func TestHold_ApplyEndsWhileUpgradeIsHeld(t *testing.T) {
 	playHold(t, 1, 2, func(s *scenario) {
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(clusterstate.ResultSuccess, "")
 		s.hurtingUpgrade(model.SettingLosesDevice)
-		s.requireApplied(statefile.ResultFailure, "WorkloadsRegressed")
+		s.requireApplied(clusterstate.ResultFailure, "WorkloadsRegressed")
 		s.pushLive()
-		s.requireApplied(statefile.ResultFailure, "WorkloadsRegressed")
+		s.requireApplied(clusterstate.ResultFailure, "WorkloadsRegressed")
 		s.freezeFor(24 * time.Hour)
 		s.bump("v1.13.8", "v1.36.2")
-		require.NotEqual(s.t, statefile.ResultSuccess, s.apply(nil).Sync.Result)
+		require.NotEqual(s.t, clusterstate.ResultSuccess, s.apply(nil).Sync.Result)
 	}, withPlugins, withoutAgent)
 }
 
@@ -267,9 +267,9 @@ func TestHold_ShutdownOfTheCheckedMachine(t *testing.T) {
 		s.patchOnly(sysctl(model.SettingLosesDevice), "w-2")
 		s.push("a sysctl for w-2")
 		s.awaitStatus("w-2", "^CheckingWorkloads")
-		s.awaitOperation(s.signAction("shutdown", "w-2", ""), statefile.OperationShutDown)
+		s.awaitOperation(s.signAction("shutdown", "w-2", ""), clusterstate.OperationShutDown)
 		s.sleep(30 * time.Minute)
-		require.NotEqual(s.t, statefile.ResultSuccess, s.read().Sync.Result)
+		require.NotEqual(s.t, clusterstate.ResultSuccess, s.read().Sync.Result)
 		s.power(true, "w-2")
 		s.requireHeld("w-2 had 2", "w-2")
 	}, withPlugins)
@@ -279,7 +279,7 @@ func TestHold_SignedRebootsAndMounts(t *testing.T) {
 	playHold(t, 1, 3, func(s *scenario) {
 		s.patchOnly(fileWith(model.SettingStopsMounts), "w-1", "w-2", "w-3")
 		s.push("a file for the workers")
-		s.awaitOperation(s.follow("reboot w-1"), statefile.OperationCompleted)
+		s.awaitOperation(s.follow("reboot w-1"), clusterstate.OperationCompleted)
 		s.sleep(10 * time.Minute)
 		s.follow("reboot w-2")
 		s.sleep(time.Hour)
@@ -296,13 +296,13 @@ func TestHold_ClusterShutdownOnlyPostponesTheReport(t *testing.T) {
 		s.commitToWorkers(sysctl(model.SettingFailsLate))
 		s.awaitStatus("w-1", "^CheckingWorkloads.*shop/web")
 		op := s.signClusterShutdown(s.cluster)
-		s.awaitStep(op, statefile.ShutdownOff)
+		s.awaitStep(op, clusterstate.ShutdownOff)
 		s.sleep(time.Hour)
 		s.powerUp("cp-1", "w-1")
 		s.sleep(2 * time.Minute)
 		require.False(s.t, regressed(s.state(), "w-1"), "the pods may need a machine that is still off")
 		s.powerUp("w-2")
-		s.awaitOperation(op, statefile.OperationCompleted)
+		s.awaitOperation(op, clusterstate.OperationCompleted)
 		require.False(s.t, regressed(s.state(), "w-1"), "the pods have had no time to start")
 		s.requireRegressed()
 		require.Equal(s.t, []string{"w-1"}, s.hurtMachines())
@@ -316,11 +316,11 @@ func TestHold_ClusterShutdownIsNoSettlingTime(t *testing.T) {
 		s.commitToWorkers(sysctl(model.SettingFailsLate))
 		s.awaitCluster("^CheckingWorkloads.*watching")
 		op := s.signClusterShutdown(s.cluster)
-		s.awaitStep(op, statefile.ShutdownOff)
+		s.awaitStep(op, clusterstate.ShutdownOff)
 		s.powerUp("cp-1")
 		s.sleep(4 * time.Minute)
 		s.powerUp("w-1", "w-2")
-		s.awaitOperation(op, statefile.OperationCompleted)
+		s.awaitOperation(op, clusterstate.OperationCompleted)
 		s.sleep(time.Minute)
 		s.locked(func() { s.cluster.c.LateAfter = 0 })
 		s.requireRegressed()

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -54,7 +54,7 @@ func (s *scenario) requireHeld(cause string, names ...string) {
 	require.Equal(s.t, names, s.hurtMachines())
 	status := s.read()
 	require.Equal(s.t, "Degraded", status.Health.Status)
-	require.Equal(s.t, []any{statefile.ResultFailure, "WorkloadsRegressed"}, []any{status.Sync.Result, status.Sync.Reason})
+	require.Equal(s.t, []any{clusterstate.ResultFailure, "WorkloadsRegressed"}, []any{status.Sync.Result, status.Sync.Reason})
 	require.Nil(s.t, s.state().Lock)
 	require.Empty(s.t, s.each(cordonOf))
 }
@@ -130,16 +130,16 @@ func TestWorkloads_WaysOut(t *testing.T) {
 		"ignore":   func(s *scenario) { s.declare("workloads: {ignore: ['example.com/*']}") },
 		"off":      func(s *scenario) { s.declare("workloads: {enabled: false}") },
 		"signature": func(s *scenario) {
-			s.awaitOperation(s.typed("ichor node reboot cp-1 --skip-gates --cluster prod"), statefile.OperationCompleted)
+			s.awaitOperation(s.typed("ichor node reboot cp-1 --skip-gates --cluster prod"), clusterstate.OperationCompleted)
 			s.requireHeld("w-1 had 2", "cp-1", "w-1")
-			s.awaitOperation(s.typed("ichor node reboot w-1 --skip-gates --cluster prod"), statefile.OperationCompleted)
+			s.awaitOperation(s.typed("ichor node reboot w-1 --skip-gates --cluster prod"), clusterstate.OperationCompleted)
 			s.requireHeld("w-2 had 2", "cp-1", "w-1", "w-2")
 			s.typed("ichor node reboot w-2 --skip-gates --cluster prod")
 		},
 		"revert": func(s *scenario) {
 			s.bump("v1.13.6", "v1.36.2")
 			s.pushLive()
-			s.await("the next change", func(state *statefile.State) bool { return state.Ready.Status })
+			s.await("the next change", func(state *clusterstate.State) bool { return state.Ready.Status })
 			require.Equal(s.t, "Degraded WorkloadsRegressed", s.problems())
 			require.Contains(s.t, s.read().Problems[0].Remedy, "'ichor node upgrade cp-1 --allow-downgrade --cluster prod'")
 			s.typed("ichor node upgrade cp-1 --allow-downgrade --cluster prod")
@@ -151,7 +151,7 @@ func TestWorkloads_WaysOut(t *testing.T) {
 				s.hurtingUpgrade(model.SettingLosesDevice)
 				s.requireHeld("cp-1 had 2", "cp-1")
 				end(s)
-				s.await("the end of the hold", func(state *statefile.State) bool { return state.Trial == nil })
+				s.await("the end of the hold", func(state *clusterstate.State) bool { return state.Trial == nil })
 				s.requireRecovered()
 			}, withWorkloads, unreported)
 		})
@@ -205,7 +205,7 @@ func TestWorkloads_NoFalseStop(t *testing.T) {
 			t.Parallel()
 			play(t, 1, 3, func(s *scenario) {
 				s.bump("v1.13.7", "v1.36.2")
-				s.await("the install on w-1", func(*statefile.State) bool { return s.machine("w-1").Version == "v1.13.7" })
+				s.await("the install on w-1", func(*clusterstate.State) bool { return s.machine("w-1").Version == "v1.13.7" })
 				meanwhile(s)
 				s.requireRecovered()
 			}, withWorkloads, func(s *scenario) { s.cluster.rollout = "maxUnavailableWorkers: 2" })
@@ -219,13 +219,13 @@ func TestWorkloads_ApplyFailsAndRepairs(t *testing.T) {
 		t.Run(h.name, func(t *testing.T) {
 			t.Parallel()
 			play(t, 1, 2, func(s *scenario) {
-				s.requireApplied(statefile.ResultSuccess, "")
+				s.requireApplied(clusterstate.ResultSuccess, "")
 				h.commit(s, model.SettingCrashesPods)
-				s.requireApplied(statefile.ResultFailure, "WorkloadsRegressed")
-				s.requireApplied(statefile.ResultFailure, "WorkloadsRegressed")
+				s.requireApplied(clusterstate.ResultFailure, "WorkloadsRegressed")
+				s.requireApplied(clusterstate.ResultFailure, "WorkloadsRegressed")
 				require.Equal(t, []string{"cp-1"}, s.hurtMachines())
 				h.revert(s, "")
-				s.requireApplied(statefile.ResultSuccess, "")
+				s.requireApplied(clusterstate.ResultSuccess, "")
 				require.Empty(t, s.hurtMachines())
 			}, withWorkloads, withoutAgent)
 		})

@@ -10,7 +10,7 @@ import (
 
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/fleettest"
 	"ichor.maesh.dev/test/support/storetest"
@@ -64,7 +64,7 @@ type World struct {
 	faults map[string]int
 	calls  map[string]int
 	// onWrite, if set, sees each state that is written.
-	onWrite func(*statefile.State)
+	onWrite func(*clusterstate.State)
 	// editedByHand is set once someone other than an agent has changed a config.
 	editedByHand bool
 	// agentFailed is when an agent was last killed.
@@ -82,7 +82,7 @@ type cluster struct {
 	// metadata belongs to the objects in its bucket.
 	metadata sync.Map
 	// state is stateData, decoded.
-	state     *statefile.State
+	state     *clusterstate.State
 	stateData []byte
 	change    change
 	// cloud is the platform that its machines must keep, or "" if that is not checked.

@@ -7,7 +7,7 @@ import (
 
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/validate"
 )
 
@@ -28,7 +28,7 @@ type member struct {
 }
 
 // MembersOf reads the members from a state.
-func MembersOf(s *statefile.State) Members {
+func MembersOf(s *clusterstate.State) Members {
 	members := Members{byName: map[string]member{}, byUUID: map[string]member{}, leaving: map[string]bool{}, ended: map[string]bool{}}
 	for _, op := range s.Operations {
 		if op.Action != schema.ActionRemove {

@@ -10,11 +10,11 @@ import (
 	"time"
 
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // RecordRemoval marks a machine as removed by an operation that was created at the given time.
-func RecordRemoval(record *statefile.MachineState, created time.Time) {
+func RecordRemoval(record *clusterstate.MachineState, created time.Time) {
 	record.Removed = true
 	record.MemberID = ""
 	record.RemovalCreated = created.UTC()
@@ -22,7 +22,7 @@ func RecordRemoval(record *statefile.MachineState, created time.Time) {
 
 // StillRemoved reports whether a declaration is that of a removed machine, and not of its
 // successor. The record may be nil.
-func StillRemoved(record *statefile.MachineState, m *schema.TalosMachine) bool {
+func StillRemoved(record *clusterstate.MachineState, m *schema.TalosMachine) bool {
 	if record == nil || !record.Removed {
 		return false
 	}
@@ -50,7 +50,7 @@ func RemovalSince(operations []*schema.TalosOperation, m *schema.TalosMachine, a
 
 // InstalledAfter reports whether a machine runs on an approval that is newer than an operation,
 // which was then signed for an earlier installation.
-func InstalledAfter(record *statefile.MachineState, m *schema.TalosMachine, created time.Time) bool {
+func InstalledAfter(record *clusterstate.MachineState, m *schema.TalosMachine, created time.Time) bool {
 	decision := m.Spec.ApprovalDecision
 	if decision == nil || !decision.At.After(created) {
 		return false

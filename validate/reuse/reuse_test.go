@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 func hour(n int) time.Time { return time.Date(2026, 1, 1, n, 0, 0, 0, time.UTC) }
@@ -29,11 +29,11 @@ func removalAt(created time.Time) []*schema.TalosOperation {
 }
 
 func TestStillRemoved(t *testing.T) {
-	recorded := &statefile.MachineState{UUID: "a"}
+	recorded := &clusterstate.MachineState{UUID: "a"}
 	RecordRemoval(recorded, hour(3))
-	ofEarlierRelease := &statefile.MachineState{UUID: "a", Removed: true}
+	ofEarlierRelease := &clusterstate.MachineState{UUID: "a", Removed: true}
 	for name, test := range map[string]struct {
-		record   *statefile.MachineState
+		record   *clusterstate.MachineState
 		uuid     string
 		approved int
 		want     bool
@@ -59,8 +59,8 @@ func TestMembers_Check(t *testing.T) {
 		"other name and role": {declared("cp-4", "a", schema.RoleControlPlane, hour(4)), "role-immutable"},
 		"other hardware":      {declared("w-1", "b", schema.RoleWorker, hour(4)), "uuid-immutable"},
 	} {
-		record := &statefile.MachineState{UUID: "a", Role: "worker", Managed: true}
-		state := &statefile.State{Machines: map[string]*statefile.MachineState{"w-1": record}}
+		record := &clusterstate.MachineState{UUID: "a", Role: "worker", Managed: true}
+		state := &clusterstate.State{Machines: map[string]*clusterstate.MachineState{"w-1": record}}
 		base := &schema.Fleet{Operations: removalAt(hour(3)), Machines: []*schema.TalosMachine{declared("w-1", "a", schema.RoleWorker, hour(1))}}
 		proposed := &schema.Fleet{Machines: []*schema.TalosMachine{test.machine}}
 		rules := ""

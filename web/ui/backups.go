@@ -14,7 +14,7 @@ import (
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 const snapshotsPerPage = 10
@@ -30,7 +30,7 @@ type backupView struct {
 	// NoNext is why the schedule is not followed, or empty.
 	NoNext                      string
 	Failures                    int
-	Drill                       *statefile.BackupDrill
+	Drill                       *clusterstate.BackupDrill
 	DrillAt                     instant
 	LastRequest, PendingRequest *requestView
 
@@ -105,7 +105,7 @@ func newRequestView(c *status.ClusterStatus, r *status.BackupRequestStatus, now 
 	}
 }
 
-func describeRetention(r *statefile.BackupRetention) string {
+func describeRetention(r *clusterstate.BackupRetention) string {
 	if r == nil {
 		return ""
 	}

@@ -5,7 +5,7 @@ import (
 
 	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/reconcile/report/status"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // tone is how much attention a status needs. Its String is a CSS class.
@@ -70,15 +70,15 @@ func healthBadge(c *status.ClusterStatus) badge {
 }
 
 func syncBadge(c *status.ClusterStatus) badge {
-	if c.Checkout != nil && c.Sync.Result != statefile.ResultFailure {
+	if c.Checkout != nil && c.Sync.Result != clusterstate.ResultFailure {
 		return badge{"OutOfSync", toneWarn}
 	}
 	switch c.Sync.Result {
-	case statefile.ResultSuccess:
+	case clusterstate.ResultSuccess:
 		return badge{"Synced", toneOK}
-	case statefile.ResultObserved:
+	case clusterstate.ResultObserved:
 		return badge{"Observed", toneIdle}
-	case statefile.ResultFailure:
+	case clusterstate.ResultFailure:
 		return badge{"Failed", toneBad}
 	case "unknown":
 		return badge{"Unknown", toneWarn}
@@ -89,19 +89,19 @@ func syncBadge(c *status.ClusterStatus) badge {
 // phaseBadge returns the badge of an operation.
 func phaseBadge(phase string) badge {
 	b := badge{cmp.Or(phase, "Unknown"), toneBad}
-	switch statefile.OperationPhase(phase) {
-	case statefile.OperationCompleted:
+	switch clusterstate.OperationPhase(phase) {
+	case clusterstate.OperationCompleted:
 		b.Tone = toneOK
-	case statefile.OperationCancelled, statefile.OperationSkipped:
+	case clusterstate.OperationCancelled, clusterstate.OperationSkipped:
 		b.Tone = toneIdle
-	case statefile.OperationPending, statefile.OperationRunning:
+	case clusterstate.OperationPending, clusterstate.OperationRunning:
 		b.Tone = toneBusy
-	case "", statefile.OperationPaused, statefile.OperationShutDown:
+	case "", clusterstate.OperationPaused, clusterstate.OperationShutDown:
 		b.Tone = toneWarn
 	}
 	return b
 }
 
-func ended(op status.OperationStatus) bool { return statefile.OperationPhase(op.Phase).Over() }
+func ended(op status.OperationStatus) bool { return clusterstate.OperationPhase(op.Phase).Over() }
 
-func paused(op status.OperationStatus) bool { return op.Phase == string(statefile.OperationPaused) }
+func paused(op status.OperationStatus) bool { return op.Phase == string(clusterstate.OperationPaused) }

@@ -9,7 +9,7 @@ import (
 	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 const (
@@ -28,11 +28,11 @@ type clusterView struct {
 	MoreProblems           int
 	Talos, Kubernetes      string
 	Revision               status.RevisionStatus
-	Applied, Refused       statefile.Commit
+	Applied, Refused       clusterstate.Commit
 	Findings, Ignored      excerpt
 	Health                 status.Health
 	Sync                   status.Sync
-	Freeze                 *statefile.Freeze
+	Freeze                 *clusterstate.Freeze
 	HealthBadge, SyncBadge badge
 	// Held explains why approved control planes are not installed.
 	Held       excerpt
@@ -48,7 +48,7 @@ type clusterView struct {
 	Backups []backupSummary
 	CAs     []caRow
 	// Lock and Waiting are nil unless the cluster lock is held or a call is unresolved.
-	Lock                    *statefile.Lock
+	Lock                    *clusterstate.Lock
 	Waiting                 *status.IntentStatus
 	LockSince, WaitingSince instant
 	// Call is the action of Waiting in words.
@@ -177,7 +177,7 @@ func newMachineRow(c *status.ClusterStatus, m *status.MachineStatus) machineRow 
 }
 
 func awaitsUpgrade(m *status.MachineStatus) bool {
-	return slices.ContainsFunc(m.Conditions, func(c statefile.Condition) bool { return c.Status && c.Type == "UpgradePending" })
+	return slices.ContainsFunc(m.Conditions, func(c clusterstate.Condition) bool { return c.Status && c.Type == "UpgradePending" })
 }
 
 func differs(m *status.MachineStatus) bool {

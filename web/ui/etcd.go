@@ -4,7 +4,7 @@ import (
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/text/bytesize"
 	"ichor.maesh.dev/reconcile/report/status"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 type etcdView struct {
@@ -57,7 +57,7 @@ func newEtcdView(c *status.ClusterStatus) etcdView {
 }
 
 // databaseSize returns "" if the size is not known.
-func databaseSize(m statefile.EtcdMemberSummary) string {
+func databaseSize(m clusterstate.EtcdMemberSummary) string {
 	if m.DBSize == 0 {
 		return ""
 	}
@@ -68,11 +68,11 @@ func databaseSize(m statefile.EtcdMemberSummary) string {
 	return text + ", " + bytesize.Text(m.DBSizeInUse) + " in use"
 }
 
-func memberOf(c *status.ClusterStatus, machine string) *statefile.EtcdMemberSummary {
+func memberOf(c *status.ClusterStatus, machine string) *clusterstate.EtcdMemberSummary {
 	if c.Etcd == nil {
 		return nil
 	}
-	return xslices.Find(c.Etcd.Members, func(m statefile.EtcdMemberSummary) bool { return m.Machine == machine })
+	return xslices.Find(c.Etcd.Members, func(m clusterstate.EtcdMemberSummary) bool { return m.Machine == machine })
 }
 
 // holdsQuorum reports whether etcd has a quorum that it would lose without the machine. A sole

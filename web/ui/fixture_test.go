@@ -16,7 +16,7 @@ import (
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/reconcile/report/status"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 var noon = time.Date(2026, 11, 30, 12, 20, 0, 0, time.UTC)
@@ -24,10 +24,10 @@ var noon = time.Date(2026, 11, 30, 12, 20, 0, 0, time.UTC)
 func ago(d time.Duration) string { return noon.Add(-d).Format(time.RFC3339) }
 
 var (
-	upgradeCommit = statefile.Commit{Hash: "0a1b2c3d4e5f6071", Subject: "Upgrade Talos", Author: "Alice"}
-	appliedCommit = statefile.Commit{Hash: "7d1e5ca0c0ffee11", Subject: "Add two workers", Author: "Alice"}
-	refusedCommit = statefile.Commit{Hash: "b4dc0de5a1b2c3d4", Subject: "Add a control plane", Author: "Bob"}
-	succeeded     = statefile.CommitOutcome{Result: statefile.ResultSuccess}
+	upgradeCommit = clusterstate.Commit{Hash: "0a1b2c3d4e5f6071", Subject: "Upgrade Talos", Author: "Alice"}
+	appliedCommit = clusterstate.Commit{Hash: "7d1e5ca0c0ffee11", Subject: "Add two workers", Author: "Alice"}
+	refusedCommit = clusterstate.Commit{Hash: "b4dc0de5a1b2c3d4", Subject: "Add a control plane", Author: "Bob"}
+	succeeded     = clusterstate.CommitOutcome{Result: clusterstate.ResultSuccess}
 )
 
 // fixture is a site whose data a test can change.
@@ -37,7 +37,7 @@ type fixture struct {
 
 	mu      sync.Mutex
 	data    Data
-	history []statefile.HistoryEntry
+	history []clusterstate.HistoryEntry
 }
 
 func newFixture(clusters ...status.ClusterStatus) *fixture {
@@ -47,11 +47,11 @@ func newFixture(clusters ...status.ClusterStatus) *fixture {
 		defer f.mu.Unlock()
 		return f.data
 	}}
-	f.History = func(context.Context, string) ([]statefile.HistoryEntry, error) { return f.history, nil }
-	f.history = []statefile.HistoryEntry{
+	f.History = func(context.Context, string) ([]clusterstate.HistoryEntry, error) { return f.history, nil }
+	f.history = []clusterstate.HistoryEntry{
 		{Commit: upgradeCommit, Upgrade: "Talos v1.13.6", CommitOutcome: succeeded, StartedAt: noon.Add(-26 * time.Hour), FinishedAt: noon.Add(-26*time.Hour + 21*time.Minute)},
 		{Commit: appliedCommit, CommitOutcome: succeeded, StartedAt: noon.Add(-3 * time.Hour), FinishedAt: noon.Add(-3*time.Hour + 4*time.Minute)},
-		{Commit: refusedCommit, StartedAt: noon.Add(-time.Hour), CommitOutcome: statefile.CommitOutcome{Result: statefile.ResultFailure, Reason: "RevisionRefused", Message: "controlPlane.count must be odd"}},
+		{Commit: refusedCommit, StartedAt: noon.Add(-time.Hour), CommitOutcome: clusterstate.CommitOutcome{Result: clusterstate.ResultFailure, Reason: "RevisionRefused", Message: "controlPlane.count must be odd"}},
 	}
 	f.Register(f.mux)
 	return f
@@ -124,14 +124,14 @@ func machine(name string, n int) status.MachineStatus {
 func drifted(name string) status.ClusterStatus {
 	c := healthy(name, 1)
 	m := &c.Machines[len(c.Machines)-1]
-	m.Conditions = append(m.Conditions, statefile.Condition{Type: "DiffersFromGit", Status: true, Message: "machine.sysctls differs", Since: noon.Add(-time.Hour)})
+	m.Conditions = append(m.Conditions, clusterstate.Condition{Type: "DiffersFromGit", Status: true, Message: "machine.sysctls differs", Since: noon.Add(-time.Hour)})
 	c.Sync.Attempted.Subject = "Merge pull request 'Raise vm.max_map_count for the search cluster' (#128) from sysctl-search into main"
 	return c
 }
 
 func setStatus(m *status.MachineStatus, reason, message string) {
 	m.Ready, m.Healthy, m.Reason, m.Message = reason == "Ready", reason == "Ready", reason, message
-	m.Conditions = []statefile.Condition{{Type: "Ready", Status: m.Ready, Reason: reason, Message: message, Since: noon.Add(-3 * time.Hour)}}
+	m.Conditions = []clusterstate.Condition{{Type: "Ready", Status: m.Ready, Reason: reason, Message: message, Since: noon.Add(-3 * time.Hour)}}
 }
 
 // finished returns a completed operation.
@@ -154,14 +154,14 @@ func healthy(name string, workers int) status.ClusterStatus {
 	c := status.ClusterStatus{
 		Name: name, ID: "1f3a9c0d2b4e6f78", Ready: true, Reason: "Ready", Message: "all machines are in sync with Git", Seal: "checked",
 		Freshness: &status.Freshness{ConfirmedAt: ago(2 * time.Second), AgeSeconds: 2}, Lease: status.LeaseStatus{Holder: "9b1deb4d3b7d4bad"},
-		Revision: status.RevisionStatus{Observed: "7d1e5ca0c0ffee11", Applied: "7d1e5ca0c0ffee11"}, Etcd: &statefile.EtcdSummary{},
-		Branch: &statefile.Branch{Commits: []statefile.Commit{refusedCommit, appliedCommit}},
+		Revision: status.RevisionStatus{Observed: "7d1e5ca0c0ffee11", Applied: "7d1e5ca0c0ffee11"}, Etcd: &clusterstate.EtcdSummary{},
+		Branch: &clusterstate.Branch{Commits: []clusterstate.Commit{refusedCommit, appliedCommit}},
 		CAs:    []status.CAStatus{{Name: "os", ExpiresAt: "2036-03-02T09:00:00Z"}},
 	}
 	for n := range 3 {
 		m := machine(fmt.Sprintf("cp-%d", n+1), n)
 		c.Machines = append(c.Machines, m)
-		c.Etcd.Members = append(c.Etcd.Members, statefile.EtcdMemberSummary{ID: m.EtcdMember, Machine: m.Name, Healthy: true, Leader: n == 1,
+		c.Etcd.Members = append(c.Etcd.Members, clusterstate.EtcdMemberSummary{ID: m.EtcdMember, Machine: m.Name, Healthy: true, Leader: n == 1,
 			DBSize: 96 << 20, DBSizeInUse: 52 << 20, Quota: 2 << 30})
 	}
 	for n := range workers {
@@ -175,7 +175,7 @@ func healthy(name string, workers int) status.ClusterStatus {
 	c.Operations[2].Reason = "Replace a fan"
 	b := status.BackupStatus{
 		Name: "hourly", Ready: true, Reason: "Succeeded", LastSuccess: ago(20 * time.Minute), Destination: "s3://talos-backups/" + name + " (on s3.example.com)",
-		Schedule: "0 * * * *", Retention: &statefile.BackupRetention{KeepLast: 24, KeepDaily: 7}, Drill: &statefile.BackupDrill{At: noon.Add(-2 * time.Hour), Passed: true, Keys: 4182},
+		Schedule: "0 * * * *", Retention: &clusterstate.BackupRetention{KeepLast: 24, KeepDaily: 7}, Drill: &clusterstate.BackupDrill{At: noon.Add(-2 * time.Hour), Passed: true, Keys: 4182},
 		LastRequest: &status.BackupRequestStatus{Operation: request.Name, Digest: request.Digest, Phase: request.Phase, Signer: request.Signer, RequestedAt: request.FirstSeen},
 	}
 	for n := range 24 {
@@ -201,8 +201,8 @@ func failing(name string) status.ClusterStatus {
 	}}
 	setStatus(&c.Machines[2], "Unreachable", "cp-3 is unreachable at 10.0.0.13:50000: connection refused")
 	c.Etcd.Members[2].Healthy = false
-	c.Machines[3].Conditions = append(c.Machines[3].Conditions, statefile.Condition{Type: "UpgradePending", Status: true, Message: "Talos v1.13.7 is desired"})
-	c.Machines[3].Volumes = []statefile.VolumeSummary{
+	c.Machines[3].Conditions = append(c.Machines[3].Conditions, clusterstate.Condition{Type: "UpgradePending", Status: true, Message: "Talos v1.13.7 is desired"})
+	c.Machines[3].Volumes = []clusterstate.VolumeSummary{
 		{ID: "u-data", Ready: true, Phase: "ready", Disk: "/dev/nvme0n1", Size: 500 << 30},
 		{ID: "u-fast", Phase: "failed", Message: "no disks matched selector for volume"},
 	}
@@ -240,7 +240,7 @@ func upgrading(name string) status.ClusterStatus {
 	setStatus(&c.Machines[4], "Upgrading", "draining w-2: 3 pods remain")
 	for n := 5; n < len(c.Machines); n++ {
 		m := &c.Machines[n]
-		m.Conditions = append(m.Conditions, statefile.Condition{Type: "UpgradePending", Status: true, Message: "Talos v1.13.7 is desired"})
+		m.Conditions = append(m.Conditions, clusterstate.Condition{Type: "UpgradePending", Status: true, Message: "Talos v1.13.7 is desired"})
 	}
 	running := finished("backup-2", "etcd-backup", "", "hourly", 12*time.Second, "snapshot")
 	running.Phase, running.FinishedAt, running.Message, running.Pausable = "Running", "", "taking a snapshot", true

@@ -8,7 +8,7 @@ import (
 
 	"ichor.maesh.dev/internal/text/duration"
 	"ichor.maesh.dev/reconcile/report/status"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 const changesPerPage = 25
@@ -22,7 +22,7 @@ type historyView struct {
 
 // changeRow is a commit, an upgrade or the revert of a manual change.
 type changeRow struct {
-	statefile.HistoryEntry
+	clusterstate.HistoryEntry
 	Status   badge
 	At       instant
 	Duration string
@@ -53,7 +53,7 @@ func (s *Site) historyPage(p *page, r *http.Request, c *status.ClusterStatus) {
 	p.show("history", "History · "+c.Name, v)
 }
 
-func newChangeRow(e statefile.HistoryEntry, now time.Time) changeRow {
+func newChangeRow(e clusterstate.HistoryEntry, now time.Time) changeRow {
 	row := changeRow{HistoryEntry: e, Status: badge{"Pending", toneBusy}, At: instantOf(e.StartedAt, now)}
 	if b, ended := verdictBadges[e.Verdict()]; ended {
 		row.Status = b

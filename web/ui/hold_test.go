@@ -10,7 +10,7 @@ import (
 
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/report/status"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/support/holdfixture"
 )
 
@@ -41,8 +41,8 @@ func TestPages_Hold(t *testing.T) {
 		}
 	}
 
-	hold := &statefile.Hold{Cause: "shop/db is failing", StartedAt: noon, EndedAt: noon.Add(time.Minute), Accepted: true}
-	f.history = []statefile.HistoryEntry{{Commit: holdfixture.Held, CommitOutcome: statefile.CommitOutcome{Result: statefile.ResultSuperseded}, Hold: hold}}
+	hold := &clusterstate.Hold{Cause: "shop/db is failing", StartedAt: noon, EndedAt: noon.Add(time.Minute), Accepted: true}
+	f.history = []clusterstate.HistoryEntry{{Commit: holdfixture.Held, CommitOutcome: clusterstate.CommitOutcome{Result: clusterstate.ResultSuperseded}, Hold: hold}}
 	require.Contains(t, f.get(t, "/clusters/prod/history").text(), "Held for 1m0s, until the loss was accepted: shop/db is failing Held")
 }
 
@@ -65,10 +65,10 @@ func TestPages_NameTheCommitThatChangedTheCluster(t *testing.T) {
 	f := newFixture(c)
 	require.Contains(t, f.get(t, "/clusters/edge").text(), "Failed commit 711570397f71 Lower vm.max_map_count by Alice Newest commit")
 
-	f.history = []statefile.HistoryEntry{{
-		Commit: holdfixture.Held, CommitOutcome: statefile.CommitOutcome{Result: statefile.ResultSuperseded},
+	f.history = []clusterstate.HistoryEntry{{
+		Commit: holdfixture.Held, CommitOutcome: clusterstate.CommitOutcome{Result: clusterstate.ResultSuperseded},
 		StartedAt: noon.Add(-3 * time.Hour), LandedAt: noon.Add(-2 * time.Hour),
-		Changes: &statefile.Changes{Machines: "w-1", Settings: []string{"machine.sysctls.vm.max_map_count: 1024"}},
+		Changes: &clusterstate.Changes{Machines: "w-1", Settings: []string{"machine.sysctls.vm.max_map_count: 1024"}},
 	}}
 	require.Contains(t, f.get(t, "/clusters/edge/history").text(), "machines: w-1 machine.sysctls.vm.max_map_count: 1024 Landed 711570397f71 Alice 3h00m ago 2h00m ago")
 }

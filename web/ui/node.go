@@ -9,7 +9,7 @@ import (
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // nodeHeader is what all pages of a machine show.
@@ -53,11 +53,11 @@ type conditionRow struct {
 }
 
 type volumeRow struct {
-	statefile.VolumeSummary
+	clusterstate.VolumeSummary
 	Status badge
 }
 
-func newVolumeRow(v statefile.VolumeSummary) volumeRow {
+func newVolumeRow(v clusterstate.VolumeSummary) volumeRow {
 	switch {
 	case v.Ready:
 		return volumeRow{v, badge{"Ready", toneOK}}

@@ -14,7 +14,7 @@ import (
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 const operationsPerPage = 20
@@ -78,7 +78,7 @@ func (s *Site) operationPage(p *page, r *http.Request, c *status.ClusterStatus) 
 	}
 	_, key, _ := strings.Cut(op.Signer, " (")
 	v.SignerKey = strings.TrimSuffix(key, ")")
-	if paused(*op) || op.Phase == string(statefile.OperationRefused) {
+	if paused(*op) || op.Phase == string(clusterstate.OperationRefused) {
 		v.Failure = v.Detail
 		v.Remedies = remediesFor(c, "", reason.Refusal.Of(op.FailureReason), diag.None)
 	}
@@ -100,7 +100,7 @@ func (s *Site) operationPage(p *page, r *http.Request, c *status.ClusterStatus) 
 // findOperation prefers an accepted operation to a refused one of the same name.
 func findOperation(c *status.ClusterStatus, name, digestPrefix string) (found *status.OperationStatus) {
 	for n, op := range c.Operations {
-		if op.Name == name && strings.HasPrefix(op.Digest, digestPrefix) && (found == nil || op.Phase != string(statefile.OperationRefused)) {
+		if op.Name == name && strings.HasPrefix(op.Digest, digestPrefix) && (found == nil || op.Phase != string(clusterstate.OperationRefused)) {
 			found = &c.Operations[n]
 		}
 	}
@@ -140,7 +140,7 @@ func newOperationRow(c *status.ClusterStatus, op status.OperationStatus, now tim
 		return row
 	case paused(op):
 		row.Detail = cmp.Or(op.FailureReason, op.Message)
-	case !ended(op) || op.Phase == string(statefile.OperationRefused):
+	case !ended(op) || op.Phase == string(clusterstate.OperationRefused):
 		row.Detail = cmp.Or(op.Message, op.FailureReason)
 	}
 	if op.StartedAt != "" && (op.FinishedAt != "" || unattended(c) == "") {
@@ -170,7 +170,7 @@ func principal(signer string) string {
 }
 
 func interrupted(c *status.ClusterStatus, op status.OperationStatus) bool {
-	return op.Phase == string(statefile.OperationRunning) && unattended(c) != ""
+	return op.Phase == string(clusterstate.OperationRunning) && unattended(c) != ""
 }
 
 func capitalize(text string) string {

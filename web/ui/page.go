@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/reconcile/report/status"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // page is the input of layout.html.
@@ -87,14 +87,14 @@ func (s *Site) newPage(r *http.Request, data Data) *page {
 
 // commitLink is a commit and its page on the forge, if there is one.
 type commitLink struct {
-	statefile.Commit
+	clusterstate.Commit
 	URL string
 }
 
 var commitHash = regexp.MustCompile(`^[0-9a-f]{7,64}$`)
 
 // Link returns the input of the templates "commit" and "commit-hash".
-func (p *page) Link(c statefile.Commit) commitLink {
+func (p *page) Link(c clusterstate.Commit) commitLink {
 	if p.CommitURL == "" || !commitHash.MatchString(c.Hash) {
 		return commitLink{Commit: c}
 	}

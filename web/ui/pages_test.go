@@ -13,7 +13,7 @@ import (
 	"golang.org/x/net/html"
 
 	"ichor.maesh.dev/reconcile/report/status"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 func TestPages_Content(t *testing.T) {
@@ -158,7 +158,7 @@ func TestPages_TextStaysText(t *testing.T) {
 	})
 	f := newFixture()
 	f.data = data
-	f.history = []statefile.HistoryEntry{{Commit: statefile.Commit{Hash: hostile, Subject: hostile, Author: hostile}, CommitOutcome: statefile.CommitOutcome{Message: hostile}, Upgrade: hostile}}
+	f.history = []clusterstate.HistoryEntry{{Commit: clusterstate.Commit{Hash: hostile, Subject: hostile, Author: hostile}, CommitOutcome: clusterstate.CommitOutcome{Message: hostile}, Upgrade: hostile}}
 	f.Scrubber.Add(secret)
 	for _, url := range []string{
 		"/", "/clusters/edge", ClusterURL(hostile), "/clusters/edge/machines/w-1", MachineURL("edge", hostile), "/clusters/edge/backups",

@@ -7,7 +7,7 @@ import (
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // restoreSteps are the stored steps of a restore, in order. It may observe or wait between them.
@@ -17,7 +17,7 @@ var restoreSteps = []string{"preparing", "leaving", "configuring", "recovering",
 // has written its marker, and then has a manual recovery command.
 func activeRestore(c *status.ClusterStatus) *status.OperationStatus {
 	return xslices.Find(c.Operations, func(op status.OperationStatus) bool {
-		return op.Kind == string(schema.OperationEtcdRestore) && (op.Phase == string(statefile.OperationRunning) || paused(op) && op.WayOut != "")
+		return op.Kind == string(schema.OperationEtcdRestore) && (op.Phase == string(clusterstate.OperationRunning) || paused(op) && op.WayOut != "")
 	})
 }
 

@@ -9,7 +9,7 @@ import (
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/reconcile/report/status"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // Site serves the pages. It does no access control.
@@ -17,7 +17,7 @@ type Site struct {
 	// Read returns the named cluster, or all clusters if the name is empty. It may return more.
 	Read func(ctx context.Context, cluster string) Data
 	// History returns a cluster's commits and upgrades, oldest first. After an error, they may be old.
-	History func(ctx context.Context, cluster string) ([]statefile.HistoryEntry, error)
+	History func(ctx context.Context, cluster string) ([]clusterstate.HistoryEntry, error)
 	Now     func() time.Time
 	// Scrubber redacts every text on a page.
 	Scrubber *scrub.Scrubber
@@ -50,8 +50,8 @@ type Agent struct {
 }
 
 // Newest returns the newest commit.
-func (a *Agent) Newest() statefile.Commit {
-	return statefile.Commit{Hash: a.Commit, Subject: a.Subject, Author: a.Author}
+func (a *Agent) Newest() clusterstate.Commit {
+	return clusterstate.Commit{Hash: a.Commit, Subject: a.Subject, Author: a.Author}
 }
 
 // Lease is the lease of one shard.

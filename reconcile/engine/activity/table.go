@@ -8,7 +8,7 @@ import (
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/bundles"
 )
 
@@ -30,7 +30,7 @@ type Conflict struct {
 	Activity string
 	Why      diag.Message
 	// Operation is the one that must end first, if any.
-	Operation *statefile.OperationState
+	Operation *clusterstate.OperationState
 	// holder is the holder of the cluster lock, if that is the conflict.
 	holder string
 }
@@ -38,7 +38,7 @@ type Conflict struct {
 // row is an activity in one condition. find returns the zero Conflict unless the cluster is in it.
 type row struct {
 	activity string
-	find     func(*statefile.State) Conflict
+	find     func(*clusterstate.State) Conflict
 	admits   func(Work) bool
 	effect   Effect
 	// onlyPending exempts started operations, so that two paused ones cannot hold each other.
@@ -90,9 +90,9 @@ func allBut(works ...Work) func(Work) bool {
 
 // Check returns the first activity that has the effect on the work. self is the operation that
 // does the work, or nil. Nothing conflicts with itself.
-func Check(s *statefile.State, effect Effect, w Work, self *statefile.OperationState) Conflict {
+func Check(s *clusterstate.State, effect Effect, w Work, self *clusterstate.OperationState) Conflict {
 	for _, r := range table {
-		if r.effect != effect || r.admits(w) || r.onlyPending && self != nil && self.Phase != statefile.OperationPending {
+		if r.effect != effect || r.admits(w) || r.onlyPending && self != nil && self.Phase != clusterstate.OperationPending {
 			continue
 		}
 		c := r.find(s)
@@ -106,40 +106,40 @@ func Check(s *statefile.State, effect Effect, w Work, self *statefile.OperationS
 }
 
 // Held reports whether an activity holds the agent's own work.
-func Held(s *statefile.State, w Work) bool { return Check(s, Holds, w, nil).Why != diag.None }
+func Held(s *clusterstate.State, w Work) bool { return Check(s, Holds, w, nil).Why != diag.None }
 
 // Exclusive returns the operation during which the agent changes nothing else, or nil.
-func Exclusive(s *statefile.State) *statefile.OperationState {
+func Exclusive(s *clusterstate.State) *clusterstate.OperationState {
 	return Check(s, Holds, Join, nil).Operation
 }
 
-func conflict(op *statefile.OperationState, format string, args ...any) Conflict {
+func conflict(op *clusterstate.OperationState, format string, args ...any) Conflict {
 	return Conflict{Why: diag.Newf(format, args...), Operation: op}
 }
 
 // shuttingDown does not depend on the lock, which a shutdown releases while the cluster is off.
-func shuttingDown(s *statefile.State) Conflict { return awaitShutdown(core.ShuttingDown(s)) }
+func shuttingDown(s *clusterstate.State) Conflict { return awaitShutdown(core.ShuttingDown(s)) }
 
 // stoppingMachines is a shutdown that neither rests nor is paused.
-func stoppingMachines(s *statefile.State) Conflict {
-	op := core.FindOperation(s, func(op *statefile.OperationState) bool {
-		return core.IsClusterShutdown(op) && op.Phase == statefile.OperationRunning
+func stoppingMachines(s *clusterstate.State) Conflict {
+	op := core.FindOperation(s, func(op *clusterstate.OperationState) bool {
+		return core.IsClusterShutdown(op) && op.Phase == clusterstate.OperationRunning
 	})
 	return awaitShutdown(op)
 }
 
-func awaitShutdown(op *statefile.OperationState) Conflict {
+func awaitShutdown(op *clusterstate.OperationState) Conflict {
 	if op == nil {
 		return Conflict{}
 	}
 	return conflict(op, "waiting for the cluster shutdown %s to complete or be cancelled", op.Name)
 }
 
-func restoring(s *statefile.State) Conflict {
+func restoring(s *clusterstate.State) Conflict {
 	switch op := core.Restoring(s); {
 	case op == nil:
 		return Conflict{}
-	case op.Phase == statefile.OperationPaused:
+	case op.Phase == clusterstate.OperationPaused:
 		return conflict(op, "waiting for restore %s, which is paused", op.Name).With(core.Resume(op))
 	default:
 		return conflict(op, "waiting for restore %s", op.Name)
@@ -148,7 +148,7 @@ func restoring(s *statefile.State) Conflict {
 
 // rotating is any unfinished rotation. While one advances it also has the lock, so what this row
 // admits starts only if the rotation is paused, stalled or has no operation.
-func rotating(s *statefile.State) Conflict {
+func rotating(s *clusterstate.State) Conflict {
 	if s.Rotation == nil {
 		return Conflict{}
 	}
@@ -157,9 +157,9 @@ func rotating(s *statefile.State) Conflict {
 
 // pausedHalfway is an operation that paused after it changed a machine. A rotation has its own row.
 // A failed upgrade has its own guards, and its remedy is another operation.
-func pausedHalfway(s *statefile.State) Conflict {
+func pausedHalfway(s *clusterstate.State) Conflict {
 	for _, op := range s.Operations {
-		if w := Of(op.Kind, op.Action); op.Phase == statefile.OperationPaused && !op.Unchanged && Disruptive(op) && w != caRotation && w != nodeUpgrade {
+		if w := Of(op.Kind, op.Action); op.Phase == clusterstate.OperationPaused && !op.Unchanged && Disruptive(op) && w != caRotation && w != nodeUpgrade {
 			return conflict(op, "waiting for %s, which is paused (%s)", op.Name, op.Failure().Cause()).
 				With(core.Cancel(op).As("cancel it"), core.Resume(op).As("resume it"))
 		}
@@ -167,7 +167,7 @@ func pausedHalfway(s *statefile.State) Conflict {
 	return Conflict{}
 }
 
-func locked(s *statefile.State) Conflict {
+func locked(s *clusterstate.State) Conflict {
 	if s.Lock == nil {
 		return Conflict{}
 	}
@@ -180,14 +180,14 @@ func locked(s *statefile.State) Conflict {
 	return c
 }
 
-func changingMachine(s *statefile.State) Conflict {
+func changingMachine(s *clusterstate.State) Conflict {
 	if r := core.FindRollout(s, core.Advances); r != nil {
 		return conflict(nil, "waiting for the config change on %s to finish", r.Machine)
 	}
 	return Conflict{}
 }
 
-func tryingConfig(s *statefile.State) Conflict {
+func tryingConfig(s *clusterstate.State) Conflict {
 	for _, f := range s.AllFlights() {
 		if r := f.Rollout; r != nil && r.Stopped == "" && (r.Phase == core.PhaseTry || r.Phase == core.PhaseTried) {
 			return conflict(nil, "waiting for the config change on %s to finish", r.Machine)
@@ -197,24 +197,24 @@ func tryingConfig(s *statefile.State) Conflict {
 }
 
 // Trying reports whether a machine tries a config that has to be confirmed.
-func Trying(s *statefile.State) bool { return tryingConfig(s).Why != diag.None }
+func Trying(s *clusterstate.State) bool { return tryingConfig(s).Why != diag.None }
 
 // anyRollout includes one that is stopped or waits to retry.
-func anyRollout(s *statefile.State) Conflict {
+func anyRollout(s *clusterstate.State) Conflict {
 	if len(core.Rollouts(s)) == 0 {
 		return Conflict{}
 	}
 	return conflict(nil, "a config change is rolling out")
 }
 
-func anyOperation(s *statefile.State) Conflict {
-	if op := core.FindOperation(s, func(op *statefile.OperationState) bool { return !op.Phase.Over() }); op != nil {
+func anyOperation(s *clusterstate.State) Conflict {
+	if op := core.FindOperation(s, func(op *clusterstate.OperationState) bool { return !op.Phase.Over() }); op != nil {
 		return conflict(op, "operation %s has not finished", op.Name)
 	}
 	return Conflict{}
 }
 
-func takingSnapshot(s *statefile.State) Conflict {
+func takingSnapshot(s *clusterstate.State) Conflict {
 	for _, b := range s.Backups {
 		if b.Attempt != nil {
 			return conflict(nil, "a backup is taking a snapshot")
@@ -224,15 +224,15 @@ func takingSnapshot(s *statefile.State) Conflict {
 }
 
 // upgrading and rolloutLeft keep a rotation from starting, but not from being continued.
-func upgrading(s *statefile.State) Conflict {
-	if u := cmp.Or(s.Upgrade, &statefile.Upgrade{}); s.Rotation != nil || u.Reason == "" && len(core.Upgrades(s)) == 0 {
+func upgrading(s *clusterstate.State) Conflict {
+	if u := cmp.Or(s.Upgrade, &clusterstate.Upgrade{}); s.Rotation != nil || u.Reason == "" && len(core.Upgrades(s)) == 0 {
 		return Conflict{}
 	}
 	return conflict(nil, "an upgrade is in progress").With(remedy.Do("wait until it has finished"), remedy.Edit("revert it"))
 }
 
 // rolloutLeft is a change that will not have finished when an operation gets its turn.
-func rolloutLeft(s *statefile.State) Conflict {
+func rolloutLeft(s *clusterstate.State) Conflict {
 	left := core.Rollouts(s) // These include a machine between two steps of its rollback.
 	finishesFirst := changingMachine(s).Why != diag.None && !core.IsOperationLock(s.Lock)
 	if s.Rotation != nil || len(left) == 0 || finishesFirst {

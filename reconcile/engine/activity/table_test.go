@@ -13,14 +13,14 @@ import (
 
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 var update = flag.Bool("update", false, "rewrite testdata/table.txt")
 
 type condition struct {
 	Name  string
-	State *statefile.State
+	State *clusterstate.State
 }
 
 func conditions(t *testing.T) (list []condition) {
@@ -84,10 +84,10 @@ func TestCheck_OperationIsNotHeldByItself(t *testing.T) {
 }
 
 func TestCheck_PausedOperationsDoNotHoldEachOther(t *testing.T) {
-	first := &statefile.OperationState{Name: "first", Kind: "node", Action: schema.ActionReboot, Phase: statefile.OperationPaused}
+	first := &clusterstate.OperationState{Name: "first", Kind: "node", Action: schema.ActionReboot, Phase: clusterstate.OperationPaused}
 	second := *first
-	s := &statefile.State{Operations: []*statefile.OperationState{first, &second}}
+	s := &clusterstate.State{Operations: []*clusterstate.OperationState{first, &second}}
 	require.Zero(t, Check(s, Holds, Of(second.Kind, second.Action), &second))
-	second.Phase = statefile.OperationPending
+	second.Phase = clusterstate.OperationPending
 	require.Same(t, first, Check(s, Holds, Of(second.Kind, second.Action), &second).Operation)
 }

@@ -8,7 +8,7 @@ import (
 
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // Work is an operation type, such as "node reboot", or something that the agent does on its own.
@@ -52,12 +52,14 @@ func (w Work) Holder() string {
 }
 
 // HasLock reports whether the agent's own work holds the cluster lock.
-func (w Work) HasLock(s *statefile.State) bool { return s.Lock != nil && s.Lock.Holder == w.Holder() }
+func (w Work) HasLock(s *clusterstate.State) bool {
+	return s.Lock != nil && s.Lock.Holder == w.Holder()
+}
 
 func (w Work) signed() bool { return !slices.Contains(Own, w) }
 
 // Disruptive reports whether this version runs a recorded operation under the cluster lock.
-func Disruptive(op *statefile.OperationState) bool {
+func Disruptive(op *clusterstate.OperationState) bool {
 	w := Of(op.Kind, op.Action)
 	return w.NeedsLock() && slices.ContainsFunc(schema.OperationTypes(), func(t schema.OperationType) bool {
 		return Of(t.Kind, t.Action) == w && t.Target != schema.TargetOperation

@@ -10,7 +10,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/render"
 )
 
@@ -35,14 +35,14 @@ var changingCalls = []core.Action{
 	{Kind: core.ActSyncManifests},
 }
 
-func recheck(record *statefile.Trial, a core.Action) Verdict {
-	s := &statefile.State{Trial: record, Revision: statefile.RevisionState{Applied: "new"}}
+func recheck(record *clusterstate.Trial, a core.Action) Verdict {
+	s := &clusterstate.State{Trial: record, Revision: clusterstate.RevisionState{Applied: "new"}}
 	return Recheck(core.Cluster{Object: &schema.TalosCluster{}}, s, a)
 }
 
 func TestRecheck_RefusesEveryChangeDuringAHold(t *testing.T) {
-	held := &statefile.Trial{Findings: []statefile.Finding{{Machine: "w-1", Phase: statefile.FindingFailed}}}
-	unread := &statefile.Trial{Unread: &statefile.Unread{Problem: "timeout"}}
+	held := &clusterstate.Trial{Findings: []clusterstate.Finding{{Machine: "w-1", Phase: clusterstate.FindingFailed}}}
+	unread := &clusterstate.Trial{Unread: &clusterstate.Unread{Problem: "timeout"}}
 	for _, a := range changingCalls {
 		require.True(t, recheck(nil, a).Admitted(), a.Kind)
 		require.Equal(t, WorkloadsWorse, recheck(held, a).Reason, a.Kind)
@@ -54,10 +54,10 @@ func TestRecheck_RefusesEveryChangeDuringAHold(t *testing.T) {
 }
 
 func TestRecheck_AdmitsWhatHasPassedTheHold(t *testing.T) {
-	held := &statefile.Trial{Findings: []statefile.Finding{{Machine: "w-1", Phase: statefile.FindingFailed}}}
+	held := &clusterstate.Trial{Findings: []clusterstate.Finding{{Machine: "w-1", Phase: clusterstate.FindingFailed}}}
 	call := core.Action{Kind: core.ActTry, Machine: "w-1", Exceptions: []core.Exception{Correction}}
 	require.True(t, recheck(held, call).Admitted())
-	held.Stranding = &statefile.Stranding{Phase: statefile.StrandingNoNode, Machines: []string{"w-1"}}
+	held.Stranding = &clusterstate.Stranding{Phase: clusterstate.StrandingNoNode, Machines: []string{"w-1"}}
 	require.Equal(t, WouldStrand, recheck(held, call).Reason)
 }
 
@@ -76,12 +76,12 @@ func TestRecheck_Canary(t *testing.T) {
 		"a try after a failure":    {call: core.Action{Kind: core.ActTry}, stopped: true, want: FailedElsewhere},
 		"a repair after a failure": {call: core.Action{Kind: core.ActStage, Repair: true}, stopped: true, want: FailedElsewhere},
 	} {
-		s := &statefile.State{
+		s := &clusterstate.State{
 			Proved:   map[string]int{"tested": 1},
-			Machines: map[string]*statefile.MachineState{"w-1": {Role: "worker", StagedDigest: "new"}, "w-2": {Role: "worker"}},
+			Machines: map[string]*clusterstate.MachineState{"w-1": {Role: "worker", StagedDigest: "new"}, "w-2": {Role: "worker"}},
 		}
 		if c.stopped {
-			s.Rollout = &statefile.RolloutState{Machine: "w-1", Stopped: "it is not Ready"}
+			s.Rollout = &clusterstate.RolloutState{Machine: "w-1", Stopped: "it is not Ready"}
 		}
 		c.call.Machine = "w-2"
 		require.Equal(t, c.want, Recheck(cluster, s, c.call).Reason, name)
@@ -89,7 +89,7 @@ func TestRecheck_Canary(t *testing.T) {
 }
 
 func TestEndedBy_CoversEveryRule(t *testing.T) {
-	d := &steps.Decision{In: &core.Input{}, Next: &statefile.State{}}
+	d := &steps.Decision{In: &core.Input{}, Next: &clusterstate.State{}}
 	for reason := range checks {
 		require.NotZero(t, endedBy(d, Request{}, Verdict{Outcome: Wait, Reason: reason}), "rule %d", reason)
 	}

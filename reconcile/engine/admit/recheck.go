@@ -7,7 +7,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/reconcile/engine/trial"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/render"
 )
 
@@ -15,7 +15,7 @@ import (
 var storedRules = []Reason{WorkloadsWorse, WouldStrand, WorkloadsUnread}
 
 // Recheck is the gate's admission of a call, in case the work that planned it did not ask.
-func Recheck(cluster core.Cluster, s *statefile.State, a core.Action) Verdict {
+func Recheck(cluster core.Cluster, s *clusterstate.State, a core.Action) Verdict {
 	cluster.Commit = s.Revision.Applied
 	d := &steps.Decision{In: &core.Input{Cluster: cluster, State: s}, Next: s}
 	if v := Send(d, a); !v.Admitted() {

@@ -6,7 +6,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/reconcile/engine/trial"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // Returns reports whether a machine is to take a config that it has already run on its present Talos image.
@@ -33,7 +33,7 @@ func downAfterReturn(d *steps.Decision, name string) bool {
 
 // passesReboot reports whether a machine would change without a reboot while the rollout awaits that of another.
 func passesReboot(d *steps.Decision, name string) bool {
-	rebooting := core.FindRollout(d.Next, func(r *statefile.RolloutState) bool { return r.Machine != name && r.Phase == core.PhaseReboot })
+	rebooting := core.FindRollout(d.Next, func(r *clusterstate.RolloutState) bool { return r.Machine != name && r.Phase == core.PhaseReboot })
 	return rebooting != nil && !d.In.Seen[name].Config.NeedsReboot
 }
 

@@ -5,7 +5,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/reconcile/engine/trial"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // checkFreeze keeps a change from starting during a freeze. A failing machine is no exception,
@@ -19,7 +19,7 @@ func checkFreeze(d *steps.Decision, r Request) Verdict {
 }
 
 func passesFreeze(d *steps.Decision, r Request) bool {
-	if partOf(r.Step) != statefile.PartConfig || !d.In.Seen[r.Machine].Config.NeedsReboot {
+	if partOf(r.Step) != clusterstate.PartConfig || !d.In.Seen[r.Machine].Config.NeedsReboot {
 		return !bringsChange(d, r)
 	}
 	return RebootsInFreeze(d, r.Machine)
@@ -33,7 +33,7 @@ func bringsChange(d *steps.Decision, r Request) bool {
 	if isNew(d, r.Machine) {
 		return false
 	}
-	if partOf(r.Step) == statefile.PartNode {
+	if partOf(r.Step) == clusterstate.PartNode {
 		return !trial.RevertsNode(d, r.Machine)
 	}
 	view, memory := d.In.Seen[r.Machine].Config, d.Next.Machines[r.Machine]
@@ -55,7 +55,7 @@ func RebootsInFreeze(d *steps.Decision, name string) bool {
 	if isNew(d, name) || core.FlightOf(d.Next, name).Rollback != nil {
 		return true
 	}
-	return Returns(d, name) && d.Next.Machines[name].LeftWaiting != statefile.ForFreeze
+	return Returns(d, name) && d.Next.Machines[name].LeftWaiting != clusterstate.ForFreeze
 }
 
 // CalendarWait is [core.Input.CalendarWait] for the reboot that a machine's config needs.

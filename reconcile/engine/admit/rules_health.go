@@ -13,7 +13,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/handover"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/machineconfig/transition"
 )
 
@@ -21,7 +21,7 @@ import (
 
 func checkEtcd(d *steps.Decision, r Request) Verdict {
 	var excused []string
-	if partOf(r.Step) == statefile.PartTalos { // An image can boot with the config that a joiner waits for.
+	if partOf(r.Step) == clusterstate.PartTalos { // An image can boot with the config that a joiner waits for.
 		excused = d.LateJoiners()
 	}
 	if healthy, why := d.Etcd.Healthy(d.Wanted, excused...); !healthy {

@@ -5,7 +5,7 @@ import (
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 )
 
@@ -44,7 +44,7 @@ func hidesEtcd(d *steps.Decision, joiner string) bool {
 
 // rebootingOperation returns the operation that brings a step's change to its machine.
 func rebootingOperation(r Request) remedy.Remedy {
-	if partOf(r.Step) == statefile.PartTalos {
+	if partOf(r.Step) == clusterstate.PartTalos {
 		return core.Upgrade(r.Machine)
 	}
 	return core.Reboot(r.Machine)

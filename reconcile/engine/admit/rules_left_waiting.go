@@ -3,7 +3,7 @@ package admit
 import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // Installing a newer Ichor reboots no machine, even if its rules would end a wait.
@@ -14,7 +14,7 @@ func checkLeftWaiting(d *steps.Decision, r Request) Verdict {
 	if memory == nil || memory.LeftWaiting == "" {
 		return Verdict{}
 	}
-	if memory.LeftWaiting == statefile.ForFreeze {
+	if memory.LeftWaiting == clusterstate.ForFreeze {
 		return Verdict{} // The rules of the freeze hold that reboot.
 	}
 	return waitf("an earlier release of Ichor has held the reboot of %s back", r.Machine).With(rebootingOperation(r).When("to continue"))
@@ -26,12 +26,12 @@ func TrackLeftForFreeze(d *steps.Decision) {
 	frozen := d.In.Frozen(d.Next)
 	for name, memory := range d.Next.Machines {
 		if memory.LeftWaiting == "" && d.Next.HeldForUnrecordedFreeze(name) {
-			memory.LeftWaiting = statefile.ForFreeze
+			memory.LeftWaiting = clusterstate.ForFreeze
 		}
 		view := d.In.Seen[name].Config
 		compared := view.Wanted != "" && view.Active != ""
 		sameRevert := !compared || view.Wanted == memory.Withheld && Returns(d, name)
-		if memory.LeftWaiting == statefile.ForFreeze && (!frozen || !sameRevert) {
+		if memory.LeftWaiting == clusterstate.ForFreeze && (!frozen || !sameRevert) {
 			memory.LeftWaiting = ""
 		}
 	}
@@ -43,7 +43,7 @@ func TrackLeftWaiting(d *steps.Decision, name string, seen core.Seen) {
 	if seen.BootID != "" && seen.BootID != memory.BootID {
 		memory.LeftWaiting = ""
 	}
-	if memory.LeftWaiting != statefile.ForMember {
+	if memory.LeftWaiting != clusterstate.ForMember {
 		return
 	}
 	allJoined, _ := d.Etcd.Intact(d.Wanted)

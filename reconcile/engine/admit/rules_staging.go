@@ -8,7 +8,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/handover"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // A staged config takes effect at any boot, also after a power cut. These rules allow for that.
@@ -67,8 +67,8 @@ func checkSignedReboots(d *steps.Decision, r Request) Verdict {
 	if other == "" || d.Next.Machines[other].StagedDigest == "" {
 		return Verdict{}
 	}
-	op := core.FindOperation(d.Next, func(op *statefile.OperationState) bool {
-		return op.Target == other && op.Action == schema.ActionReboot && op.Phase == statefile.OperationRunning
+	op := core.FindOperation(d.Next, func(op *clusterstate.OperationState) bool {
+		return op.Target == other && op.Action == schema.ActionReboot && op.Phase == clusterstate.OperationRunning
 	})
 	if op == nil {
 		return Verdict{}

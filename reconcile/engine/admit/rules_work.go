@@ -6,16 +6,16 @@ import (
 	"ichor.maesh.dev/reconcile/engine/activity"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // These rules order a step among the other work.
 
 func checkQueue(d *steps.Decision, r Request) Verdict {
 	switch partOf(r.Step) {
-	case statefile.PartConfig:
+	case clusterstate.PartConfig:
 		return waitIf(d.Queued(activity.Rollout))
-	case statefile.PartManifests:
+	case clusterstate.PartManifests:
 		return waitIf(d.Queued(activity.Manifests))
 	}
 	return waitIf(d.Queued(activity.Upgrade))
@@ -30,14 +30,14 @@ func checkOperations(d *steps.Decision, _ Request) Verdict {
 
 // checkRollbacks admits nothing but the rollbacks themselves while a failed config is rolled back.
 func checkRollbacks(d *steps.Decision, r Request) Verdict {
-	flight := xslices.Find(d.Next.AllFlights(), func(f statefile.Flight) bool { return f.Rollback != nil })
+	flight := xslices.Find(d.Next.AllFlights(), func(f clusterstate.Flight) bool { return f.Rollback != nil })
 	if flight == nil {
 		return Verdict{}
 	}
 	if paused := flight.Rollback.Machine; d.PausedItself(paused) && core.FlightOf(d.Next, r.Machine).Rollback == nil {
 		return stopf("a config change failed on %s, which is paused", paused).With(core.Unpause, d.ContinueWithout(paused))
 	}
-	if partOf(r.Step) != statefile.PartConfig {
+	if partOf(r.Step) != clusterstate.PartConfig {
 		return waitf("a config change is being rolled back")
 	}
 	if core.FlightOf(d.Next, r.Machine).Rollback != nil {
@@ -58,7 +58,7 @@ func checkRollbacks(d *steps.Decision, r Request) Verdict {
 }
 
 func checkRollouts(d *steps.Decision, _ Request) Verdict {
-	rolling := core.FindRollout(d.Next, func(r *statefile.RolloutState) bool {
+	rolling := core.FindRollout(d.Next, func(r *clusterstate.RolloutState) bool {
 		if core.Advances(r) {
 			return true
 		}
@@ -92,7 +92,7 @@ func checkUpgrades(d *steps.Decision, r Request) Verdict {
 // checkConfigFirst puts a corrected config before the Kubernetes upgrade, which otherwise goes first.
 func checkConfigFirst(d *steps.Decision, r Request) Verdict {
 	view := d.In.Seen[r.Machine].Config
-	if d.Next.Upgrade.Order == statefile.ConfigFirst && view.WantedSettings != view.ActiveSettings {
+	if d.Next.Upgrade.Order == clusterstate.ConfigFirst && view.WantedSettings != view.ActiveSettings {
 		return waitf("a step has failed with the previous config, so %s first gets the config in Git", r.Machine)
 	}
 	return Verdict{}

@@ -7,7 +7,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/reconcile/engine/trial"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // drained reports whether the machine has been admitted and cordoned. It must not wait for long, so
@@ -18,7 +18,7 @@ func (r Request) drained() bool { return r.Step == DrainedForConfig || r.Step ==
 func checkWorkloads(d *steps.Decision, r Request) Verdict {
 	for _, f := range trial.Holding(d.Next.Trial) {
 		// A pod that has started may depend on one that cannot leave the drained machine.
-		if r.drained() && !f.Phase.Reported() && f.Symptom != statefile.SymptomNotStarted {
+		if r.drained() && !f.Phase.Reported() && f.Symptom != clusterstate.SymptomNotStarted {
 			continue
 		}
 		return heldBy(d, r, f)
@@ -26,7 +26,7 @@ func checkWorkloads(d *steps.Decision, r Request) Verdict {
 	return Verdict{}
 }
 
-func heldBy(d *steps.Decision, r Request, f statefile.Finding) Verdict {
+func heldBy(d *steps.Decision, r Request, f clusterstate.Finding) Verdict {
 	if f.Phase.Reported() {
 		return stopf("%s %s is worse than before the change", f.Kind, f.Name)
 	}
@@ -38,7 +38,7 @@ func heldBy(d *steps.Decision, r Request, f statefile.Finding) Verdict {
 	if f.Starting {
 		limit = max(limit, d.In.Cluster.Object.Spec.Rollout.Workloads.Limit())
 	}
-	stuck := f.Symptom == statefile.SymptomNotStarted && trial.Age(d, f.Since) >= limit
+	stuck := f.Symptom == clusterstate.SymptomNotStarted && trial.Age(d, f.Since) >= limit
 	if stuck && (r.drained() || r.Step == StagedConfig) {
 		v.Outcome = Stop
 	}
@@ -76,7 +76,7 @@ func checkStranding(d *steps.Decision, r Request) Verdict {
 		return Verdict{}
 	}
 	cannotWait := r.drained() || r.Step == StagedConfig
-	if cannotWait || t.Stranding.Phase == statefile.StrandingNoNode {
+	if cannotWait || t.Stranding.Phase == clusterstate.StrandingNoNode {
 		return stopf("%s", t.Stranding.Message)
 	}
 	return waitf("%s", t.Stranding.Message)
@@ -130,7 +130,7 @@ func checkProbed(d *steps.Decision, r Request) Verdict {
 	if !sendsChange(d, r) || !checkTurn(d, r).Admitted() {
 		return Verdict{}
 	}
-	reverts := partOf(r.Step) == statefile.PartConfig && trial.Reverts(d, r.Machine)
+	reverts := partOf(r.Step) == clusterstate.PartConfig && trial.Reverts(d, r.Machine)
 	if reverts || trial.ProbeFails(d.Next.Trial) {
 		return Verdict{} // The timeout of a further probe must not delay a repair.
 	}

@@ -8,7 +8,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/reconcile/engine/trial"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // Reason names a rule.
@@ -239,19 +239,19 @@ func exceptionsOf(d *steps.Decision, r Request) []core.Exception {
 	addIf(Unchecked, !trial.Checks(d))
 	addIf(Alarm, d.Etcd.ReadOnly())
 	addIf(Rollback, flight.Rollback != nil)
-	addIf(Correction, trial.Passes(d, r.Machine, statefile.Part{Kind: partOf(r.Step), Component: componentOf(r)}))
+	addIf(Correction, trial.Passes(d, r.Machine, clusterstate.Part{Kind: partOf(r.Step), Component: componentOf(r)}))
 	addIf(Override, Overrides(r.Signed))
 	addIf(Repair, r.Signed != nil && core.NeedsRepair(d.In, d.Next, r.Machine))
 	switch partOf(r.Step) {
-	case statefile.PartConfig:
+	case clusterstate.PartConfig:
 		returns := Returns(d, r.Machine)
 		addIf(Return, returns)
 		addIf(SafeReturn, returns && !downAfterReturn(d, r.Machine))
 		addIf(Overtaking, returns && passesReboot(d, r.Machine))
 		addIf(Repair, flight.Component != nil && !core.RunsReady(d.In.Seen[r.Machine]))
 		addIf(EndpointMove, d.In.Seen[r.Machine].Config.MovesEndpointLive())
-	case statefile.PartManifests:
-		addIf(Started, t != nil && t.Sync == statefile.SyncRunning)
+	case clusterstate.PartManifests:
+		addIf(Started, t != nil && t.Sync == clusterstate.SyncRunning)
 		addIf(FollowsConfig, d.Next.Manifests != nil && d.Next.Manifests.FollowsConfig)
 		addIf(Restore, trial.SyncEndsRestore(d))
 	}
@@ -263,16 +263,16 @@ func Overrides(signed *schema.NodeOperation) bool {
 	return signed != nil && (signed.SkipGates || signed.AllowDowngrade)
 }
 
-func partOf(step Step) statefile.PartKind {
+func partOf(step Step) clusterstate.PartKind {
 	switch step {
 	case Queue, Try, Stage, KeepStaged, Config, SendTry, SendStaged, Reboot, LiveReturn, ReturnWithReboot, OwnReboot, RequestedReboot, StagedConfig, DrainedForConfig:
-		return statefile.PartConfig
+		return clusterstate.PartConfig
 	case Kubernetes:
-		return statefile.PartKubernetes
+		return clusterstate.PartKubernetes
 	case Taints, Labels:
-		return statefile.PartNode
+		return clusterstate.PartNode
 	case Manifests, ManifestCheck:
-		return statefile.PartManifests
+		return clusterstate.PartManifests
 	}
-	return statefile.PartTalos
+	return clusterstate.PartTalos
 }

@@ -16,11 +16,11 @@ import (
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 func waitingCluster(healthy bool) *steps.Decision {
-	s := &statefile.State{Machines: map[string]*statefile.MachineState{"w-1": {Ready: statefile.Condition{Reason: "ChangePending"}}}}
+	s := &clusterstate.State{Machines: map[string]*clusterstate.MachineState{"w-1": {Ready: clusterstate.Condition{Reason: "ChangePending"}}}}
 	s.Ready.Reason = "MachinesNotReady"
 	return &steps.Decision{In: &core.Input{State: s}, Next: s, Etcd: core.EtcdView{Known: healthy}}
 }
@@ -61,8 +61,8 @@ func TestEveryWait_HasALimitOrAnExit(t *testing.T) {
 	for _, kind := range schema.OperationTypes() {
 		for _, sent := range []map[string]int{nil, {string(core.ActReboot): 1}} {
 			d := waitingCluster(true)
-			op := &statefile.OperationState{Name: "op-1", Kind: string(kind.Kind), Action: kind.Action, Sent: sent, Marked: sent != nil}
-			d.Next.Operations = []*statefile.OperationState{op}
+			op := &clusterstate.OperationState{Name: "op-1", Kind: string(kind.Kind), Action: kind.Action, Sent: sent, Marked: sent != nil}
+			d.Next.Operations = []*clusterstate.OperationState{op}
 			ops.Pause(d, op, diag.New("the cause"))
 			ends := slices.ContainsFunc(op.Diagnose().Remedies(), func(r remedy.Remedy) bool { return r.Runs("ichor", "operation", "resume", "op-1") })
 			require.True(t, ends && hasHarmlessExit(op.Diagnose()), "a paused %s %s: %s", kind.Kind, kind.Action, op.Message)

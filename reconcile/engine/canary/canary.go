@@ -3,7 +3,7 @@ package canary
 
 import (
 	"ichor.maesh.dev/reconcile/engine/core"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // A canary is a machine that runs or has staged a change which no machine of its pool has survived.
@@ -11,7 +11,7 @@ import (
 // FactUnstage marks the call that stages a machine's active config, which removes the staged one.
 const FactUnstage = "unstage"
 
-func isCanary(s *statefile.State, memory *statefile.MachineState) bool {
+func isCanary(s *clusterstate.State, memory *clusterstate.MachineState) bool {
 	if u := memory.Unproved; u != nil {
 		return !Proved(s, Change(u.Change))
 	}
@@ -19,14 +19,14 @@ func isCanary(s *statefile.State, memory *statefile.MachineState) bool {
 }
 
 // Is reports whether a machine keeps the others of its role from staging an untested config.
-func Is(s *statefile.State, name string) bool {
+func Is(s *clusterstate.State, name string) bool {
 	memory := s.Machines[name]
 	return memory != nil && isCanary(s, memory)
 }
 
 // ByRole returns the sorted canaries of each role. It omits the machines that the operator has
 // set aside, and those that are no longer in Git.
-func ByRole(c core.Cluster, s *statefile.State) map[string][]string {
+func ByRole(c core.Cluster, s *clusterstate.State) map[string][]string {
 	found := map[string][]string{}
 	for _, m := range c.Machines {
 		memory := s.Machines[m.Metadata.Name]
@@ -38,7 +38,7 @@ func ByRole(c core.Cluster, s *statefile.State) map[string][]string {
 }
 
 // Other returns the first other canary of a machine's role, or "".
-func Other(c core.Cluster, s *statefile.State, name string) string {
+func Other(c core.Cluster, s *clusterstate.State, name string) string {
 	memory := s.Machines[name]
 	if memory == nil {
 		return ""
@@ -52,7 +52,7 @@ func Other(c core.Cluster, s *statefile.State, name string) string {
 }
 
 // RunsUntested reports whether a canary has booted its untested config, and not only staged it.
-func RunsUntested(s *statefile.State, name string, view core.ConfigView) bool {
+func RunsUntested(s *clusterstate.State, name string, view core.ConfigView) bool {
 	u := s.Machines[name].Unproved
 	if u == nil || !Is(s, name) {
 		return false
@@ -62,7 +62,7 @@ func RunsUntested(s *statefile.State, name string, view core.ConfigView) bool {
 }
 
 // StagedChange returns the change that a machine has staged, or "" if no proof counts for it.
-func StagedChange(s *statefile.State, name string) Change {
+func StagedChange(s *clusterstate.State, name string) Change {
 	if u := s.Machines[name].Unproved; u != nil {
 		return Change(u.Change)
 	}
@@ -71,21 +71,21 @@ func StagedChange(s *statefile.State, name string) Change {
 
 // RecordUnproved notes the config that a call sends. A live change or an attempt at a repair does not
 // end the test of the config that the machine has, but its health then proves neither for its pool.
-func RecordUnproved(s *statefile.State, a core.Action, from string) {
+func RecordUnproved(s *clusterstate.State, a core.Action, from string) {
 	memory := s.Machines[a.Machine]
 	continues := a.Kind != core.ActStage || a.Repair && core.FlightOf(s, a.Machine).Rollback == nil
 	switch u := memory.Unproved; {
 	case continues && u != nil && u.Digest == from && isCanary(s, memory):
 		if a.Kind != core.ActTry {
-			memory.Unproved = &statefile.UnprovedChange{Digest: a.Digest}
+			memory.Unproved = &clusterstate.UnprovedChange{Digest: a.Digest}
 		}
 	case a.Change != "":
-		memory.Unproved = &statefile.UnprovedChange{Change: a.Change, Digest: a.Digest}
+		memory.Unproved = &clusterstate.UnprovedChange{Change: a.Change, Digest: a.Digest}
 	}
 }
 
 // FailedElsewhere returns another machine on which the rollout has stopped or rolls back, or "".
-func FailedElsewhere(s *statefile.State, name string) string {
+func FailedElsewhere(s *clusterstate.State, name string) string {
 	for _, f := range core.Rollouts(s) {
 		if f.Machine() != name && (f.Rollback != nil || f.Rollout.Stopped != "") {
 			return f.Machine()
@@ -95,7 +95,7 @@ func FailedElsewhere(s *statefile.State, name string) string {
 }
 
 // RecordStaged notes a config that a call stages. The machine may not respond again before the call is forgotten.
-func RecordStaged(s *statefile.State, a core.Action) {
+func RecordStaged(s *clusterstate.State, a core.Action) {
 	m := s.Machines[a.Machine]
 	m.ConfigDigest = a.Facts["active"]
 	m.PersistentDigest = a.Facts["persistent"]

@@ -11,7 +11,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/render"
 )
 
@@ -48,10 +48,10 @@ func ConfigChange(in *core.Input, m *schema.TalosMachine) Change {
 func ImageChange(c render.Component, image string) Change { return changeOf(string(c), image) }
 
 // Proved reports whether a machine has survived the change.
-func Proved(s *statefile.State, c Change) bool { return s.Proved[string(c)] > 0 }
+func Proved(s *clusterstate.State, c Change) bool { return s.Proved[string(c)] > 0 }
 
 // LessProved returns the change that fewer machines have survived, or a in a tie.
-func LessProved(s *statefile.State, a, b Change) Change {
+func LessProved(s *clusterstate.State, a, b Change) Change {
 	if s.Proved[string(b)] < s.Proved[string(a)] {
 		return b
 	}
@@ -73,7 +73,7 @@ func CountedChange(d *steps.Decision, m *schema.TalosMachine, staged bool) strin
 }
 
 // Prove records that a machine is healthy with a change, which lets one more worker join each wave.
-func Prove(s *statefile.State, c Change) {
+func Prove(s *clusterstate.State, c Change) {
 	if s.Proved == nil {
 		s.Proved = map[string]int{}
 	}
@@ -100,8 +100,8 @@ func ForgetProof(d *steps.Decision) {
 		}
 		maps.DeleteFunc(s.Proved, func(change string, _ int) bool { return !staged[change] })
 	}
-	regressed := s.Trial != nil && slices.ContainsFunc(s.Trial.Findings, func(f statefile.Finding) bool {
-		return f.Phase == statefile.FindingFailed || f.Phase == statefile.FindingRetrying
+	regressed := s.Trial != nil && slices.ContainsFunc(s.Trial.Findings, func(f clusterstate.Finding) bool {
+		return f.Phase == clusterstate.FindingFailed || f.Phase == clusterstate.FindingRetrying
 	})
 	if len(s.Proved) == 0 || regressed || slices.ContainsFunc(s.AllFlights(), core.Failed) || s.Ready.Status && s.Upgrade == nil {
 		s.Proved = nil

@@ -10,12 +10,12 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // Adopt marks a configured machine as managed if it runs what Ichor sent, or matches the desired
 // config apart from Ichor's additions. Otherwise it returns why the machine is left alone.
-func Adopt(in *core.Input, next *statefile.State, m *schema.TalosMachine, seen core.Seen) core.Verdict {
+func Adopt(in *core.Input, next *clusterstate.State, m *schema.TalosMachine, seen core.Seen) core.Verdict {
 	name := m.Metadata.Name
 	memory := next.Machines[name]
 	view := seen.Config
@@ -39,7 +39,7 @@ func Adopt(in *core.Input, next *statefile.State, m *schema.TalosMachine, seen c
 	case view.Active == "":
 		return core.Verdictf("ConfigUnread", "cannot read the config of %s: %s", name, cmp.Or(seen.Problem, "no reason given"))
 	case sent && view.Active == memory.ConfigDigest,
-		sent && view.Owner == in.Mark && next.Origin == statefile.OriginNew,
+		sent && view.Owner == in.Mark && next.Origin == clusterstate.OriginNew,
 		view.Problem == "" && view.BareSame:
 		memory.Managed = true
 		memory.ConfigDigest = view.Active
@@ -83,7 +83,7 @@ func SummarizeDiff(diff string) string {
 
 // AdoptEtcd records an etcd that Ichor did not bootstrap, so that it never bootstraps a second. It
 // also completes Ichor's own bootstrap if etcd responds when no intent is pending.
-func AdoptEtcd(in *core.Input, next *statefile.State, etcd core.EtcdView) {
+func AdoptEtcd(in *core.Input, next *clusterstate.State, etcd core.EtcdView) {
 	if next.Bootstrap != nil {
 		if !core.Bootstrapped(next) && next.Intent == nil && etcd.Known {
 			finishBootstrap(in, next)
@@ -94,14 +94,14 @@ func AdoptEtcd(in *core.Input, next *statefile.State, etcd core.EtcdView) {
 	for _, name := range core.ControlPlaneNames(in) {
 		seen, ok := in.Observed(name)
 		if ok && seen.Etcd.Data == fact.Yes {
-			next.Bootstrap = &statefile.BootstrapRecord{Machine: name, UUID: seen.UUID, At: in.Timestamp(), Done: in.Timestamp(), Adopted: true}
+			next.Bootstrap = &clusterstate.BootstrapRecord{Machine: name, UUID: seen.UUID, At: in.Timestamp(), Done: in.Timestamp(), Adopted: true}
 			return
 		}
 	}
 }
 
 // Unmanaged returns the verdict for a machine that is in the state but not in Git.
-func Unmanaged(in *core.Input, name string, memory *statefile.MachineState) core.Verdict {
+func Unmanaged(in *core.Input, name string, memory *clusterstate.MachineState) core.Verdict {
 	if memory.Removed { // The next pass drops the record.
 		return core.Verdictf("Removed", "%s was removed", name)
 	}

@@ -14,7 +14,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/activity"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/exclusion"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/machineconfig/installdisk"
@@ -55,7 +55,7 @@ func bootstrap(d *steps.Decision) steps.Result {
 
 // BootstrapObjection rechecks the guards against the state that will hold the intent. A signed
 // bootstrap overrides backups that show an earlier cluster.
-func BootstrapObjection(in core.Input, state *statefile.State, signed bool) diag.Message {
+func BootstrapObjection(in core.Input, state *clusterstate.State, signed bool) diag.Message {
 	in.State = state
 	wanted := steps.WantedControlPlanes(&in, steps.Hold(&in, core.ViewEtcd(&in)))
 	if why := CannotBootstrap(&in, state, wanted, nil); why != diag.None {
@@ -72,7 +72,7 @@ func BootstrapObjection(in core.Input, state *statefile.State, signed bool) diag
 }
 
 // CannotBootstrap describes the first guard that fails, or returns diag.None.
-func CannotBootstrap(in *core.Input, next *statefile.State, wanted []string, says map[string]core.Verdict) diag.Message {
+func CannotBootstrap(in *core.Input, next *clusterstate.State, wanted []string, says map[string]core.Verdict) diag.Message {
 	if len(wanted) == 0 {
 		return diag.New("no control plane is approved").With(steps.ApproveAll...)
 	}
@@ -93,7 +93,7 @@ func BootstrapMayClear(d *steps.Decision) bool {
 }
 
 // notSeenEmpty describes the first wanted control plane that is not ready for a new etcd, or returns diag.None.
-func notSeenEmpty(in *core.Input, next *statefile.State, wanted []string, says map[string]core.Verdict) diag.Message {
+func notSeenEmpty(in *core.Input, next *clusterstate.State, wanted []string, says map[string]core.Verdict) diag.Message {
 	if next.Intent != nil {
 		return diag.Newf("the result of %s on %s is not known yet", next.Intent.Action, next.Intent.Machine)
 	}
@@ -131,7 +131,7 @@ func notSeenEmpty(in *core.Input, next *statefile.State, wanted []string, says m
 }
 
 // otherMembers describes a machine outside wanted that may be an etcd member, or returns diag.None.
-func otherMembers(in *core.Input, next *statefile.State, wanted []string) diag.Message {
+func otherMembers(in *core.Input, next *clusterstate.State, wanted []string) diag.Message {
 	for _, name := range slices.Sorted(maps.Keys(next.Machines)) {
 		memory := next.Machines[name]
 		wasMember := memory.MemberID != "" || exclusion.Recorded(memory)
@@ -179,7 +179,7 @@ func otherMembers(in *core.Input, next *statefile.State, wanted []string) diag.M
 // withoutData returns the control planes that this Ichor configured and that have no etcd data,
 // including surplus and unapproved ones. Those must not block the bootstrap: removing them requires
 // etcd, so waiting would deadlock.
-func withoutData(in *core.Input, next *statefile.State) []string {
+func withoutData(in *core.Input, next *clusterstate.State) []string {
 	return slices.DeleteFunc(core.ControlPlaneNames(in), func(name string) bool {
 		seen, ok := in.Observed(name)
 		if !ok || !configuredByUs(in, next.Machines[name], seen) {
@@ -191,7 +191,7 @@ func withoutData(in *core.Input, next *statefile.State) []string {
 }
 
 // configuredByUs goes by the mark in a machine's config or, without one, by its record, which may be nil.
-func configuredByUs(in *core.Input, memory *statefile.MachineState, seen core.Seen) bool {
+func configuredByUs(in *core.Input, memory *clusterstate.MachineState, seen core.Seen) bool {
 	if memory == nil {
 		return false
 	}

@@ -9,7 +9,7 @@ import (
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 )
 
@@ -33,26 +33,26 @@ func etcdServiceID(seen core.Seen) string {
 	return ""
 }
 
-func recordBootstrap(s *statefile.State, a core.Action, intent statefile.Intent) {
+func recordBootstrap(s *clusterstate.State, a core.Action, intent clusterstate.Intent) {
 	s.Intent.Facts = map[string]string{factEtcdService: a.Service}
 	maps.Copy(s.Intent.Facts, a.Facts)
 	if core.AwaitsEtcd(s) {
 		return // The call is a repeat.
 	}
 	rebuild := core.Bootstrapped(s) || core.MayHaveRun(s) // The gate admits that only for a signed operation.
-	s.Bootstrap = &statefile.BootstrapRecord{Machine: a.Machine, UUID: a.UUID, At: intent.At, Rebuild: rebuild, AwaitsKubernetes: true}
+	s.Bootstrap = &clusterstate.BootstrapRecord{Machine: a.Machine, UUID: a.UUID, At: intent.At, Rebuild: rebuild, AwaitsKubernetes: true}
 	forgetMembers(s)
 }
 
 // forgetMembers drops what the state knows of the members of an earlier etcd.
-func forgetMembers(s *statefile.State) {
+func forgetMembers(s *clusterstate.State) {
 	s.Joins = nil
 	for _, memory := range s.Machines {
 		memory.MemberID = ""
 	}
 }
 
-func reportBootstrap(d *steps.Decision, intent statefile.Intent, progress core.Verdict) core.Verdict {
+func reportBootstrap(d *steps.Decision, intent clusterstate.Intent, progress core.Verdict) core.Verdict {
 	if etcdFailure(d.In, intent.Machine, d.In.IntentAge(intent)) != diag.None {
 		progress.Reason = reasonBootstrapFailed
 		return progress
@@ -74,13 +74,13 @@ func reportBootstrapWait(d *steps.Decision) core.Verdict {
 }
 
 // finishBootstrap records that etcd runs.
-func finishBootstrap(in *core.Input, s *statefile.State) {
+func finishBootstrap(in *core.Input, s *clusterstate.State) {
 	s.Bootstrap.Done = in.Timestamp()
-	s.Bootstrap.Wait = statefile.BootstrapWait{}
+	s.Bootstrap.Wait = clusterstate.BootstrapWait{}
 }
 
 // resolveBootstrap finds out whether the machine has accepted the call. Time alone proves nothing.
-func resolveBootstrap(d *steps.Decision, intent statefile.Intent) steps.Outcome {
+func resolveBootstrap(d *steps.Decision, intent clusterstate.Intent) steps.Outcome {
 	if d.Etcd.Known {
 		// A member list from any machine proves that the cluster is bootstrapped.
 		finishBootstrap(d.In, d.Next)
@@ -94,7 +94,7 @@ func resolveBootstrap(d *steps.Decision, intent statefile.Intent) steps.Outcome 
 	if !wait.Since.IsZero() {
 		trackBootstrapWait(d)
 	}
-	if intent.Outcome == statefile.OutcomeOK {
+	if intent.Outcome == clusterstate.OutcomeOK {
 		wait.Refusal = ""
 	}
 	etcd := seen.Etcd
@@ -106,13 +106,13 @@ func resolveBootstrap(d *steps.Decision, intent statefile.Intent) steps.Outcome 
 		return steps.Waiting(diag.New("cannot tell whether it has etcd data"))
 	case intent.BootID != seen.BootID:
 		return steps.Ineffective("it rebooted without etcd data, so the bootstrap had no effect")
-	case intent.Outcome == statefile.OutcomeRefused && d.In.IntentAge(intent) >= d.In.Timing.Retry:
+	case intent.Outcome == clusterstate.OutcomeRefused && d.In.IntentAge(intent) >= d.In.Timing.Retry:
 		trackBootstrapWait(d)
 		wait.Refusal = intent.Message
 		return steps.Ineffective("the machine refused it: " + intent.Message)
 	case !steps.Elapsed(d.In, d.Next, intent, d.In.Timing.BootstrapQuiet), etcd.Service == "":
 		return steps.Waiting(diag.New("it has no etcd data yet, and its etcd service is " + describeService(etcd)))
-	case untouched && intent.Outcome != statefile.OutcomeOK:
+	case untouched && intent.Outcome != clusterstate.OutcomeOK:
 		return steps.Ineffective("its etcd service has not restarted, so the call did not arrive")
 	}
 	trackBootstrapWait(d)

@@ -7,7 +7,7 @@ import (
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // A new cluster goes through these phases:
@@ -28,7 +28,7 @@ const (
 	bootstrapDone
 )
 
-func bootstrapPhaseOf(s *statefile.State) bootstrapPhase {
+func bootstrapPhaseOf(s *clusterstate.State) bootstrapPhase {
 	switch {
 	case core.Bootstrapped(s):
 		return bootstrapDone
@@ -41,7 +41,7 @@ func bootstrapPhaseOf(s *statefile.State) bootstrapPhase {
 }
 
 // MayBootstrap reports whether the agent may still bootstrap etcd without a signed operation.
-func MayBootstrap(s *statefile.State) bool {
+func MayBootstrap(s *clusterstate.State) bool {
 	phase := bootstrapPhaseOf(s)
 	return phase == bootstrapDue || phase == bootstrapStarted
 }
@@ -61,7 +61,7 @@ func bootstrapTarget(d *steps.Decision) (string, core.Verdict) {
 
 func awaitSignature(d *steps.Decision) core.Verdict {
 	past, candidates := "may have run before this state was created", d.Wanted
-	if d.Next.Origin == statefile.OriginNew {
+	if d.Next.Origin == clusterstate.OriginNew {
 		past = "has run before"
 	}
 	if d.Next.Bootstrap != nil {

@@ -14,7 +14,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 )
 
@@ -28,7 +28,7 @@ var bootstrapUnreachable = diag.New("the machine is unreachable; it may return w
 	With(remedy.Do("start it"), remedy.Do("see docs/repair.md#the-bootstrap-machine-is-lost").When("if it is permanently down"))
 
 // mayStillStart reports whether a machine may yet start etcd for the bootstrap that it has accepted.
-func mayStillStart(wait statefile.BootstrapWait, seen core.Seen) bool {
+func mayStillStart(wait clusterstate.BootstrapWait, seen core.Seen) bool {
 	if wait.AcceptedIn == "" || seen.Etcd.Stopped() {
 		return false
 	}
@@ -38,7 +38,7 @@ func mayStillStart(wait statefile.BootstrapWait, seen core.Seen) bool {
 // awaitsCorrection reports whether the rollout has a config for the machine that was sent the bootstrap.
 func awaitsCorrection(d *steps.Decision) bool {
 	name := d.Next.Bootstrap.Machine
-	if core.FindRollout(d.Next, func(r *statefile.RolloutState) bool { return r.Stopped != "" }) != nil {
+	if core.FindRollout(d.Next, func(r *clusterstate.RolloutState) bool { return r.Stopped != "" }) != nil {
 		return false // A change that has failed must not keep etcd from starting without it.
 	}
 	if core.FlightOf(d.Next, name).Rollout != nil {
@@ -61,7 +61,7 @@ func trackBootstrapWait(d *steps.Decision) {
 	blocked := etcd.Service == "Waiting" && !etcd.CrashLooping() && wait.Failure == ""
 	progress := fmt.Sprintf("boot=%s config=%s blocked=%t data=%t", seen.BootID, core.Short(seen.Config.Active), blocked, etcd.Data == fact.Yes)
 	if progress != wait.Progress {
-		*wait = statefile.BootstrapWait{AcceptedIn: wait.AcceptedIn, Progress: progress, Since: d.In.Timestamp()}
+		*wait = clusterstate.BootstrapWait{AcceptedIn: wait.AcceptedIn, Progress: progress, Since: d.In.Timestamp()}
 	}
 	if etcd.Stopped() {
 		wait.Failure = describeService(etcd)
@@ -70,7 +70,7 @@ func trackBootstrapWait(d *steps.Decision) {
 
 // bootstrapStatus describes an etcd that has not started. It returns no verdict if no bootstrap is
 // pending or has failed.
-func bootstrapStatus(in *core.Input, record *statefile.BootstrapRecord) core.Verdict {
+func bootstrapStatus(in *core.Input, record *clusterstate.BootstrapRecord) core.Verdict {
 	name, wait := record.Machine, record.Wait
 	if wait.Since.IsZero() {
 		return core.Verdict{}

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/reconcile/engine/core"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // configState is how a machine's configs relate to the desired one.
@@ -24,7 +24,7 @@ const (
 // drift, whoever applied it. A staged or tried config is foreign unless Ichor recognizes its
 // digest. Nothing is foreign while Ichor's own config is staged: the active one may be what an
 // expired try left behind, and the next boot replaces it.
-func CompareConfigs(s *statefile.State, name string, view core.ConfigView) configState {
+func CompareConfigs(s *clusterstate.State, name string, view core.ConfigView) configState {
 	memory := s.Machines[name]
 	ours := map[string]bool{view.Wanted: true, memory.ConfigDigest: true, memory.PersistentDigest: true}
 	stored := view.Persistent
@@ -58,13 +58,13 @@ func CompareConfigs(s *statefile.State, name string, view core.ConfigView) confi
 
 // unrecordedTry reports whether a machine without a persistent config runs the desired one, but did
 // not boot with it. Only a try has that result, and one can outlive its rollout.
-func unrecordedTry(memory *statefile.MachineState, view core.ConfigView) bool {
+func unrecordedTry(memory *clusterstate.MachineState, view core.ConfigView) bool {
 	booted := []string{memory.ConfigDigest, memory.PersistentDigest, memory.StagedDigest}
 	return view.Active == view.Wanted && memory.ConfigDigest != "" && !slices.Contains(booted, view.Active)
 }
 
 // FollowStaged records that a machine has stored, or booted with, a config that Ichor staged.
-func FollowStaged(memory *statefile.MachineState, view core.ConfigView) {
+func FollowStaged(memory *clusterstate.MachineState, view core.ConfigView) {
 	if view.Active == "" || !memory.Managed {
 		return
 	}
@@ -80,7 +80,7 @@ func FollowStaged(memory *statefile.MachineState, view core.ConfigView) {
 }
 
 // tries reports whether the rollout's config is active but not yet persisted.
-func tries(r *statefile.RolloutState, view core.ConfigView) bool {
+func tries(r *clusterstate.RolloutState, view core.ConfigView) bool {
 	switch r.Phase {
 	case core.PhaseTry, core.PhaseTried, core.PhaseConfirm:
 		return view.Active == r.Digest && view.Persistent != r.Digest

@@ -9,7 +9,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/activity"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // uncordonLeftovers uncordons Nodes that an operation or rollout left cordoned after an API outage,
@@ -39,7 +39,7 @@ func collectUncordons(d *steps.Decision) (calls []core.Action) {
 		return nil
 	}
 	for _, op := range d.Next.Operations {
-		if op.Phase != statefile.OperationRunning && op.Phase != statefile.OperationShutDown {
+		if op.Phase != clusterstate.OperationRunning && op.Phase != clusterstate.OperationShutDown {
 			calls = appendCall(calls, uncordonLeftover(d, op.Target, op.Evacuation))
 		}
 	}
@@ -47,7 +47,7 @@ func collectUncordons(d *steps.Decision) (calls []core.Action) {
 		left := &d.Next.Cordons[n]
 		calls = appendCall(calls, uncordonLeftover(d, left.Machine, &left.Evacuation))
 	}
-	d.Next.Cordons = slices.DeleteFunc(d.Next.Cordons, func(left statefile.LeftCordon) bool { return left.Lifted })
+	d.Next.Cordons = slices.DeleteFunc(d.Next.Cordons, func(left clusterstate.LeftCordon) bool { return left.Lifted })
 	if len(d.Next.Cordons) == 0 {
 		d.Next.Cordons = nil
 	}
@@ -75,16 +75,16 @@ func uncordonOrphan(d *steps.Decision, name string) *core.Action {
 
 // mayOwnCordon reports whether any work on the machine has not ended. Owners such as "rollout" are
 // not unique, so the annotation cannot tell.
-func mayOwnCordon(s *statefile.State, name string) bool {
-	return core.FlightOf(s, name) != statefile.Flight{} ||
-		slices.ContainsFunc(s.Cordons, func(left statefile.LeftCordon) bool { return left.Machine == name }) ||
-		slices.ContainsFunc(s.Operations, func(op *statefile.OperationState) bool {
-			return op.Target == name && (op.Phase == statefile.OperationRunning || drain.CordonPending(op.Evacuation))
+func mayOwnCordon(s *clusterstate.State, name string) bool {
+	return core.FlightOf(s, name) != clusterstate.Flight{} ||
+		slices.ContainsFunc(s.Cordons, func(left clusterstate.LeftCordon) bool { return left.Machine == name }) ||
+		slices.ContainsFunc(s.Operations, func(op *clusterstate.OperationState) bool {
+			return op.Target == name && (op.Phase == clusterstate.OperationRunning || drain.CordonPending(op.Evacuation))
 		})
 }
 
 // uncordonLeftover returns the call that uncordons the machine, if one is due.
-func uncordonLeftover(d *steps.Decision, machine string, e *statefile.Evacuation) *core.Action {
+func uncordonLeftover(d *steps.Decision, machine string, e *clusterstate.Evacuation) *core.Action {
 	if m := d.In.Cluster.Machine(machine); m != nil {
 		if _, is := core.Paused(m.Metadata); is {
 			return nil

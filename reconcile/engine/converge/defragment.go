@@ -9,7 +9,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/activity"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // defragment plans the next call of a scheduled defragmentation. Each call takes the cluster lock
@@ -23,7 +23,7 @@ func defragment(d *steps.Decision) (r steps.Result) {
 	}
 	run := d.Next.Defragmentation
 	if run == nil {
-		d.Next.Defragmentation = &statefile.Defragmentation{After: d.In.Timestamp()}
+		d.Next.Defragmentation = &clusterstate.Defragmentation{After: d.In.Timestamp()}
 		return r
 	}
 	schedule, err := backup.ParseSchedule(spec.Schedule)
@@ -84,7 +84,7 @@ func nextToDefragment(d *steps.Decision, minUnused int64) (leader string) {
 }
 
 // recordDefragmentation counts a call in the same write as its intent, so that a run never repeats it.
-func recordDefragmentation(s *statefile.State, a core.Action, _ statefile.Intent) {
+func recordDefragmentation(s *clusterstate.State, a core.Action, _ clusterstate.Intent) {
 	if a.Kind == core.ActForfeit {
 		s.Defragmentation.Forfeits++
 		return
@@ -93,10 +93,10 @@ func recordDefragmentation(s *statefile.State, a core.Action, _ statefile.Intent
 }
 
 // resolveDefragmentation resolves a call of the scheduled run, and ends the run if it failed.
-func resolveDefragmentation(d *steps.Decision, intent statefile.Intent) steps.Outcome {
+func resolveDefragmentation(d *steps.Decision, intent clusterstate.Intent) steps.Outcome {
 	var outcome steps.Outcome
 	switch run, forfeit := d.Next.Defragmentation, intent.Action == string(core.ActForfeit); {
-	case intent.Outcome == statefile.OutcomeRefused:
+	case intent.Outcome == clusterstate.OutcomeRefused:
 		if outcome = steps.RefusedByMachine(intent); run != nil && forfeit {
 			run.Forfeits--
 		} else if run != nil {
@@ -113,7 +113,7 @@ func resolveDefragmentation(d *steps.Decision, intent statefile.Intent) steps.Ou
 	return outcome
 }
 
-func failDefragmentation(in *core.Input, next *statefile.State, name string, why diag.Message) {
+func failDefragmentation(in *core.Input, next *clusterstate.State, name string, why diag.Message) {
 	endDefragmentation(in, next)
 	if memory := next.Machines[name]; memory != nil {
 		core.RaiseCondition(in, memory, core.ConditionDefragmentFailed, diag.Newf("the scheduled defragmentation stopped: %s", why).
@@ -121,11 +121,11 @@ func failDefragmentation(in *core.Input, next *statefile.State, name string, why
 	}
 }
 
-func endDefragmentation(in *core.Input, next *statefile.State) {
-	next.Defragmentation = &statefile.Defragmentation{After: in.Timestamp()}
+func endDefragmentation(in *core.Input, next *clusterstate.State) {
+	next.Defragmentation = &clusterstate.Defragmentation{After: in.Timestamp()}
 }
 
-func dropDefragmentFailures(s *statefile.State) {
+func dropDefragmentFailures(s *clusterstate.State) {
 	for _, memory := range s.Machines {
 		core.DropCondition(memory, core.ConditionDefragmentFailed)
 	}

@@ -10,7 +10,7 @@ import (
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // DatabaseSize describes a member's database.
@@ -27,15 +27,15 @@ func DefragmentAction(name string, seen core.Seen, cause string) *core.Action {
 
 // ResolveDefragment requires a successful reply and a member that responds. Without a reply, the
 // outcome stays unknown, and retry is the remedy.
-func ResolveDefragment(in *core.Input, intent statefile.Intent, retry ...remedy.Remedy) steps.Outcome {
+func ResolveDefragment(in *core.Input, intent clusterstate.Intent, retry ...remedy.Remedy) steps.Outcome {
 	name := intent.Machine
 	seen, ok := in.Observed(name)
 	answers := ok && seen.Etcd.MemberID != 0 && seen.Etcd.ServiceHealthy == fact.Yes
 	age := in.IntentAge(intent)
 	switch {
-	case answers && len(seen.Etcd.Errors) <= len(seen.Etcd.Alarms) && intent.Outcome == statefile.OutcomeOK:
+	case answers && len(seen.Etcd.Errors) <= len(seen.Etcd.Alarms) && intent.Outcome == clusterstate.OutcomeOK:
 		return steps.Done(diag.New("it finished, and etcd responds"))
-	case answers && intent.Outcome == statefile.OutcomeUnknown, answers && intent.Outcome == "" && age >= in.Timing.Patience:
+	case answers && intent.Outcome == clusterstate.OutcomeUnknown, answers && intent.Outcome == "" && age >= in.Timing.Patience:
 		return steps.Outcome{Result: steps.ResolveTimedOut, Message: diag.New("etcd responds again, but the result of the defragmentation is unknown"),
 			Failure: diag.Newf("the result of the defragmentation on %s is unknown (%s); etcd responds again (%s)", name,
 				cmp.Or(intent.Message, "no response"), DatabaseSize(seen)).With(retry...)}
@@ -43,7 +43,7 @@ func ResolveDefragment(in *core.Input, intent statefile.Intent, retry ...remedy.
 		return steps.Outcome{Result: steps.ResolveTimedOut, Message: diag.New("etcd does not respond"),
 			Failure: diag.Newf("etcd on %s has not responded since the defragmentation (its service is %s): %s",
 				name, cmp.Or(seen.Etcd.Service, "not listed"), cmp.Or(seen.Etcd.ServiceMessage, "no message"))}
-	case intent.Outcome == statefile.OutcomeOK:
+	case intent.Outcome == clusterstate.OutcomeOK:
 		return steps.Waiting(diag.Newf("waiting for etcd on %s to respond after its defragmentation", name))
 	}
 	return steps.Waiting(diag.Newf("defragmenting etcd on %s; the member does not respond until it finishes", name))
@@ -59,7 +59,7 @@ func ForfeitAction(name string, seen core.Seen, cause string) *core.Action {
 }
 
 // ResolveForfeit waits for another leader. retry is the remedy if the machine is lost.
-func ResolveForfeit(in *core.Input, intent statefile.Intent, retry ...remedy.Remedy) steps.Outcome {
+func ResolveForfeit(in *core.Input, intent clusterstate.Intent, retry ...remedy.Remedy) steps.Outcome {
 	name := intent.Machine
 	seen, ok := in.Observed(name)
 	age := in.IntentAge(intent)

@@ -10,7 +10,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/reconcile/engine/upgrade"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 )
 
@@ -95,7 +95,7 @@ func queueFirstConfig(d *steps.Decision, m *schema.TalosMachine, seen core.Seen)
 	return v
 }
 
-func awaitConfigured(name string, memory *statefile.MachineState) core.Verdict {
+func awaitConfigured(name string, memory *clusterstate.MachineState) core.Verdict {
 	return refusalOr(memory, memory.ConfigDigest, core.Verdictf("Configuring", "%s received its config and has not left maintenance mode yet", name))
 }
 

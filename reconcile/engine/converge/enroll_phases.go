@@ -3,7 +3,7 @@ package converge
 import (
 	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/reconcile/engine/core"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 )
 
@@ -42,7 +42,7 @@ const (
 
 // enrollment holds the facts that determine the phase.
 type enrollment struct {
-	memory *statefile.MachineState
+	memory *clusterstate.MachineState
 	seen   core.Seen
 	// approval is the approvalKey in Git.
 	approval string
@@ -84,6 +84,6 @@ func (e enrollment) maintenancePhase() enrollPhase {
 }
 
 // awaitsFirstBoot reports whether a machine was sent its first config, and is not yet known to run it.
-func awaitsFirstBoot(memory *statefile.MachineState) bool {
+func awaitsFirstBoot(memory *clusterstate.MachineState) bool {
 	return !memory.Managed && memory.ConfigSentTo != ""
 }

@@ -4,7 +4,7 @@ import (
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // TrackFailedDrains forgets a machine's failed drains once their settings have changed, or nothing is
@@ -24,12 +24,12 @@ func TrackFailedDrains(d *steps.Decision) {
 }
 
 // failedDrainInFlight decodes a count that is stored in the flight. It returns nil if there is none.
-func failedDrainInFlight(f statefile.Flight) *statefile.FailedDrain {
+func failedDrainInFlight(f clusterstate.Flight) *clusterstate.FailedDrain {
 	if r := f.Rollout; core.DrainFailed(r) {
-		return &statefile.FailedDrain{Attempts: r.Failures, Settings: r.DrainSettings, Cause: r.Cause}
+		return &clusterstate.FailedDrain{Attempts: r.Failures, Settings: r.DrainSettings, Cause: r.Cause}
 	}
 	if n := f.Node; core.UpgradeDrainFailed(n) && n.DrainSettings != "" {
-		failed := &statefile.FailedDrain{Attempts: n.Failures, Settings: n.DrainSettings}
+		failed := &clusterstate.FailedDrain{Attempts: n.Failures, Settings: n.DrainSettings}
 		failed.SetCause(diag.New(n.Diagnose().Cause()))
 		return failed
 	}

@@ -16,7 +16,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/reconcile/engine/upgrade"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/machineconfig/installdisk"
 	"ichor.maesh.dev/talos/machineconfig/transition"
@@ -49,7 +49,7 @@ func sendLostConfigs(d *steps.Decision) steps.Result {
 	if d.Next.Rotation == nil {
 		return steps.Result{}
 	}
-	if op := core.OperationOf(d.Next, d.Next.Rotation.Operation); op != nil && op.Phase == statefile.OperationRunning {
+	if op := core.OperationOf(d.Next, d.Next.Rotation.Operation); op != nil && op.Phase == clusterstate.OperationRunning {
 		return steps.Result{} // Its phase could change while the machine boots.
 	}
 	if _, healthy, need := d.Etcd.Quorum(); d.Etcd.Known && healthy >= need {
@@ -65,7 +65,7 @@ func sendLostConfigs(d *steps.Decision) steps.Result {
 // checkFirstConfig returns why a machine must not get its config. Maintenance mode is unauthenticated
 // and a control plane's config contains every key, so it is sent only to a trusted fingerprint or
 // network, and only if installing loses no data and nothing that the machine booted with.
-func checkFirstConfig(in *core.Input, next *statefile.State, m *schema.TalosMachine, seen core.Seen) core.Verdict {
+func checkFirstConfig(in *core.Input, next *clusterstate.State, m *schema.TalosMachine, seen core.Seen) core.Verdict {
 	name := m.Metadata.Name
 	// The state forgets a removal with the machine's record, which a revert can bring back.
 	if removal := reuse.RemovalSince(in.Cluster.Operations, m, steps.ApprovedAt(in, m)); removal != nil {
@@ -109,10 +109,10 @@ func checkFirstConfig(in *core.Input, next *statefile.State, m *schema.TalosMach
 }
 
 // refuseDisk offers a way to keep the data first, if it may belong to a machine that a lost state knew.
-func refuseDisk(next *statefile.State, name string, view core.ConfigView) core.Verdict {
+func refuseDisk(next *clusterstate.State, name string, view core.ConfigView) core.Verdict {
 	problem := diag.Load(view.DiskProblem, view.Diagnosis)
 	// Without a backup, a cluster whose control planes have all lost their configs looks new.
-	stateMayBeLost := next.Origin == statefile.OriginLost || !core.Bootstrapped(next)
+	stateMayBeLost := next.Origin == clusterstate.OriginLost || !core.Bootstrapped(next)
 	if view.DiskOutcome == installdisk.ReusesData && stateMayBeLost && !next.Machines[name].Managed {
 		problem = diag.New(problem.Cause()).With(remedy.KeepData).With(problem.Remedies()...)
 	}
@@ -120,7 +120,7 @@ func refuseDisk(next *statefile.State, name string, view core.ConfigView) core.V
 }
 
 // firstConfig plans the config for a machine in the phase awaitingConfig.
-func firstConfig(in *core.Input, next *statefile.State, m *schema.TalosMachine, seen core.Seen) (*core.Action, core.Verdict) {
+func firstConfig(in *core.Input, next *clusterstate.State, m *schema.TalosMachine, seen core.Seen) (*core.Action, core.Verdict) {
 	name := m.Metadata.Name
 	memory := next.Machines[name]
 	key := approvalKey(in, m)
@@ -146,7 +146,7 @@ func firstConfig(in *core.Input, next *statefile.State, m *schema.TalosMachine, 
 }
 
 // refusalOr returns the machine's last refusal of a config, if any, so that a retry does not hide it.
-func refusalOr(memory *statefile.MachineState, digest string, progress core.Verdict) core.Verdict {
+func refusalOr(memory *clusterstate.MachineState, digest string, progress core.Verdict) core.Verdict {
 	if refusal, refused := refusalOf(memory, digest); refused {
 		return refusal.verdict
 	}
@@ -182,7 +182,7 @@ func Trusted(m *schema.TalosMachine, fingerprint string, networks []netip.Prefix
 	return slices.ContainsFunc(networks, func(network netip.Prefix) bool { return network.Contains(address.Unmap()) })
 }
 
-func recordFirstConfig(s *statefile.State, a core.Action, intent statefile.Intent) {
+func recordFirstConfig(s *clusterstate.State, a core.Action, intent clusterstate.Intent) {
 	m := s.Machines[a.Machine]
 	if m.ConfigDigest != a.Digest { // A refusal stays in the status while the same config is retried.
 		core.DropCondition(m, conditionRefused)
@@ -198,11 +198,11 @@ func recordFirstConfig(s *statefile.State, a core.Action, intent statefile.Inten
 	m.Installs = a.Facts[factInstalls] != ""
 	m.InstallSequence = a.EmptyDisk && !m.Installs
 	m.Keys = nil
-	m.BeforeUpgrade = statefile.BootIdentity{}
+	m.BeforeUpgrade = clusterstate.BootIdentity{}
 	core.DropCondition(m, conditionInstallFailed)
 }
 
-func resolveFirstConfig(d *steps.Decision, intent statefile.Intent) (outcome steps.Outcome) {
+func resolveFirstConfig(d *steps.Decision, intent clusterstate.Intent) (outcome steps.Outcome) {
 	memory := d.Next.Machines[intent.Machine]
 	defer func() {
 		// An earlier refusal ends once a retry may have been accepted.
@@ -214,18 +214,18 @@ func resolveFirstConfig(d *steps.Decision, intent statefile.Intent) (outcome ste
 	switch {
 	case memory == nil:
 		return steps.TimedOut("the machine is no longer in the state")
-	case intent.Outcome == statefile.OutcomeOK:
+	case intent.Outcome == clusterstate.OutcomeOK:
 		return steps.Done(diag.New("the machine accepted its config"))
 	case ok && seen.Mode == talos.ModeConfigured:
 		return steps.Done(diag.New("the machine is configured"))
-	case ok && seen.Mode == talos.ModeMaintenance && seen.Fingerprint != intent.BootID && intent.Outcome != statefile.OutcomeRefused:
+	case ok && seen.Mode == talos.ModeMaintenance && seen.Fingerprint != intent.BootID && intent.Outcome != clusterstate.OutcomeRefused:
 		// An unchanged fingerprint proves the same boot. A new one proves nothing.
 		return steps.TimedOut("the machine is in maintenance mode with a new certificate, so it may have accepted the config and lost it")
 	case ok && seen.Mode == talos.ModeMaintenance && steps.NoEffect(d.In, d.Next, intent, d.In.Timing.WriterQuiet):
 		memory.ConfigSentFor = ""
 		memory.ConfigSentTo = ""
 		memory.ConfigSentAt = time.Time{}
-		if intent.Outcome == statefile.OutcomeRefused && !intent.Withdrawn() {
+		if intent.Outcome == clusterstate.OutcomeRefused && !intent.Withdrawn() {
 			core.DropCondition(memory, conditionRefused) // Its time starts the wait for the next retry.
 			core.RaiseCondition(d.In, memory, conditionRefused,
 				diag.Newf("%s refused its config: %s", intent.Machine, intent.Message).With(upgrade.FirstConfigRemedies(seen)...))

@@ -6,7 +6,7 @@ import (
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 )
 
@@ -15,7 +15,7 @@ const factInstalls = "installs"
 
 // TrackInstall notices that a machine has booted from its disk. Talos shows a persistent config in
 // the boot that received one, and none after it has loaded that from the disk.
-func TrackInstall(memory *statefile.MachineState, seen core.Seen) {
+func TrackInstall(memory *clusterstate.MachineState, seen core.Seen) {
 	view := seen.Config
 	if !installEnded(seen) {
 		return
@@ -34,7 +34,7 @@ func TrackInstall(memory *statefile.MachineState, seen core.Seen) {
 }
 
 // trackWipe forgets an install that has left nothing on the disk, so that a disk image can follow it.
-func trackWipe(memory *statefile.MachineState, seen core.Seen) {
+func trackWipe(memory *clusterstate.MachineState, seen core.Seen) {
 	laterBoot := seen.Mode == talos.ModeMaintenance && seen.Fingerprint != memory.ConfigSentTo
 	if laterBoot && seen.Preinstalled == fact.No {
 		memory.Installs = false
@@ -43,7 +43,7 @@ func trackWipe(memory *statefile.MachineState, seen core.Seen) {
 }
 
 // installUnproved reports whether Ichor began an install on a machine, and has not seen it boot.
-func installUnproved(memory *statefile.MachineState) bool {
+func installUnproved(memory *clusterstate.MachineState) bool {
 	return memory.Installs || memory.InstallSequence
 }
 
@@ -86,7 +86,7 @@ func reportStalledInstall(d *steps.Decision, name string) core.Verdict {
 
 // refuseInterruptedInstall refuses a disk that Talos would take for an installation, although it may
 // not boot. In maintenance mode, the API can neither reset a machine nor wipe its system disk.
-func refuseInterruptedInstall(in *core.Input, name string, memory *statefile.MachineState) core.Verdict {
+func refuseInterruptedInstall(in *core.Input, name string, memory *clusterstate.MachineState) core.Verdict {
 	recordInstallFailure(in, memory, in.LastJobResult(awaitInstall(name, memory)).Output)
 	return core.Verdictf("InstallFailed", "%s%s is in maintenance mode with the partitions of an install that was never seen to boot, "+
 		"and Talos would not install again", installFailureNote(name, memory), name).
@@ -96,19 +96,19 @@ func refuseInterruptedInstall(in *core.Input, name string, memory *statefile.Mac
 
 // awaitInstall is the job that follows the install of the last observed boot. Talos 1.13 and
 // earlier report a failure only in an event, seconds before they reboot.
-func awaitInstall(name string, memory *statefile.MachineState) core.Action {
+func awaitInstall(name string, memory *clusterstate.MachineState) core.Action {
 	return core.Action{Kind: core.ActAwaitFirstInstall, Machine: name, UUID: memory.UUID, Boot: memory.BootID}
 }
 
-func recordInstallFailure(in *core.Input, memory *statefile.MachineState, failure string) {
+func recordInstallFailure(in *core.Input, memory *clusterstate.MachineState, failure string) {
 	if failure != "" {
-		core.SetCondition(memory, statefile.Condition{Type: conditionInstallFailed, Status: true, Reason: conditionInstallFailed, Message: failure, Since: in.Timestamp()})
+		core.SetCondition(memory, clusterstate.Condition{Type: conditionInstallFailed, Status: true, Reason: conditionInstallFailed, Message: failure, Since: in.Timestamp()})
 	}
 }
 
 // installNote describes the install of a machine that is back in maintenance mode, as the start of a
 // message. It returns diag.None if the machine ran before.
-func installNote(name string, memory *statefile.MachineState) diag.Message {
+func installNote(name string, memory *clusterstate.MachineState) diag.Message {
 	if note := installFailureNote(name, memory); note != diag.None {
 		return note
 	}
@@ -119,7 +119,7 @@ func installNote(name string, memory *statefile.MachineState) diag.Message {
 }
 
 // installFailureNote returns the installer's error as the start of a message, or diag.None.
-func installFailureNote(name string, memory *statefile.MachineState) diag.Message {
+func installFailureNote(name string, memory *clusterstate.MachineState) diag.Message {
 	if reported, failed := installFailure(memory); failed {
 		return diag.Newf("%s could not install Talos (%s); ", name, reported)
 	}

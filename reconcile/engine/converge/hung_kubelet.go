@@ -9,7 +9,7 @@ import (
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/health"
 )
@@ -45,14 +45,14 @@ func RestartHungKubelet(d *steps.Decision) {
 }
 
 // recordKubeletRestart records the attempt with its intent. The machine's next call clears it.
-func recordKubeletRestart(s *statefile.State, intent statefile.Intent) {
+func recordKubeletRestart(s *clusterstate.State, intent clusterstate.Intent) {
 	if memory := s.Machines[intent.Machine]; memory != nil {
 		memory.KubeletRestarted = intent.Facts[factHung] != ""
 	}
 }
 
 // resolveKubeletRestart waits until the hung process is gone. The new one need not become healthy.
-func resolveKubeletRestart(d *steps.Decision, intent statefile.Intent) steps.Outcome {
+func resolveKubeletRestart(d *steps.Decision, intent clusterstate.Intent) steps.Outcome {
 	seen, _ := d.In.Observed(intent.Machine)
 	kubelet, _ := talos.ServiceNamed(seen.Services, health.Kubelet)
 	switch {
@@ -63,7 +63,7 @@ func resolveKubeletRestart(d *steps.Decision, intent statefile.Intent) steps.Out
 			memory.KubeletRestarted = false
 		}
 		return steps.Ineffective("the call was not sent")
-	case intent.Outcome == statefile.OutcomeRefused, steps.Elapsed(d.In, d.Next, intent, d.In.Timing.Patience/2):
+	case intent.Outcome == clusterstate.OutcomeRefused, steps.Elapsed(d.In, d.Next, intent, d.In.Timing.Patience/2):
 		return steps.TimedOut(fmt.Sprintf("the kubelet did not restart (%s), so the machine may take 20 minutes to go down", cmp.Or(intent.Message, "no error")))
 	}
 	return steps.Waiting(diag.New("waiting for the unhealthy kubelet to restart before the machine goes down"))

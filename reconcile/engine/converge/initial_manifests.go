@@ -9,7 +9,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // ExpectInitialManifests records that the objects are due if the plan bootstraps etcd. The record
@@ -18,7 +18,7 @@ import (
 func ExpectInitialManifests(d *steps.Decision) {
 	bootstraps := slices.ContainsFunc(d.Plan.Actions, func(a core.Action) bool { return a.Kind == core.ActBootstrap })
 	if spec := d.In.Cluster.Object.Spec; bootstraps && (len(spec.InitialManifests) > 0 || spec.Network.DisablesKubeProxy()) {
-		d.Next.InitialManifests = &statefile.InitialManifests{}
+		d.Next.InitialManifests = &clusterstate.InitialManifests{}
 	}
 }
 
@@ -35,7 +35,7 @@ const (
 	manifestsDue
 )
 
-func manifestsPhaseOf(in *core.Input, s *statefile.State) manifestsPhase {
+func manifestsPhaseOf(in *core.Input, s *clusterstate.State) manifestsPhase {
 	empty := len(in.Cluster.Object.Spec.InitialManifests) == 0
 	switch {
 	case s.InitialManifests == nil, s.Bootstrap == nil:

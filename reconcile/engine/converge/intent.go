@@ -7,12 +7,12 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/reconcile/engine/virtualip"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // owner returns the row of an intent. It returns the zero row for a call that an operation
 // resolves, or that this version does not know.
-func owner(intent statefile.Intent) row {
+func owner(intent clusterstate.Intent) row {
 	c := callOf(intent)
 	if n := slices.IndexFunc(table, func(r row) bool { return slices.Contains(r.owns, c) }); n >= 0 {
 		return table[n]
@@ -21,22 +21,22 @@ func owner(intent statefile.Intent) row {
 }
 
 // Resolver returns the function that finds the outcome of an intent, or nil if no row owns it.
-func Resolver(intent statefile.Intent) func(*steps.Decision, statefile.Intent) steps.Outcome {
+func Resolver(intent clusterstate.Intent) func(*steps.Decision, clusterstate.Intent) steps.Outcome {
 	return owner(intent).resolve
 }
 
 // RecordIntent records an intent and all that must be stored atomically with it: the cluster lock,
 // an operation's count of calls, and the step of the work that owns it.
-func RecordIntent(s *statefile.State, a core.Action, intent statefile.Intent) {
+func RecordIntent(s *clusterstate.State, a core.Action, intent clusterstate.Intent) {
 	if a.InWave {
-		core.EditFlight(s, a.Machine, func(f *statefile.Flight) { f.Intent = &intent })
+		core.EditFlight(s, a.Machine, func(f *clusterstate.Flight) { f.Intent = &intent })
 	} else {
 		s.Intent = &intent
 	}
 	virtualip.CountMove(s, intent)
 	recordKubeletRestart(s, intent)
 	if a.Lock != "" && s.Lock == nil {
-		s.Lock = &statefile.Lock{Holder: a.Lock, Reason: a.Why, Since: intent.At}
+		s.Lock = &clusterstate.Lock{Holder: a.Lock, Reason: a.Why, Since: intent.At}
 	}
 	if op := core.AcceptedOperation(s, a.Operation); a.Operation != "" && op != nil {
 		if op.Sent == nil {
@@ -50,7 +50,7 @@ func RecordIntent(s *statefile.State, a core.Action, intent statefile.Intent) {
 }
 
 // ReportPending returns the cluster's status while an intent is pending.
-func ReportPending(d *steps.Decision, intent statefile.Intent, message diag.Message) core.Verdict {
+func ReportPending(d *steps.Decision, intent clusterstate.Intent, message diag.Message) core.Verdict {
 	progress := core.Verdict{Reason: "InProgress", Message: message}
 	if report := owner(intent).report; report != nil {
 		return report(d, intent, progress)
@@ -60,7 +60,7 @@ func ReportPending(d *steps.Decision, intent statefile.Intent, message diag.Mess
 
 // EndIntent clears a resolved intent, and releases the cluster lock unless its holder keeps it. The
 // holder need not be the owner: a kubelet restarts under the lock of the work that it prepares.
-func EndIntent(s *statefile.State, intent statefile.Intent, outcome steps.Outcome) {
+func EndIntent(s *clusterstate.State, intent clusterstate.Intent, outcome steps.Outcome) {
 	core.DropIntent(s, intent)
 	for _, r := range table {
 		if r.work != "" && (r.keepsLock == nil || !r.keepsLock(s, intent, outcome)) {

@@ -15,7 +15,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/admit"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 )
 
@@ -31,7 +31,7 @@ func joins(d *steps.Decision) steps.Result {
 	says, free := map[string]core.Verdict{}, d.Queued(activity.Join) == diag.None
 	// Every repair reports its machines, but only the first that is possible gets the call.
 	mendable := func(name string) bool { return free && action == nil && d.Eligible(name) }
-	for _, repair := range []func(*core.Input, *statefile.State, core.EtcdView, map[string]core.Verdict, func(string) bool) *core.Action{
+	for _, repair := range []func(*core.Input, *clusterstate.State, core.EtcdView, map[string]core.Verdict, func(string) bool) *core.Action{
 		RepairMembers, repairByReset, repairStaleName, repairDeadService,
 	} {
 		action = cmp.Or(action, repair(d.In, d.Next, d.Etcd, says, mendable))
@@ -47,7 +47,7 @@ func joins(d *steps.Decision) steps.Result {
 }
 
 // watch records when each unjoined member was first seen, and drops finished entries.
-func watch(in *core.Input, next *statefile.State, etcd core.EtcdView) {
+func watch(in *core.Input, next *clusterstate.State, etcd core.EtcdView) {
 	for _, m := range etcd.Members {
 		name := etcd.Machine[m.ID]
 		if !stillJoins(m) || name == "" {
@@ -55,9 +55,9 @@ func watch(in *core.Input, next *statefile.State, etcd core.EtcdView) {
 		}
 		if _, known := next.Joins[core.HexID(m.ID)]; !known {
 			if next.Joins == nil {
-				next.Joins = map[string]*statefile.JoinState{}
+				next.Joins = map[string]*clusterstate.JoinState{}
 			}
-			next.Joins[core.HexID(m.ID)] = &statefile.JoinState{Machine: name, FirstSeen: in.Timestamp()}
+			next.Joins[core.HexID(m.ID)] = &clusterstate.JoinState{Machine: name, FirstSeen: in.Timestamp()}
 		}
 	}
 	for key, join := range next.Joins {
@@ -74,7 +74,7 @@ func watch(in *core.Input, next *statefile.State, etcd core.EtcdView) {
 }
 
 // patience returns the exponential backoff between repair actions, from a minute by default.
-func patience(in *core.Input, join *statefile.JoinState) time.Duration {
+func patience(in *core.Input, join *clusterstate.JoinState) time.Duration {
 	wait := 12 * in.Timing.Retry
 	for range join.Acts - 1 {
 		wait = min(2*wait, in.Timing.MendCap)
@@ -83,12 +83,12 @@ func patience(in *core.Input, join *statefile.JoinState) time.Duration {
 }
 
 // tooSoon reports whether a repair is still backing off.
-func tooSoon(in *core.Input, join *statefile.JoinState) bool {
+func tooSoon(in *core.Input, join *clusterstate.JoinState) bool {
 	return join != nil && join.Acts > 0 && in.Elapsed(join.ActAt) < patience(in, join)
 }
 
 // RepairMembers removes a learner that was not promoted, and a member that never got a name.
-func RepairMembers(in *core.Input, next *statefile.State, etcd core.EtcdView, says map[string]core.Verdict, mendable func(string) bool) *core.Action {
+func RepairMembers(in *core.Input, next *clusterstate.State, etcd core.EtcdView, says map[string]core.Verdict, mendable func(string) bool) *core.Action {
 	var first *core.Action
 	for _, key := range joinKeys(next) {
 		join := next.Joins[key]
@@ -121,7 +121,7 @@ func RepairMembers(in *core.Input, next *statefile.State, etcd core.EtcdView, sa
 }
 
 // repairByReset wipes the machine of a removed member that still has the member's data.
-func repairByReset(in *core.Input, next *statefile.State, etcd core.EtcdView, says map[string]core.Verdict, mendable func(string) bool) *core.Action {
+func repairByReset(in *core.Input, next *clusterstate.State, etcd core.EtcdView, says map[string]core.Verdict, mendable func(string) bool) *core.Action {
 	var first *core.Action
 	for _, key := range joinKeys(next) {
 		join := next.Joins[key]
@@ -157,7 +157,7 @@ func WipeAction(name string, seen core.Seen, why string) *core.Action {
 
 // repairStaleName removes a member that has an empty machine's address but another name. It is left
 // from an earlier install and would block the machine from ever joining.
-func repairStaleName(in *core.Input, next *statefile.State, etcd core.EtcdView, says map[string]core.Verdict, mendable func(string) bool) *core.Action {
+func repairStaleName(in *core.Input, next *clusterstate.State, etcd core.EtcdView, says map[string]core.Verdict, mendable func(string) bool) *core.Action {
 	var first *core.Action
 	for _, member := range etcd.Members {
 		name := etcd.Machine[member.ID]
@@ -183,7 +183,7 @@ func repairStaleName(in *core.Input, next *statefile.State, etcd core.EtcdView, 
 
 // claimed returns another machine that may own the member, by hostname or recorded ID, since
 // machines may have swapped addresses. It ignores a machine that name has replaced.
-func claimed(in *core.Input, next *statefile.State, name string, member talos.EtcdMember) string {
+func claimed(in *core.Input, next *clusterstate.State, name string, member talos.EtcdMember) string {
 	for _, other := range core.ControlPlaneNames(in) {
 		if other == name || tookPlace(in, name, other) {
 			continue
@@ -199,7 +199,7 @@ func claimed(in *core.Input, next *statefile.State, name string, member talos.Et
 
 // repairDeadService reboots a control plane that has no data and whose etcd service has exited.
 // Talos restarts the service only at boot.
-func repairDeadService(in *core.Input, next *statefile.State, etcd core.EtcdView, says map[string]core.Verdict, mendable func(string) bool) *core.Action {
+func repairDeadService(in *core.Input, next *clusterstate.State, etcd core.EtcdView, says map[string]core.Verdict, mendable func(string) bool) *core.Action {
 	var first *core.Action
 	for _, name := range steps.WantedControlPlanes(in, nil) {
 		seen, ok := in.Observed(name)
@@ -209,7 +209,7 @@ func repairDeadService(in *core.Input, next *statefile.State, etcd core.EtcdView
 		if _, listed := etcd.Member[name]; listed {
 			continue
 		}
-		join := cmp.Or(next.Joins[core.MachineKey(name)], &statefile.JoinState{})
+		join := cmp.Or(next.Joins[core.MachineKey(name)], &clusterstate.JoinState{})
 		if stuck := awaitRepair(in, join, seen); !stuck.None() {
 			says[name] = stuck
 			continue
@@ -225,7 +225,7 @@ func repairDeadService(in *core.Input, next *statefile.State, etcd core.EtcdView
 }
 
 // awaitRepair returns a verdict unless a repair's reset or reboot is due.
-func awaitRepair(in *core.Input, join *statefile.JoinState, seen core.Seen) core.Verdict {
+func awaitRepair(in *core.Input, join *clusterstate.JoinState, seen core.Seen) core.Verdict {
 	at := join.ActAt.Format(time.RFC3339)
 	switch repairPhaseOf(in, join, seen.BootID) {
 	case repairRefused:
@@ -250,7 +250,7 @@ func removal(in *core.Input, etcd core.EtcdView, mendable func(string) bool, nam
 }
 
 // joinKeys returns the keys of s.Joins, oldest first.
-func joinKeys(s *statefile.State) []string {
+func joinKeys(s *clusterstate.State) []string {
 	return slices.SortedFunc(maps.Keys(s.Joins), func(a, b string) int {
 		return cmp.Or(s.Joins[a].FirstSeen.Compare(s.Joins[b].FirstSeen), cmp.Compare(a, b))
 	})

@@ -8,21 +8,21 @@ import (
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 )
 
-func recordRepair(s *statefile.State, a core.Action, intent statefile.Intent) {
+func recordRepair(s *clusterstate.State, a core.Action, intent clusterstate.Intent) {
 	key := core.HexID(a.Member)
 	if a.Kind == core.ActReboot {
 		key = core.MachineKey(a.Machine)
 	}
 	if s.Joins == nil {
-		s.Joins = map[string]*statefile.JoinState{}
+		s.Joins = map[string]*clusterstate.JoinState{}
 	}
 	join := s.Joins[key]
 	if join == nil {
-		join = &statefile.JoinState{Machine: a.Machine, FirstSeen: intent.At}
+		join = &clusterstate.JoinState{Machine: a.Machine, FirstSeen: intent.At}
 		s.Joins[key] = join
 	}
 	join.Acts++
@@ -39,7 +39,7 @@ func recordRepair(s *statefile.State, a core.Action, intent statefile.Intent) {
 	}
 }
 
-func resolveJoin(d *steps.Decision, intent statefile.Intent) steps.Outcome {
+func resolveJoin(d *steps.Decision, intent clusterstate.Intent) steps.Outcome {
 	if intent.Action != string(core.ActRemoveMember) {
 		return ResolveRepair(d, intent)
 	}
@@ -61,7 +61,7 @@ func resolveJoin(d *steps.Decision, intent statefile.Intent) steps.Outcome {
 }
 
 // ResolveRepair waits for a new boot and, after a reset, for the old etcd data to be gone.
-func ResolveRepair(d *steps.Decision, intent statefile.Intent) steps.Outcome {
+func ResolveRepair(d *steps.Decision, intent clusterstate.Intent) steps.Outcome {
 	key := intent.Member
 	if core.ActionKind(intent.Action) == core.ActReboot {
 		key = core.MachineKey(intent.Machine)
@@ -82,7 +82,7 @@ func ResolveRepair(d *steps.Decision, intent statefile.Intent) steps.Outcome {
 		return steps.Waiting(diag.New("it rebooted and has etcd data that may be new"))
 	case rebooted && seen.Etcd.Data == fact.Yes:
 		return steps.Ineffective("it rebooted and still has its old data")
-	case ok && intent.Outcome == statefile.OutcomeRefused:
+	case ok && intent.Outcome == clusterstate.OutcomeRefused:
 		if join != nil {
 			join.BootID = ""
 		}

@@ -3,7 +3,7 @@ package converge
 import (
 	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/reconcile/engine/core"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 )
 
@@ -39,7 +39,7 @@ const (
 	restartingService
 )
 
-func joinPhaseOf(etcd core.EtcdView, key string, join *statefile.JoinState) joinPhase {
+func joinPhaseOf(etcd core.EtcdView, key string, join *clusterstate.JoinState) joinPhase {
 	id, isMember := core.MemberKey(key)
 	if !isMember {
 		return restartingService
@@ -67,7 +67,7 @@ func joinPhaseOf(etcd core.EtcdView, key string, join *statefile.JoinState) join
 func stillJoins(m talos.EtcdMember) bool { return m.Learner || m.Name == "" }
 
 // joinEnded reports whether a record is no longer needed.
-func joinEnded(in *core.Input, etcd core.EtcdView, join *statefile.JoinState, phase joinPhase) bool {
+func joinEnded(in *core.Input, etcd core.EtcdView, join *clusterstate.JoinState, phase joinPhase) bool {
 	if phase == joining {
 		return false
 	}
@@ -105,7 +105,7 @@ const (
 	repairIgnored
 )
 
-func repairPhaseOf(in *core.Input, join *statefile.JoinState, boot string) repairPhase {
+func repairPhaseOf(in *core.Input, join *clusterstate.JoinState, boot string) repairPhase {
 	if join.BootID == "" {
 		if join.Step != stepRemoved && tooSoon(in, join) {
 			return repairRefused

@@ -12,7 +12,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/admit"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/render"
 )
 
@@ -33,7 +33,7 @@ func TrackKubeProxy(d *steps.Decision) {
 	if !disabled {
 		d.Next.KubeProxy = nil
 	} else if d.Next.KubeProxy == nil && anyEnablesKubeProxy(d.In) {
-		d.Next.KubeProxy = &statefile.KubeProxyRemoval{}
+		d.Next.KubeProxy = &clusterstate.KubeProxyRemoval{}
 	}
 	for name, memory := range d.Next.Machines {
 		if !disabled || bootedSince(d.In, name, memory.BootID) {
@@ -115,7 +115,7 @@ const (
 	proxyRemains
 )
 
-func proxyPhaseOf(removal *statefile.KubeProxyRemoval, proxy kube.KubeProxy) proxyPhase {
+func proxyPhaseOf(removal *clusterstate.KubeProxyRemoval, proxy kube.KubeProxy) proxyPhase {
 	switch {
 	case proxy.UID == "":
 		return proxyGone
@@ -198,12 +198,12 @@ func endKubeProxyRemoval(d *steps.Decision) {
 	}
 }
 
-func recordKubeProxy(s *statefile.State, a core.Action, _ statefile.Intent) {
-	s.KubeProxy = &statefile.KubeProxyRemoval{UID: a.Facts[core.FactDaemonSet], Attempts: a.Attempt}
+func recordKubeProxy(s *clusterstate.State, a core.Action, _ clusterstate.Intent) {
+	s.KubeProxy = &clusterstate.KubeProxyRemoval{UID: a.Facts[core.FactDaemonSet], Attempts: a.Attempt}
 }
 
 // resolveKubeProxy waits until the DaemonSet is gone, or the call can no longer arrive.
-func resolveKubeProxy(d *steps.Decision, intent statefile.Intent) steps.Outcome {
+func resolveKubeProxy(d *steps.Decision, intent clusterstate.Intent) steps.Outcome {
 	proxy, unknown := observedKubeProxy(d.In)
 	switch {
 	case unknown == "" && proxy.UID != intent.Facts[core.FactDaemonSet]:

@@ -14,7 +14,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/reconcile/engine/trial"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/machineconfig/noderestriction"
 )
 
@@ -70,7 +70,7 @@ func updateNodes(d *steps.Decision) steps.Result {
 }
 
 // updateNode records what Ichor owns on the Node, and returns the update that it needs, if any.
-func updateNode(name string, memory *statefile.MachineState, node kube.Node, want []string) *core.Action {
+func updateNode(name string, memory *clusterstate.MachineState, node kube.Node, want []string) *core.Action {
 	var owned []string
 	if memory.Node != nil {
 		owned = memory.Node.Owned
@@ -82,7 +82,7 @@ func updateNode(name string, memory *statefile.MachineState, node kube.Node, wan
 	missing := slices.ContainsFunc(want, func(entry string) bool {
 		return !slices.Contains(node.Metadata, entry) || !slices.Contains(owned, entry)
 	})
-	memory.Node = &statefile.NodeMetadata{Owned: slices.Concat(want, remove), InSync: !missing && len(remove) == 0}
+	memory.Node = &clusterstate.NodeMetadata{Owned: slices.Concat(want, remove), InSync: !missing && len(remove) == 0}
 	if memory.Node.InSync {
 		if len(want) == 0 {
 			memory.Node = nil

@@ -9,14 +9,14 @@ import (
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 )
 
 // decideOrigin distinguishes a new cluster from one whose state was lost. A cluster is new only if
 // every wanted control plane is in maintenance mode and no backup exists. Any configured control
 // plane proves an earlier cluster. A missing state alone proves nothing.
-func decideOrigin(d *steps.Decision) (origin statefile.Origin, unknown diag.Message) {
+func decideOrigin(d *steps.Decision) (origin clusterstate.Origin, unknown diag.Message) {
 	in, wanted := d.In, d.Wanted
 	if len(wanted) == 0 {
 		return "", diag.New("no control plane is approved").With(steps.ApproveAll...)
@@ -26,14 +26,14 @@ func decideOrigin(d *steps.Decision) (origin statefile.Origin, unknown diag.Mess
 		seen, ok := in.Observed(name)
 		switch {
 		case ok && seen.Mode == talos.ModeConfigured:
-			return statefile.OriginLost, diag.None
+			return clusterstate.OriginLost, diag.None
 		case !ok || seen.Mode != talos.ModeMaintenance:
 			waiting = append(waiting, fmt.Sprintf("%s (%s)", name, in.Endpoint(name)))
 		}
 	}
 	for name, seen := range in.Seen {
 		if seen.Mode == talos.ModeConfigured && mayHoldEtcd(in, name) {
-			return statefile.OriginLost, diag.None
+			return clusterstate.OriginLost, diag.None
 		}
 	}
 	if len(waiting) > 0 {
@@ -45,11 +45,11 @@ func decideOrigin(d *steps.Decision) (origin statefile.Origin, unknown diag.Mess
 		d.Plan.NeedBackups = true
 		return "", diag.New("the backup destinations have not been listed yet")
 	case past:
-		return statefile.OriginLost, diag.None
+		return clusterstate.OriginLost, diag.None
 	case why != "":
 		return "", diag.New(why)
 	}
-	return statefile.OriginNew, diag.None
+	return clusterstate.OriginNew, diag.None
 }
 
 // speaksOfPast reports whether a backup destination holds a snapshot or a marker. If one could not
@@ -92,14 +92,14 @@ func SettleOrigin(d *steps.Decision) bool {
 		d.Cluster = core.Verdict{Reason: "OriginUnknown", Message: unknown}
 		d.Plan.Busy = true
 		return false
-	case statefile.OriginLost:
+	case clusterstate.OriginLost:
 		spendApprovals(d.In, d.Next)
 	}
 	return true
 }
 
 // spendApprovals marks all approvals as used: after a state loss, any config may have been sent.
-func spendApprovals(in *core.Input, next *statefile.State) {
+func spendApprovals(in *core.Input, next *clusterstate.State) {
 	for _, m := range in.Cluster.Machines {
 		memory := next.Machines[m.Metadata.Name]
 		if m.Spec.Approved && memory.ConfigSentFor == "" {

@@ -11,7 +11,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 )
 
@@ -23,14 +23,14 @@ func inputWith(etcd talos.EtcdObservation) *core.Input {
 	return &core.Input{
 		Now:     phaseTime,
 		Timing:  core.DefaultTiming(),
-		State:   &statefile.State{},
+		State:   &clusterstate.State{},
 		Cluster: core.Cluster{Object: &schema.TalosCluster{}, Machines: []*schema.TalosMachine{m}},
 		Seen:    map[string]core.Seen{"cp-2": {Observation: talos.Observation{UUID: "u2", Mode: talos.ModeConfigured, Etcd: etcd}}},
 	}
 }
 
 func TestEnrollPhase(t *testing.T) {
-	type record = statefile.MachineState
+	type record = clusterstate.MachineState
 	const earlier, approval, later = "2026-01-01", "2026-01-02", "2026-01-03"
 	maintenance := talos.Observation{Mode: talos.ModeMaintenance, Fingerprint: "f"}
 	running := talos.Observation{Mode: talos.ModeConfigured, ActiveDigest: "a"}
@@ -64,18 +64,18 @@ func TestEnrollPhase(t *testing.T) {
 }
 
 func TestBootstrapPhase(t *testing.T) {
-	started := &statefile.BootstrapRecord{}
-	done := &statefile.BootstrapRecord{Done: phaseTime}
+	started := &clusterstate.BootstrapRecord{}
+	done := &clusterstate.BootstrapRecord{Done: phaseTime}
 	for name, c := range map[string]struct {
-		state statefile.State
+		state clusterstate.State
 		want  bootstrapPhase
 	}{
-		"new":            {statefile.State{Origin: statefile.OriginNew}, bootstrapDue},
-		"sent":           {statefile.State{Origin: statefile.OriginNew, Bootstrap: started}, bootstrapStarted},
-		"finished":       {statefile.State{Origin: statefile.OriginNew, Bootstrap: done}, bootstrapDone},
-		"unknown origin": {statefile.State{}, bootstrapForbidden},
-		"signed":         {statefile.State{Bootstrap: started}, bootstrapForbidden},
-		"adopted":        {statefile.State{Bootstrap: done}, bootstrapDone},
+		"new":            {clusterstate.State{Origin: clusterstate.OriginNew}, bootstrapDue},
+		"sent":           {clusterstate.State{Origin: clusterstate.OriginNew, Bootstrap: started}, bootstrapStarted},
+		"finished":       {clusterstate.State{Origin: clusterstate.OriginNew, Bootstrap: done}, bootstrapDone},
+		"unknown origin": {clusterstate.State{}, bootstrapForbidden},
+		"signed":         {clusterstate.State{Bootstrap: started}, bootstrapForbidden},
+		"adopted":        {clusterstate.State{Bootstrap: done}, bootstrapDone},
 	} {
 		require.Equal(t, c.want, bootstrapPhaseOf(&c.state), name)
 	}
@@ -103,7 +103,7 @@ func TestJoinPhase(t *testing.T) {
 	} {
 		in := inputWith(talos.EtcdObservation{Data: c.data})
 		etcd := core.EtcdView{Members: []talos.EtcdMember{{ID: 1, Name: "a"}, {ID: 2, Name: "b", Learner: true}, {ID: 3}}}
-		join := &statefile.JoinState{Machine: "cp-2", Step: c.step}
+		join := &clusterstate.JoinState{Machine: "cp-2", Step: c.step}
 		require.Equal(t, c.want, joinPhaseOf(etcd, c.key, join), name)
 		require.Equal(t, c.ended, joinEnded(in, etcd, join, c.want), name)
 
@@ -125,22 +125,22 @@ func TestRepairPhase(t *testing.T) {
 		"sent long ago":    {stepReboot, "current", core.DefaultTiming().MendCap, repairIgnored},
 		"rebooted":         {stepReboot, "previous", 0, repairDue},
 	} {
-		join := &statefile.JoinState{Machine: "cp-2", Acts: 1, Step: c.step, BootID: c.boot, ActAt: phaseTime.Add(-c.age)}
+		join := &clusterstate.JoinState{Machine: "cp-2", Acts: 1, Step: c.step, BootID: c.boot, ActAt: phaseTime.Add(-c.age)}
 		require.Equal(t, c.want, repairPhaseOf(inputWith(talos.EtcdObservation{}), join, "current"), name)
 	}
 }
 
 func TestRemovalPhase(t *testing.T) {
-	member := statefile.MachineState{MemberID: core.HexID(2)}
-	removed := statefile.MachineState{Conditions: []statefile.Condition{{Type: core.ConditionMemberRemoved}}}
+	member := clusterstate.MachineState{MemberID: core.HexID(2)}
+	removed := clusterstate.MachineState{Conditions: []clusterstate.Condition{{Type: core.ConditionMemberRemoved}}}
 	for name, c := range map[string]struct {
-		memory statefile.MachineState
+		memory clusterstate.MachineState
 		data   fact.Fact
 		// peer is the member ID of cp-1, which the state records as 1.
 		peer uint64
 		want removalPhase
 	}{
-		"never a member":     {statefile.MachineState{}, fact.Yes, 1, notRemoved},
+		"never a member":     {clusterstate.MachineState{}, fact.Yes, 1, notRemoved},
 		"no longer listed":   {member, fact.Yes, 1, removalNoticed},
 		"data unknown":       {removed, fact.Unknown, 1, removalRecorded},
 		"wiped":              {removed, fact.No, 1, removalSettled},
@@ -148,21 +148,21 @@ func TestRemovalPhase(t *testing.T) {
 		"another etcd later": {removed, fact.Yes, 9, etcdReplaced},
 	} {
 		in := inputWith(talos.EtcdObservation{Data: c.data})
-		in.State.Machines = map[string]*statefile.MachineState{"cp-1": {MemberID: core.HexID(1)}, "cp-2": &c.memory}
+		in.State.Machines = map[string]*clusterstate.MachineState{"cp-1": {MemberID: core.HexID(1)}, "cp-2": &c.memory}
 		etcd := core.EtcdView{Known: true, Members: []talos.EtcdMember{{ID: c.peer}}, Machine: map[uint64]string{c.peer: "cp-1"}}
 		require.Equal(t, c.want, removalPhaseOf(&steps.Decision{In: in, Next: in.State, Etcd: etcd}, "cp-2"), name)
 	}
 }
 
 func TestProxyPhase(t *testing.T) {
-	exhausted := statefile.KubeProxyRemoval{UID: "a", Attempts: mostKubeProxyDeletions}
+	exhausted := clusterstate.KubeProxyRemoval{UID: "a", Attempts: mostKubeProxyDeletions}
 	for name, c := range map[string]struct {
-		removal statefile.KubeProxyRemoval
+		removal clusterstate.KubeProxyRemoval
 		uid     string
 		want    proxyPhase
 	}{
-		"first attempt": {statefile.KubeProxyRemoval{}, "a", proxyDue},
-		"retry":         {statefile.KubeProxyRemoval{UID: "a", Attempts: 1}, "a", proxyDue},
+		"first attempt": {clusterstate.KubeProxyRemoval{}, "a", proxyDue},
+		"retry":         {clusterstate.KubeProxyRemoval{UID: "a", Attempts: 1}, "a", proxyDue},
 		"deleted":       {exhausted, "", proxyGone},
 		"created again": {exhausted, "b", proxyRecreated},
 		"not deleted":   {exhausted, "a", proxyRemains},
@@ -174,19 +174,19 @@ func TestProxyPhase(t *testing.T) {
 func TestManifestsPhase(t *testing.T) {
 	files := []schema.ManifestRef{{}}
 	for name, c := range map[string]struct {
-		bootstrap *statefile.BootstrapRecord
+		bootstrap *clusterstate.BootstrapRecord
 		files     []schema.ManifestRef
 		want      manifestsPhase
 	}{
 		"no bootstrap":  {nil, files, manifestsNotDue},
-		"bootstrapping": {&statefile.BootstrapRecord{}, files, manifestsNotDue},
-		"bootstrapped":  {&statefile.BootstrapRecord{Done: phaseTime}, files, manifestsDue},
-		"no files":      {&statefile.BootstrapRecord{Done: phaseTime}, nil, manifestsMissing},
-		"adopted":       {&statefile.BootstrapRecord{Done: phaseTime, Adopted: true}, files, manifestsObsolete},
+		"bootstrapping": {&clusterstate.BootstrapRecord{}, files, manifestsNotDue},
+		"bootstrapped":  {&clusterstate.BootstrapRecord{Done: phaseTime}, files, manifestsDue},
+		"no files":      {&clusterstate.BootstrapRecord{Done: phaseTime}, nil, manifestsMissing},
+		"adopted":       {&clusterstate.BootstrapRecord{Done: phaseTime, Adopted: true}, files, manifestsObsolete},
 	} {
 		in := inputWith(talos.EtcdObservation{})
 		in.Cluster.Object.Spec.InitialManifests = c.files
-		state := &statefile.State{Bootstrap: c.bootstrap, InitialManifests: &statefile.InitialManifests{}}
+		state := &clusterstate.State{Bootstrap: c.bootstrap, InitialManifests: &clusterstate.InitialManifests{}}
 		require.Equal(t, c.want, manifestsPhaseOf(in, state), name)
 	}
 }

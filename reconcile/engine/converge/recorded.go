@@ -5,7 +5,7 @@ import (
 
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile/engine/core"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // Format version 1 stores these facts only in conditions and messages, which no other file decodes.
@@ -20,7 +20,7 @@ type configRefusal struct {
 }
 
 // refusalOf returns a machine's last refusal of a config, if there is one.
-func refusalOf(memory *statefile.MachineState, digest string) (configRefusal, bool) {
+func refusalOf(memory *clusterstate.MachineState, digest string) (configRefusal, bool) {
 	c := core.FindCondition(memory, conditionRefused)
 	if c == nil || memory.ConfigDigest != digest {
 		return configRefusal{}, false
@@ -33,7 +33,7 @@ func refusalOf(memory *statefile.MachineState, digest string) (configRefusal, bo
 const conditionInstallFailed = "InstallFailed"
 
 // installFailure returns the error that Talos reported for a machine's first install, if there is one.
-func installFailure(memory *statefile.MachineState) (cause diag.Message, failed bool) {
+func installFailure(memory *clusterstate.MachineState) (cause diag.Message, failed bool) {
 	c := core.FindCondition(memory, conditionInstallFailed)
 	if c == nil {
 		return diag.None, false
@@ -42,9 +42,9 @@ func installFailure(memory *statefile.MachineState) (cause diag.Message, failed 
 }
 
 // hasDrifted reports whether a machine's config was changed outside Ichor and has not been restored.
-func hasDrifted(memory *statefile.MachineState) bool {
+func hasDrifted(memory *clusterstate.MachineState) bool {
 	return core.FindCondition(memory, core.ConditionDrifted) != nil
 }
 
 // lockedAgentOut reports whether a machine refused a new connection while it tried a config.
-func lockedAgentOut(r *statefile.RolloutState) bool { return r.Cause == core.NoNewConnection }
+func lockedAgentOut(r *clusterstate.RolloutState) bool { return r.Cause == core.NoNewConnection }

@@ -12,7 +12,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/reconcile/engine/upgrade"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/exclusion"
 	"ichor.maesh.dev/talos"
 )
@@ -211,8 +211,8 @@ func RemovedMember(d *steps.Decision, name string) core.Verdict {
 			return core.Verdict{}
 		}
 	}
-	removal := core.FindOperation(d.Next, func(op *statefile.OperationState) bool {
-		return op.Action == schema.ActionRemove && op.Target == name && op.Phase == statefile.OperationRunning
+	removal := core.FindOperation(d.Next, func(op *clusterstate.OperationState) bool {
+		return op.Action == schema.ActionRemove && op.Target == name && op.Phase == clusterstate.OperationRunning
 	})
 	if removal != nil {
 		return core.Verdictf("Removing", "%s has left etcd for operation %s", name, removal.Name)
@@ -247,8 +247,8 @@ func reportRemovedMembers(d *steps.Decision) {
 }
 
 // rejoining returns the unfinished operation that lets a machine rejoin etcd, or nil.
-func rejoining(s *statefile.State, name string) *statefile.OperationState {
-	return core.FindOperation(s, func(op *statefile.OperationState) bool {
+func rejoining(s *clusterstate.State, name string) *clusterstate.OperationState {
+	return core.FindOperation(s, func(op *clusterstate.OperationState) bool {
 		return op.Target == name && op.Action == schema.ActionEtcdRejoin && !op.Phase.Over()
 	})
 }

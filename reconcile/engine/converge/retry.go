@@ -3,7 +3,7 @@ package converge
 import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // MayRetryConfig reports whether the rollout has stopped at a machine that is seen not to run the
@@ -33,7 +33,7 @@ func RetryConfig(d *steps.Decision) {
 
 // reportStop sets the status of a machine at which the rollout has stopped. The retry is not stored
 // with the stop, because it depends on what the machine runs now.
-func (f *roller) reportStop(r *statefile.RolloutState) {
+func (f *roller) reportStop(r *clusterstate.RolloutState) {
 	why := r.Diagnose()
 	if MayRetryConfig(f.Decision, r.Machine) {
 		why = why.With(core.Retry(r.Machine).When("if you have fixed a cause outside Git"))

@@ -13,7 +13,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/virtualip"
 	"ichor.maesh.dev/reconcile/engine/waves"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 var phaseDescriptions = map[string]string{
@@ -119,7 +119,7 @@ func (f *roller) start(changed, staged []*schema.TalosMachine) []core.Action {
 const noResponse = "the Talos API did not respond"
 
 // Interrupt stops a rollout that waits for the machine. It continues if the machine recovers.
-func Interrupt(next *statefile.State, name, why string) {
+func Interrupt(next *clusterstate.State, name, why string) {
 	if r := core.FlightOf(next, name).Rollout; r != nil && r.Stopped == "" {
 		r.SetStopped(diag.Newf("%s; the rollout is stopped", why).With(stoppedRemedies...))
 		releaseLock(next)
@@ -129,7 +129,7 @@ func Interrupt(next *statefile.State, name, why string) {
 // stoppedRemedies continue a rollout that has stopped at an unhealthy machine.
 var stoppedRemedies = []remedy.Remedy{remedy.Revert, remedy.Correct, core.RepairMachine}
 
-func (f *roller) stop(r *statefile.RolloutState, why diag.Message) {
+func (f *roller) stop(r *clusterstate.RolloutState, why diag.Message) {
 	r.SetStopped(why)
 	releaseLock(f.Next)
 	f.reportStop(r)
@@ -184,7 +184,7 @@ func (f *roller) change(name string) *core.Action {
 }
 
 // abandonedTry reports a try that outlived its rollout, as when the machine was paused briefly.
-func abandonedTry(memory *statefile.MachineState, state configState, seen core.Seen) bool {
+func abandonedTry(memory *clusterstate.MachineState, state configState, seen core.Seen) bool {
 	return state == configUnstored && seen.Config.Active != memory.ConfigDigest
 }
 
@@ -219,36 +219,36 @@ func configAction(in *core.Input, kind core.ActionKind, name string, seen core.S
 	return action
 }
 
-func setRollout(s *statefile.State, name string, r *statefile.RolloutState) {
-	core.EditFlight(s, name, func(f *statefile.Flight) { f.Rollout = r })
+func setRollout(s *clusterstate.State, name string, r *clusterstate.RolloutState) {
+	core.EditFlight(s, name, func(f *clusterstate.Flight) { f.Rollout = r })
 }
 
 // endRollout ends the rollout on a machine. It leaves any remaining cordon to uncordonLeftovers.
-func endRollout(next *statefile.State, r *statefile.RolloutState) {
+func endRollout(next *clusterstate.State, r *clusterstate.RolloutState) {
 	steps.ReleaseCordon(next, r.Machine, r.Evacuation)
 	setRollout(next, r.Machine, nil)
 	releaseLock(next)
 }
 
 // needsLock reports whether the rollout advances on any machine.
-func needsLock(s *statefile.State) bool {
+func needsLock(s *clusterstate.State) bool {
 	return core.FindRollout(s, core.Advances) != nil || core.WaveWaits(s)
 }
 
 // releaseLock releases the cluster lock once no flight needs it.
-func releaseLock(s *statefile.State) {
+func releaseLock(s *clusterstate.State) {
 	if !needsLock(s) {
 		core.ReleaseLock(s, core.LockRollout)
 	}
 }
 
 // Queued is the status of a machine that the rollout has not reached.
-func Queued(s *statefile.State, name string, seen core.Seen) core.Verdict {
+func Queued(s *clusterstate.State, name string, seen core.Seen) core.Verdict {
 	message := fmt.Sprintf("the config of %s differs from Git", name)
 	if seen.Config.NeedsReboot {
 		message += " (takes effect at a reboot)"
 	}
-	if r := core.FindRollout(s, func(r *statefile.RolloutState) bool { return r.Stopped != "" }); r != nil {
+	if r := core.FindRollout(s, func(r *clusterstate.RolloutState) bool { return r.Stopped != "" }); r != nil {
 		return core.Verdictf("ChangePending", "%s; the rollout is stopped at %s", message, r.Machine)
 	}
 	return core.Verdict{Reason: "ChangePending", Message: diag.New(message + "; the change is queued")}

@@ -9,12 +9,12 @@ import (
 	"ichor.maesh.dev/reconcile/engine/admit"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 )
 
 // apply continues the phases that send a config. done ends the rollout on the machine.
-func (f *roller) apply(m *schema.TalosMachine, r *statefile.RolloutState) (action *core.Action, done bool) {
+func (f *roller) apply(m *schema.TalosMachine, r *clusterstate.RolloutState) (action *core.Action, done bool) {
 	name := m.Metadata.Name
 	seen, _ := f.In.Observed(name)
 	state := f.stateOf(name)
@@ -57,18 +57,18 @@ func (f *roller) apply(m *schema.TalosMachine, r *statefile.RolloutState) (actio
 	return nil, f.awaitConfig(r)
 }
 
-func (f *roller) late(r *statefile.RolloutState) bool {
+func (f *roller) late(r *clusterstate.RolloutState) bool {
 	return f.await(r, f.In.Timing.ComeBack).Expired()
 }
 
 // isBack reports whether the machine responds, and is as healthy as before its change.
-func (f *roller) isBack(r *statefile.RolloutState) bool {
+func (f *roller) isBack(r *clusterstate.RolloutState) bool {
 	seen, responds := f.In.Observed(r.Machine)
 	return responds && seen.Mode == talos.ModeConfigured && recovered(f.In, f.Next, r, seen)
 }
 
 // supersede ends the rollout of a config that Git has replaced, once the machine no longer tries it.
-func (f *roller) supersede(r *statefile.RolloutState, seen core.Seen) (action *core.Action, done bool) {
+func (f *roller) supersede(r *clusterstate.RolloutState, seen core.Seen) (action *core.Action, done bool) {
 	if f.mustRecover(r) {
 		return nil, f.startRecovery(r)
 	}
@@ -87,7 +87,7 @@ func (f *roller) supersede(r *statefile.RolloutState, seen core.Seen) (action *c
 }
 
 // watchStopped is done if the machine has recovered with the config after all.
-func (f *roller) watchStopped(r *statefile.RolloutState) (done bool) {
+func (f *roller) watchStopped(r *clusterstate.RolloutState) (done bool) {
 	state := f.stateOf(r.Machine)
 	arrived := state == ConfigSame || state == configStaged
 	if arrived && f.isBack(r) {
@@ -98,7 +98,7 @@ func (f *roller) watchStopped(r *statefile.RolloutState) (done bool) {
 }
 
 // awaitConfig is done once the machine is healthy with the config. It stops the rollout at the deadline.
-func (f *roller) awaitConfig(r *statefile.RolloutState) (done bool) {
+func (f *roller) awaitConfig(r *clusterstate.RolloutState) (done bool) {
 	name := r.Machine
 	if f.stateOf(name) == ConfigSame && f.isBack(r) {
 		return true
@@ -117,7 +117,7 @@ func (f *roller) awaitConfig(r *statefile.RolloutState) (done bool) {
 }
 
 // retry repeats an ineffective call after a delay, if the guards still hold.
-func (f *roller) retry(m *schema.TalosMachine, r *statefile.RolloutState) *core.Action {
+func (f *roller) retry(m *schema.TalosMachine, r *clusterstate.RolloutState) *core.Action {
 	name := m.Metadata.Name
 	if !f.retryIsDue(r) || f.mustRecover(r) && f.awaitRecovery(r) {
 		return nil
@@ -137,12 +137,12 @@ func (f *roller) retry(m *schema.TalosMachine, r *statefile.RolloutState) *core.
 	return f.change(name)
 }
 
-func (f *roller) retryIsDue(r *statefile.RolloutState) bool {
+func (f *roller) retryIsDue(r *clusterstate.RolloutState) bool {
 	return f.In.Await(core.Wait{Kind: core.ForRetry, Machine: r.Machine, Since: r.Since, Limit: 12 * f.In.Timing.Retry}).Expired()
 }
 
 // again records an ineffective call and schedules a retry, up to maxFailures attempts.
-func again(in *core.Input, next *statefile.State, r *statefile.RolloutState, why string) {
+func again(in *core.Input, next *clusterstate.State, r *clusterstate.RolloutState, why string) {
 	r.Failures++
 	if r.Failures >= maxFailures {
 		r.SetStopped(diag.Newf("the change failed on %s %d times (last error: %s); the rollout is stopped until Git changes", r.Machine,
@@ -156,7 +156,7 @@ func again(in *core.Input, next *statefile.State, r *statefile.RolloutState, why
 // revertedTry handles a try that reverted unconfirmed. It retries if the agent missed the
 // confirmation or the machine rebooted. Otherwise the change made the machine unreachable or
 // unhealthy, and the rollout stops.
-func (f *roller) revertedTry(r *statefile.RolloutState, seen core.Seen) {
+func (f *roller) revertedTry(r *clusterstate.RolloutState, seen core.Seen) {
 	unwatched := r.Epoch != f.Next.Writer.Epoch
 	neverFailed := phaseOf(r) == trying && r.Cause == "" && seen.BootID == r.BootID
 	rebooted := r.BootID != "" && seen.BootID != "" && seen.BootID != r.BootID

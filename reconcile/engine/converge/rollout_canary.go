@@ -9,17 +9,17 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // TrackStaged updates the records of a staged config from what its machine shows. Without a rollout,
 // an operation, a person or a power cut may have booted the config, or it may be gone.
-func TrackStaged(s *statefile.State, name string, view core.ConfigView) {
+func TrackStaged(s *clusterstate.State, name string, view core.ConfigView) {
 	memory, flight := s.Machines[name], core.FlightOf(s, name)
 	switch staged := memory.StagedDigest; {
 	case staged == "" || view.Active == "" || flight.Rollout != nil || flight.Rollback != nil:
 	case view.Active == staged:
-		memory.Unproved = cmp.Or(memory.Unproved, &statefile.UnprovedChange{Digest: staged})
+		memory.Unproved = cmp.Or(memory.Unproved, &clusterstate.UnprovedChange{Digest: staged})
 	case flight.Intent == nil && view.Persistent != staged:
 		memory.StagedDigest = ""
 	}
@@ -27,12 +27,12 @@ func TrackStaged(s *statefile.State, name string, view core.ConfigView) {
 }
 
 // keepAsCanary remembers that a machine has failed, when a commit other than a revert ends its rollout.
-func (f *roller) keepAsCanary(r *statefile.RolloutState) {
+func (f *roller) keepAsCanary(r *clusterstate.RolloutState) {
 	if !rebooting(r) || rollsBack(f.Next, r.Machine) {
 		return
 	}
 	if f.brokenByOutdated(r) && f.In.Seen[r.Machine].Config.Wanted != r.From {
-		f.Next.Machines[r.Machine].Unproved = &statefile.UnprovedChange{Digest: r.Digest}
+		f.Next.Machines[r.Machine].Unproved = &clusterstate.UnprovedChange{Digest: r.Digest}
 	}
 }
 
@@ -62,7 +62,7 @@ func (f *roller) unstageBeforeTry(m *schema.TalosMachine, queue []*schema.TalosM
 // forgetRevertedCanaries keeps an unreachable machine from holding up the revert of its change.
 func forgetRevertedCanaries(d *steps.Decision) {
 	for name, memory := range d.Next.Machines {
-		if d.In.Seen[name].Reverted && core.FlightOf(d.Next, name) == (statefile.Flight{}) {
+		if d.In.Seen[name].Reverted && core.FlightOf(d.Next, name) == (clusterstate.Flight{}) {
 			memory.StagedDigest = ""
 			memory.Unproved = nil
 		}
@@ -88,7 +88,7 @@ func TrackProofs(d *steps.Decision) {
 		switch {
 		case view.Active == "", flight.Rollout != nil, flight.Rollback != nil, bootsAgain:
 		case d.Next.Rotation != nil && memory.StagedDigest == "" && core.Unhealthy(d.In, d.Next, name) != "":
-			memory.Unproved = &statefile.UnprovedChange{Digest: view.Active} // A rotation changes only the CAs.
+			memory.Unproved = &clusterstate.UnprovedChange{Digest: view.Active} // A rotation changes only the CAs.
 		case view.Active != u.Digest:
 			if view.Persistent != u.Digest {
 				memory.Unproved = nil

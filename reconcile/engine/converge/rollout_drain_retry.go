@@ -6,11 +6,11 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // reportFailedDrain sets the status of a machine whose drain must not be repeated yet, and reports whether it did.
-func (f *roller) reportFailedDrain(m *schema.TalosMachine, r *statefile.RolloutState) bool {
+func (f *roller) reportFailedDrain(m *schema.TalosMachine, r *clusterstate.RolloutState) bool {
 	name := r.Machine
 	if !core.DrainFailed(r) || !f.stillNeedsDrain(r) {
 		return false
@@ -24,7 +24,7 @@ func (f *roller) reportFailedDrain(m *schema.TalosMachine, r *statefile.RolloutS
 }
 
 // stillNeedsDrain reports whether the rollout is still to reboot the machine for the same config.
-func (f *roller) stillNeedsDrain(r *statefile.RolloutState) bool {
+func (f *roller) stillNeedsDrain(r *clusterstate.RolloutState) bool {
 	if f.In.Cluster.Object.Spec.Rollout.RebootPolicy() == schema.RebootsManual && !rollsBack(f.Next, r.Machine) {
 		return false
 	}
@@ -39,7 +39,7 @@ func (f *roller) stillNeedsDrain(r *statefile.RolloutState) bool {
 
 // givesUpStaged reports whether a machine that waits for another drain must not keep its staged config,
 // because a window has closed or a freeze has begun.
-func (f *roller) givesUpStaged(r *statefile.RolloutState) bool {
+func (f *roller) givesUpStaged(r *clusterstate.RolloutState) bool {
 	if phaseOf(r) != awaitingDrain || rollsBack(f.Next, r.Machine) {
 		return false
 	}

@@ -10,11 +10,11 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 )
 
-func recordRollout(s *statefile.State, a core.Action, intent statefile.Intent) {
+func recordRollout(s *clusterstate.State, a core.Action, intent clusterstate.Intent) {
 	r := core.FlightOf(s, a.Machine).Rollout
 	switch a.Kind {
 	case core.ActTry:
@@ -38,8 +38,8 @@ func recordRollout(s *statefile.State, a core.Action, intent statefile.Intent) {
 }
 
 // newRollout starts a rollout on a machine, keeping earlier failures of the same config.
-func newRollout(s *statefile.State, a core.Action, phase string, intent statefile.Intent) *statefile.RolloutState {
-	r := &statefile.RolloutState{Machine: a.Machine, Digest: a.Digest, Phase: phase, Since: intent.At, BootID: a.Boot,
+func newRollout(s *clusterstate.State, a core.Action, phase string, intent clusterstate.Intent) *clusterstate.RolloutState {
+	r := &clusterstate.RolloutState{Machine: a.Machine, Digest: a.Digest, Phase: phase, Since: intent.At, BootID: a.Boot,
 		From: cmp.Or(a.Facts["persistent"], a.Facts["active"]), WasReady: a.Facts["ready"] == "yes", Failing: a.Facts["failing"],
 		Passed: a.Facts["passed"], Epoch: s.Writer.Epoch}
 	if had := core.FlightOf(s, a.Machine).Rollout; had != nil && had.Digest == a.Digest {
@@ -50,20 +50,20 @@ func newRollout(s *statefile.State, a core.Action, phase string, intent statefil
 	return r
 }
 
-func rolloutKeepsLock(s *statefile.State, _ statefile.Intent, _ steps.Outcome) bool {
+func rolloutKeepsLock(s *clusterstate.State, _ clusterstate.Intent, _ steps.Outcome) bool {
 	return needsLock(s)
 }
 
-func reportRollout(d *steps.Decision, intent statefile.Intent, progress core.Verdict) core.Verdict {
+func reportRollout(d *steps.Decision, intent clusterstate.Intent, progress core.Verdict) core.Verdict {
 	if r := core.FlightOf(d.Next, intent.Machine).Rollout; rebootSent(r) && r.Stopped == "" {
 		d.Verdicts[intent.Machine] = core.Verdictf("RollingOut", "%s is rebooting for a config change", intent.Machine)
 	}
 	return progress
 }
 
-func rebootSent(r *statefile.RolloutState) bool { return r != nil && r.Phase == core.PhaseReboot }
+func rebootSent(r *clusterstate.RolloutState) bool { return r != nil && r.Phase == core.PhaseReboot }
 
-func resolveRollout(d *steps.Decision, intent statefile.Intent) steps.Outcome {
+func resolveRollout(d *steps.Decision, intent clusterstate.Intent) steps.Outcome {
 	switch r := core.FlightOf(d.Next, intent.Machine).Rollout; {
 	case intent.Action != string(core.ActReboot):
 		return resolveConfig(d, r, intent)
@@ -73,7 +73,7 @@ func resolveRollout(d *steps.Decision, intent statefile.Intent) steps.Outcome {
 	return ResolveRepair(d, intent) // The rollout has ended, so only the new boot is left to await.
 }
 
-func resolveConfig(d *steps.Decision, r *statefile.RolloutState, intent statefile.Intent) steps.Outcome {
+func resolveConfig(d *steps.Decision, r *clusterstate.RolloutState, intent clusterstate.Intent) steps.Outcome {
 	memory := d.Next.Machines[intent.Machine]
 	if memory == nil || r == nil {
 		return steps.TimedOut("the machine is no longer in the state")
@@ -111,7 +111,7 @@ func resolveConfig(d *steps.Decision, r *statefile.RolloutState, intent statefil
 		memory.ConfigDigest = view.Active
 		memory.PersistentDigest = intent.Digest
 		return steps.Done(diag.New("the config is staged for the next boot"))
-	case intent.Outcome == statefile.OutcomeRefused:
+	case intent.Outcome == clusterstate.OutcomeRefused:
 		return refusedConfig(d, r, intent)
 	case steps.NoEffect(d.In, d.Next, intent, min(d.In.Timing.TryTimeout, time.Minute)):
 		return ineffectiveConfig(d, r, intent, view)
@@ -120,9 +120,9 @@ func resolveConfig(d *steps.Decision, r *statefile.RolloutState, intent statefil
 }
 
 // ineffectiveConfig handles a config that the machine has neither refused nor shown.
-func ineffectiveConfig(d *steps.Decision, r *statefile.RolloutState, intent statefile.Intent, view core.ConfigView) steps.Outcome {
+func ineffectiveConfig(d *steps.Decision, r *clusterstate.RolloutState, intent clusterstate.Intent, view core.ConfigView) steps.Outcome {
 	kind := core.ActionKind(intent.Action)
-	accepted := intent.Outcome == statefile.OutcomeOK
+	accepted := intent.Outcome == clusterstate.OutcomeOK
 	stillTrying := tries(r, view) && view.Active != d.Next.Machines[intent.Machine].ConfigDigest
 	if kind == core.ActConfirm && !accepted && stillTrying {
 		r.Phase = core.PhaseTried // The timeout of the try bounds the retries.
@@ -144,7 +144,7 @@ func ineffectiveConfig(d *steps.Decision, r *statefile.RolloutState, intent stat
 }
 
 // refusedConfig handles a config that the machine rejected or that Ichor did not send.
-func refusedConfig(d *steps.Decision, r *statefile.RolloutState, intent statefile.Intent) steps.Outcome {
+func refusedConfig(d *steps.Decision, r *clusterstate.RolloutState, intent clusterstate.Intent) steps.Outcome {
 	switch {
 	case !intent.Withdrawn():
 		again(d.In, d.Next, r, "the machine refused it: "+intent.Message)
@@ -161,8 +161,8 @@ func refusedConfig(d *steps.Decision, r *statefile.RolloutState, intent statefil
 }
 
 // resolveRolledReboot waits for a new boot ID.
-func resolveRolledReboot(d *steps.Decision, r *statefile.RolloutState, intent statefile.Intent) steps.Outcome {
-	if intent.Outcome == statefile.OutcomeRefused {
+func resolveRolledReboot(d *steps.Decision, r *clusterstate.RolloutState, intent clusterstate.Intent) steps.Outcome {
+	if intent.Outcome == clusterstate.OutcomeRefused {
 		r.Phase = core.PhaseDrain
 		if failure := steps.RefusedByMachine(intent).Failure; failure != diag.None {
 			r.Failures++

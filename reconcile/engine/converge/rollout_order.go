@@ -11,7 +11,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/trial"
 	"ichor.maesh.dev/reconcile/engine/virtualip"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // The order of a rollout. In each role, live changes go before those with a reboot, because try mode
@@ -57,7 +57,7 @@ func mixesManagerChanges(d *steps.Decision, machines []*schema.TalosMachine) boo
 	return len(needsReboot) > 1
 }
 
-func TurnOf(in *core.Input, s *statefile.State, m *schema.TalosMachine) int {
+func TurnOf(in *core.Input, s *clusterstate.State, m *schema.TalosMachine) int {
 	seen, _ := in.Observed(m.Metadata.Name)
 	switch {
 	case trial.WouldStrand(s.Trial, m.Metadata.Name):

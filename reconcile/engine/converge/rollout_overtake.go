@@ -11,7 +11,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/reconcile/engine/trial"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // Work that only waits must not keep out the config that would end its wait. This file finds the
@@ -43,7 +43,7 @@ func NextReturn(d *steps.Decision) string {
 }
 
 // awaitsTurn reports whether a machine has no flight, or only one that will repeat a call which had no effect.
-func awaitsTurn(flight statefile.Flight) bool {
+func awaitsTurn(flight clusterstate.Flight) bool {
 	if flight.Machine() == "" {
 		return true
 	}
@@ -71,12 +71,12 @@ func (f *roller) mayReturnWithReboot(m *schema.TalosMachine, staged []*schema.Ta
 // othersOnlyWait reports whether the flights of all other machines only wait, for the end of a reboot or for a retry.
 // A live change that has failed is no such wait: the return may be the same change.
 func (f *roller) othersOnlyWait(name string) bool {
-	return !slices.ContainsFunc(core.Rollouts(f.Next), func(flight statefile.Flight) bool {
+	return !slices.ContainsFunc(core.Rollouts(f.Next), func(flight clusterstate.Flight) bool {
 		return flight.Machine() != name && !f.onlyWaits(flight)
 	})
 }
 
-func (f *roller) onlyWaits(flight statefile.Flight) bool {
+func (f *roller) onlyWaits(flight clusterstate.Flight) bool {
 	r := flight.Rollout
 	if flight.Rollback != nil {
 		return false
@@ -108,7 +108,7 @@ func (f *roller) overtake(changed, staged []*schema.TalosMachine) []core.Action 
 
 // replaceRetry returns a retry that is not admitted to the queue, if a config that may repair something
 // can start instead. The retry may be waiting for that very repair.
-func (f *roller) replaceRetry(r *statefile.RolloutState, changed, staged []*schema.TalosMachine) []core.Action {
+func (f *roller) replaceRetry(r *clusterstate.RolloutState, changed, staged []*schema.TalosMachine) []core.Action {
 	repairs := func(step admit.Step, queue []*schema.TalosMachine) []*schema.TalosMachine {
 		return xslices.Filter(queue, func(m *schema.TalosMachine) bool {
 			name := m.Metadata.Name
@@ -130,8 +130,8 @@ func (f *roller) replaceRetry(r *statefile.RolloutState, changed, staged []*sche
 }
 
 // overtaking returns the rollout of a live change that has started beside flights that reboot, or nil.
-func (f *roller) overtaking() *statefile.RolloutState {
-	var live []*statefile.RolloutState
+func (f *roller) overtaking() *clusterstate.RolloutState {
+	var live []*clusterstate.RolloutState
 	flights := core.Rollouts(f.Next)
 	for _, flight := range flights {
 		if flight.Rollback != nil {
@@ -157,7 +157,7 @@ func (f *roller) overtaking() *statefile.RolloutState {
 }
 
 // reportOvertaken sets the status of a flight that rests until a return has finished.
-func (f *roller) reportOvertaken(flight statefile.Flight, by *statefile.RolloutState) {
+func (f *roller) reportOvertaken(flight clusterstate.Flight, by *clusterstate.RolloutState) {
 	rests := core.Verdictf("RollingOut", "the config change of %s continues once %s has its previous config", flight.Machine(), by.Machine)
 	f.verdicts[flight.Machine()] = cmp.Or(core.Stopped(flight), rests)
 }

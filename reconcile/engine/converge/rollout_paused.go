@@ -7,7 +7,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/reconcile/engine/trial"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // A newer config may still have what failed, and a paused machine cannot test it. Only a revert
@@ -21,7 +21,7 @@ func returnsTo(d *steps.Decision, name, previous string) bool {
 
 // configIsSuspect reports whether a machine has received a config that it has not been seen to work with, and
 // that Git has not reverted. During a rollback, the rollback's record keeps the failure instead.
-func (f *roller) configIsSuspect(r *statefile.RolloutState) bool {
+func (f *roller) configIsSuspect(r *clusterstate.RolloutState) bool {
 	if rollsBack(f.Next, r.Machine) || returnsTo(f.Decision, r.Machine, r.From) {
 		return false
 	}
@@ -39,7 +39,7 @@ func (f *roller) configIsSuspect(r *statefile.RolloutState) bool {
 }
 
 // watchPaused gives a paused machine the usual time to become healthy with its config, and then stops the rollout.
-func (f *roller) watchPaused(r *statefile.RolloutState) core.Verdict {
+func (f *roller) watchPaused(r *clusterstate.RolloutState) core.Verdict {
 	name, seen := r.Machine, f.In.Seen[r.Machine]
 	if !phaseOf(r).stopped() {
 		limit := f.In.Timing.ComeBack

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/reconcile/engine/core"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // The rollout on one machine is one of two sequences. The calls' outcomes (rollout_intent.go) make the
@@ -50,7 +50,7 @@ var phaseOfStep = map[string]rolloutPhase{
 	core.PhaseLater:    awaitingDrain,
 }
 
-func phaseOf(r *statefile.RolloutState) rolloutPhase {
+func phaseOf(r *clusterstate.RolloutState) rolloutPhase {
 	switch {
 	case r.Stopped == "":
 		return phaseOfStep[r.Phase]
@@ -71,17 +71,17 @@ func (f *roller) stateOf(name string) configState {
 }
 
 // timeInPhase returns how long a machine has been in its phase.
-func (f *roller) timeInPhase(r *statefile.RolloutState) time.Duration {
+func (f *roller) timeInPhase(r *clusterstate.RolloutState) time.Duration {
 	return f.In.Elapsed(r.Since)
 }
 
 // await records that a machine may stay in its phase for so long.
-func (f *roller) await(r *statefile.RolloutState, limit time.Duration) core.Wait {
+func (f *roller) await(r *clusterstate.RolloutState, limit time.Duration) core.Wait {
 	return f.In.AwaitStep(r.Machine, r.Since, limit)
 }
 
 // resume continues with one machine, and ends the rollout there once it is done.
-func (f *roller) resume(r *statefile.RolloutState) *core.Action {
+func (f *roller) resume(r *clusterstate.RolloutState) *core.Action {
 	if f.abandons(r) {
 		endRollout(f.Next, r)
 		return nil
@@ -104,7 +104,7 @@ func (f *roller) resume(r *statefile.RolloutState) *core.Action {
 }
 
 // abandons reports whether the rollout leaves a machine in any phase. A tried config then reverts by itself.
-func (f *roller) abandons(r *statefile.RolloutState) bool {
+func (f *roller) abandons(r *clusterstate.RolloutState) bool {
 	if f.Leaves(r.Machine, f.configIsSuspect(r)) {
 		return true
 	}

@@ -11,11 +11,11 @@ import (
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/reconcile/engine/waves"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // rebooting reports whether a rollout has reached the reboot of its machine.
-func rebooting(r *statefile.RolloutState) bool {
+func rebooting(r *clusterstate.RolloutState) bool {
 	switch r.Phase {
 	case core.PhaseDrain, core.PhaseReboot, core.PhaseUncordon, core.PhaseLater:
 		return true
@@ -59,15 +59,15 @@ func (f *roller) beginReboot(staged []*schema.TalosMachine) (calls []core.Action
 }
 
 func (f *roller) lockForReboot(name string) {
-	f.Next.Lock = &statefile.Lock{Holder: core.LockRollout, Reason: "the reboot of " + name + " for a config change", Since: f.In.Timestamp()}
+	f.Next.Lock = &clusterstate.Lock{Holder: core.LockRollout, Reason: "the reboot of " + name + " for a config change", Since: f.In.Timestamp()}
 }
 
 // beginDrains creates the flights of machines that reboot for their staged configs.
 func (f *roller) beginDrains(wave []*schema.TalosMachine, together bool) (calls []core.Action) {
-	var records []*statefile.RolloutState
+	var records []*clusterstate.RolloutState
 	for _, m := range wave {
 		seen, _ := f.In.Observed(m.Metadata.Name)
-		r := &statefile.RolloutState{Machine: m.Metadata.Name, Digest: seen.Config.Wanted, Phase: core.PhaseDrain, Since: f.In.Timestamp(),
+		r := &clusterstate.RolloutState{Machine: m.Metadata.Name, Digest: seen.Config.Wanted, Phase: core.PhaseDrain, Since: f.In.Timestamp(),
 			BootID: seen.BootID, From: seen.Config.Active, WasReady: core.RunsReady(seen), Failing: problemKeys(seen), Epoch: f.Next.Writer.Epoch}
 		if together {
 			r.Evacuation = waves.NewDrain(f.Decision, CordonForRollout)
@@ -87,7 +87,7 @@ func (f *roller) awaitGates(name string) diag.Message {
 }
 
 // reboot continues the phases that boot a staged config, even outside a window. done ends the rollout on the machine.
-func (f *roller) reboot(m *schema.TalosMachine, r *statefile.RolloutState) (action *core.Action, done bool) {
+func (f *roller) reboot(m *schema.TalosMachine, r *clusterstate.RolloutState) (action *core.Action, done bool) {
 	phase := phaseOf(r)
 	if phase == stoppedAtReboot {
 		return f.watchStoppedReboot(m, r)
@@ -119,14 +119,14 @@ func (f *roller) needsNoReboot(name string) bool {
 }
 
 // startUncordon leads to the end of the rollout on a machine.
-func (f *roller) startUncordon(m *schema.TalosMachine, r *statefile.RolloutState) (action *core.Action, done bool) {
+func (f *roller) startUncordon(m *schema.TalosMachine, r *clusterstate.RolloutState) (action *core.Action, done bool) {
 	r.Failures = 0
 	f.phase(r, core.PhaseUncordon)
 	return f.reboot(m, r)
 }
 
 // uncordon is done unless a failed drain is to be repeated.
-func (f *roller) uncordon(m *schema.TalosMachine, r *statefile.RolloutState) (action *core.Action, done bool) {
+func (f *roller) uncordon(m *schema.TalosMachine, r *clusterstate.RolloutState) (action *core.Action, done bool) {
 	step := f.disrupt(m, r, steps.StageUncordon)
 	if !step.Done() && f.timeInPhase(r) < f.In.Timing.Patience {
 		return step.Act, false
@@ -140,7 +140,7 @@ func (f *roller) uncordon(m *schema.TalosMachine, r *statefile.RolloutState) (ac
 }
 
 // watchStoppedReboot is done once Git has changed, or the machine is healthy with the config.
-func (f *roller) watchStoppedReboot(m *schema.TalosMachine, r *statefile.RolloutState) (action *core.Action, done bool) {
+func (f *roller) watchStoppedReboot(m *schema.TalosMachine, r *clusterstate.RolloutState) (action *core.Action, done bool) {
 	if r.DrainSettings != "" && r.DrainSettings != steps.DrainSettings(f.In) {
 		return nil, true // The stored stop is for a drain, and names new settings as a remedy.
 	}
@@ -165,13 +165,13 @@ func (f *roller) watchStoppedReboot(m *schema.TalosMachine, r *statefile.Rollout
 }
 
 // bootedConfig reports whether the reboot that a rollout wanted has happened, whoever caused it.
-func bootedConfig(r *statefile.RolloutState, seen core.Seen) bool {
+func bootedConfig(r *clusterstate.RolloutState, seen core.Seen) bool {
 	rebooted := seen.BootID != "" && seen.BootID != r.BootID
 	return rebooted && seen.Config.Active == r.Digest
 }
 
 // awaitNextDrain repeats a failed drain or a refused reboot, once the machine is admitted again.
-func (f *roller) awaitNextDrain(m *schema.TalosMachine, r *statefile.RolloutState) (action *core.Action, done bool) {
+func (f *roller) awaitNextDrain(m *schema.TalosMachine, r *clusterstate.RolloutState) (action *core.Action, done bool) {
 	name := r.Machine
 	if f.reportFailedDrain(m, r) {
 		return nil, false
@@ -202,7 +202,7 @@ func (f *roller) awaitNextDrain(m *schema.TalosMachine, r *statefile.RolloutStat
 	return nil, false
 }
 
-func (f *roller) drainAgain(m *schema.TalosMachine, r *statefile.RolloutState) (action *core.Action, done bool) {
+func (f *roller) drainAgain(m *schema.TalosMachine, r *clusterstate.RolloutState) (action *core.Action, done bool) {
 	r.Evacuation = nil
 	r.Cause = ""
 	r.DrainSettings = ""
@@ -211,13 +211,13 @@ func (f *roller) drainAgain(m *schema.TalosMachine, r *statefile.RolloutState) (
 	return f.reboot(m, r)
 }
 
-func (f *roller) phase(r *statefile.RolloutState, phase string) {
+func (f *roller) phase(r *clusterstate.RolloutState, phase string) {
 	r.Phase = phase
 	r.Since = f.In.Timestamp()
 }
 
 // disrupt continues the reboot of m from a stage.
-func (f *roller) disrupt(m *schema.TalosMachine, r *statefile.RolloutState, from steps.Stage) steps.Step {
+func (f *roller) disrupt(m *schema.TalosMachine, r *clusterstate.RolloutState, from steps.Stage) steps.Step {
 	name := m.Metadata.Name
 	seen, _ := f.In.Observed(name)
 	_, compared := f.states[name]
@@ -240,7 +240,7 @@ func (f *roller) disrupt(m *schema.TalosMachine, r *statefile.RolloutState, from
 }
 
 // drain drains the machine and then reboots it.
-func (f *roller) drain(m *schema.TalosMachine, r *statefile.RolloutState, seen core.Seen) *core.Action {
+func (f *roller) drain(m *schema.TalosMachine, r *clusterstate.RolloutState, seen core.Seen) *core.Action {
 	name := m.Metadata.Name
 	step := f.disrupt(m, r, steps.StageCheck)
 	steps.ReclaimCordon(f.Next, r.Evacuation)
@@ -273,7 +273,7 @@ func (f *roller) drain(m *schema.TalosMachine, r *statefile.RolloutState, seen c
 }
 
 // giveUp uncordons a machine that could not be drained, and counts the attempt.
-func (f *roller) giveUp(m *schema.TalosMachine, r *statefile.RolloutState, why diag.Message) *core.Action {
+func (f *roller) giveUp(m *schema.TalosMachine, r *clusterstate.RolloutState, why diag.Message) *core.Action {
 	name := m.Metadata.Name
 	steps.RecordFailedDrain(f.Decision, name, r.Evacuation, why)
 	r.Failures++

@@ -5,14 +5,14 @@ import (
 
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile/engine/core"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // A machine needs minutes to recover after its previous config has returned, whether Ichor or Talos
 // has brought that back. A config that is sent meanwhile cannot be judged, and looks like a repair.
 
 // mustRecover reports whether a machine has its previous config again, and is not yet as healthy as it was with it.
-func (f *roller) mustRecover(r *statefile.RolloutState) bool {
+func (f *roller) mustRecover(r *clusterstate.RolloutState) bool {
 	returned := r.From != r.Digest && f.In.Seen[r.Machine].Config.Active == r.From
 	return returned && r.WasReady && f.unrecovered(r.Machine) != ""
 }
@@ -23,7 +23,7 @@ func (f *roller) unrecovered(name string) string {
 }
 
 // startRecovery leads to the end of the rollout on a machine that must recover.
-func (f *roller) startRecovery(r *statefile.RolloutState) (done bool) {
+func (f *roller) startRecovery(r *clusterstate.RolloutState) (done bool) {
 	switch phaseOf(r) {
 	case staging: // The machine has never run the config.
 		return true
@@ -37,7 +37,7 @@ func (f *roller) startRecovery(r *statefile.RolloutState) (done bool) {
 }
 
 // awaitRecovery reports whether a machine still has time to become healthy with its previous config.
-func (f *roller) awaitRecovery(r *statefile.RolloutState) (waits bool) {
+func (f *roller) awaitRecovery(r *clusterstate.RolloutState) (waits bool) {
 	why := f.unrecovered(r.Machine)
 	if why == "" || f.late(r) && !f.In.Stabilizing(r.Machine) {
 		return false

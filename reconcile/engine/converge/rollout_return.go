@@ -5,11 +5,11 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // awaitReturn waits for a rebooted machine.
-func (f *roller) awaitReturn(m *schema.TalosMachine, r *statefile.RolloutState) (action *core.Action, done bool) {
+func (f *roller) awaitReturn(m *schema.TalosMachine, r *clusterstate.RolloutState) (action *core.Action, done bool) {
 	name := m.Metadata.Name
 	step := f.disrupt(m, r, steps.StageReturn)
 	if step.NeedKubernetes {

@@ -11,30 +11,32 @@ import (
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/reconcile/engine/trial"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // A rollback has no steps of its own. While a flight has one, the machine's previous config
 // replaces the one in Git, and the rollout treats that like a revert of the commit.
 
-func rollsBack(s *statefile.State, name string) bool { return core.FlightOf(s, name).Rollback != nil }
+func rollsBack(s *clusterstate.State, name string) bool {
+	return core.FlightOf(s, name).Rollback != nil
+}
 
-func setRollback(s *statefile.State, name string, b *statefile.Rollback) {
-	core.EditFlight(s, name, func(f *statefile.Flight) { f.Rollback = b })
+func setRollback(s *clusterstate.State, name string, b *clusterstate.Rollback) {
+	core.EditFlight(s, name, func(f *clusterstate.Flight) { f.Rollback = b })
 }
 
 // startRollback rejects the config that the rollout is applying. A rollback is never rolled back.
-func startRollback(next *statefile.State, r *statefile.RolloutState, cause string) bool {
+func startRollback(next *clusterstate.State, r *clusterstate.RolloutState, cause string) bool {
 	if rollsBack(next, r.Machine) || r.From == "" || r.From == r.Digest {
 		return false
 	}
-	setRollback(next, r.Machine, &statefile.Rollback{Machine: r.Machine, Digest: r.Digest, To: r.From, Cause: cause})
+	setRollback(next, r.Machine, &clusterstate.Rollback{Machine: r.Machine, Digest: r.Digest, To: r.From, Cause: cause})
 	return true
 }
 
 // rollBackFirst rolls back a broken machine whose rollout ends because Git has changed. The new
 // config may fail too, and nothing would then lead back to the one that works.
-func (f *roller) rollBackFirst(r *statefile.RolloutState) {
+func (f *roller) rollBackFirst(r *clusterstate.RolloutState) {
 	if !f.brokenByOutdated(r) {
 		return
 	}
@@ -71,7 +73,7 @@ func FollowRollbacks(d *steps.Decision) {
 	}
 }
 
-func followRollback(d *steps.Decision, b *statefile.Rollback, r *statefile.RolloutState) {
+func followRollback(d *steps.Decision, b *clusterstate.Rollback, r *clusterstate.RolloutState) {
 	seen, _ := d.In.Observed(b.Machine)
 	compared := seen.Config.Wanted != "" && seen.Config.Active != ""
 	if compared || b.Commit == "" || d.PausedItself(b.Machine) { // A pause corrects nothing.
@@ -112,12 +114,12 @@ func followRollback(d *steps.Decision, b *statefile.Rollback, r *statefile.Rollo
 }
 
 // hasFinishedWaiting reports whether the rollout of the previous config has ended, or has given up on the machine's health.
-func hasFinishedWaiting(b *statefile.Rollback, r *statefile.RolloutState) bool {
+func hasFinishedWaiting(b *clusterstate.Rollback, r *clusterstate.RolloutState) bool {
 	return r == nil || r.Digest == b.To && phaseOf(r) == stoppedAtConfig
 }
 
 // finishRollback ends the rollback of a machine that has its previous config, and has had its time to recover.
-func finishRollback(d *steps.Decision, b *statefile.Rollback, r *statefile.RolloutState) {
+func finishRollback(d *steps.Decision, b *clusterstate.Rollback, r *clusterstate.RolloutState) {
 	healthy := core.Unhealthy(d.In, d.Next, b.Machine) == ""
 	if healthy {
 		endRollback(d, b, r, rolledBack(b.Machine, b.Cause))
@@ -131,7 +133,7 @@ func finishRollback(d *steps.Decision, b *statefile.Rollback, r *statefile.Rollo
 }
 
 // precedesNewerConfig reports whether a rollback continues although Git no longer has the failed config.
-func precedesNewerConfig(b *statefile.Rollback, r *statefile.RolloutState, seen core.Seen) bool {
+func precedesNewerConfig(b *clusterstate.Rollback, r *clusterstate.RolloutState, seen core.Seen) bool {
 	if seen.Previous == nil || seen.Previous.Unsafe != "" {
 		return false // The previous config cannot be sent.
 	}
@@ -146,7 +148,7 @@ func precedesNewerConfig(b *statefile.Rollback, r *statefile.RolloutState, seen 
 }
 
 // endRollback leaves a stopped rollout, which holds the failed config back until Git changes or a retry is signed.
-func endRollback(d *steps.Decision, b *statefile.Rollback, r *statefile.RolloutState, message diag.Message) {
+func endRollback(d *steps.Decision, b *clusterstate.Rollback, r *clusterstate.RolloutState, message diag.Message) {
 	if d.Next.Intent != nil || core.FlightOf(d.Next, b.Machine).Intent != nil {
 		return
 	}
@@ -155,10 +157,10 @@ func endRollback(d *steps.Decision, b *statefile.Rollback, r *statefile.RolloutS
 		r = nil
 	}
 	if r == nil {
-		r = &statefile.RolloutState{Machine: b.Machine, Digest: b.Digest, From: b.To, Phase: core.PhaseAgain, Since: d.In.Timestamp(), WasReady: true}
+		r = &clusterstate.RolloutState{Machine: b.Machine, Digest: b.Digest, From: b.To, Phase: core.PhaseAgain, Since: d.In.Timestamp(), WasReady: true}
 	}
 	r.SetStopped(message)
-	core.EditFlight(d.Next, b.Machine, func(f *statefile.Flight) { f.Rollout, f.Rollback = r, nil })
+	core.EditFlight(d.Next, b.Machine, func(f *clusterstate.Flight) { f.Rollout, f.Rollback = r, nil })
 	releaseLock(d.Next)
 }
 
@@ -167,7 +169,7 @@ func rolledBack(machine, cause string) diag.Message {
 }
 
 // RollingBack is the status of a machine during its rollback; step is what it would be otherwise.
-func RollingBack(d *steps.Decision, b *statefile.Rollback, step core.Verdict) core.Verdict {
+func RollingBack(d *steps.Decision, b *clusterstate.Rollback, step core.Verdict) core.Verdict {
 	if d.PausedItself(b.Machine) {
 		message := diag.Newf("the new config failed on %s, which is not rolled back while it is paused: %s", b.Machine, b.Cause)
 		return pausedFailure(d, b.Machine, b.Superseded, message.With(remedy.Revert, remedy.Correct))
@@ -184,7 +186,7 @@ func RollingBack(d *steps.Decision, b *statefile.Rollback, step core.Verdict) co
 }
 
 // returningFirst is the status of a machine whose rollback precedes a newer config. That config has not failed.
-func returningFirst(b *statefile.Rollback, seen core.Seen, step core.Verdict) core.Verdict {
+func returningFirst(b *clusterstate.Rollback, seen core.Seen, step core.Verdict) core.Verdict {
 	message := diag.Newf("%s first returns to the config that worked, because an earlier commit has broken it: %s", b.Machine, b.Cause)
 	if seen.Previous != nil && seen.Config.Wanted != "" && seen.Config.Wanted != b.To { // See triesNewerConfig.
 		message = diag.Newf("%s tries the newer config before its rollback; an earlier commit has broken it: %s", b.Machine, b.Cause)

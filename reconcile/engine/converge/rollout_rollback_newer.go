@@ -3,14 +3,14 @@ package converge
 import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // A rollback cannot reboot one of two voters. A newer config that needs no reboot goes first, because it may repair
 // the machine or let a third member join. The rollback continues if the machine is not healthy with that config.
 
 // triesNewerConfig reports whether a machine takes the config in Git while its rollback waits.
-func triesNewerConfig(d *steps.Decision, b *statefile.Rollback, r *statefile.RolloutState, seen core.Seen) bool {
+func triesNewerConfig(d *steps.Decision, b *clusterstate.Rollback, r *clusterstate.RolloutState, seen core.Seen) bool {
 	if rollsOutNewerConfig(b, r, seen) {
 		return true
 	}
@@ -25,11 +25,11 @@ func triesNewerConfig(d *steps.Decision, b *statefile.Rollback, r *statefile.Rol
 }
 
 // rollsOutNewerConfig reports whether a machine has been sent the config in Git during its rollback.
-func rollsOutNewerConfig(b *statefile.Rollback, r *statefile.RolloutState, seen core.Seen) bool {
+func rollsOutNewerConfig(b *clusterstate.Rollback, r *clusterstate.RolloutState, seen core.Seen) bool {
 	return r != nil && r.Digest == seen.Config.Wanted && r.Digest != b.Digest && r.Digest != b.To
 }
 
 // worksWithNewerConfig reports whether the config in Git has made a rollback unnecessary.
-func worksWithNewerConfig(d *steps.Decision, b *statefile.Rollback, r *statefile.RolloutState, seen core.Seen) bool {
+func worksWithNewerConfig(d *steps.Decision, b *clusterstate.Rollback, r *clusterstate.RolloutState, seen core.Seen) bool {
 	return r == nil && CompareConfigs(d.Next, b.Machine, seen.Config) == ConfigSame && core.Unhealthy(d.In, d.Next, b.Machine) == ""
 }

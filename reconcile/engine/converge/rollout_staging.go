@@ -15,7 +15,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/reconcile/engine/upgrade"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // A staged config takes effect at any boot, also after a power cut. It is therefore staged only
@@ -27,7 +27,7 @@ func (f *roller) needsStaging(name string) bool {
 }
 
 // holdsReboots reports whether a change can wait for its reboot for long.
-func holdsReboots(in *core.Input, s *statefile.State) bool {
+func holdsReboots(in *core.Input, s *clusterstate.State) bool {
 	return in.Cluster.Object.Spec.Rollout.RebootPolicy() != schema.RebootsAutomatic || in.Frozen(s)
 }
 
@@ -137,9 +137,9 @@ func (f *roller) hasIdleStaged(name string) bool {
 }
 
 // hasSignedReboot reports whether an operation is about to reboot a machine, or is doing so.
-func hasSignedReboot(s *statefile.State, name string) bool {
-	return slices.ContainsFunc(s.Operations, func(op *statefile.OperationState) bool {
-		return op.Target == name && op.Action == schema.ActionReboot && (op.Phase == statefile.OperationPending || op.Phase == statefile.OperationRunning)
+func hasSignedReboot(s *clusterstate.State, name string) bool {
+	return slices.ContainsFunc(s.Operations, func(op *clusterstate.OperationState) bool {
+		return op.Target == name && op.Action == schema.ActionReboot && (op.Phase == clusterstate.OperationPending || op.Phase == clusterstate.OperationRunning)
 	})
 }
 
@@ -208,7 +208,7 @@ func (f *roller) unstage(name string, why diag.Message) *core.Action {
 // Unstages reports whether a call stages the machine's active config.
 func Unstages(a core.Action) bool { return a.Facts[canary.FactUnstage] != "" }
 
-func resolveUnstage(d *steps.Decision, intent statefile.Intent) steps.Outcome {
+func resolveUnstage(d *steps.Decision, intent clusterstate.Intent) steps.Outcome {
 	memory := d.Next.Machines[intent.Machine]
 	seen, _ := d.In.Observed(intent.Machine)
 	switch view := seen.Config; {
@@ -219,7 +219,7 @@ func resolveUnstage(d *steps.Decision, intent statefile.Intent) steps.Outcome {
 		memory.StagedDigest = ""
 		memory.Unproved = nil
 		return steps.Done(diag.New("the machine has no staged config"))
-	case intent.Outcome == statefile.OutcomeRefused && !intent.Withdrawn():
+	case intent.Outcome == clusterstate.OutcomeRefused && !intent.Withdrawn():
 		memory.StagedDigest = "" // Repeating the call would hold up the rollout forever.
 		return steps.RefusedByMachine(intent)
 	case steps.NoEffect(d.In, d.Next, intent, min(d.In.Timing.TryTimeout, time.Minute)):

@@ -10,13 +10,13 @@ import (
 	"ichor.maesh.dev/reconcile/engine/admit"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/health"
 )
 
 // verifyTry confirms a tried config once the machine is healthy with it. Talos rolls back a config
 // that is not confirmed in time.
-func (f *roller) verifyTry(m *schema.TalosMachine, r *statefile.RolloutState, seen core.Seen, tried core.Wait) *core.Action {
+func (f *roller) verifyTry(m *schema.TalosMachine, r *clusterstate.RolloutState, seen core.Seen, tried core.Wait) *core.Action {
 	name := m.Metadata.Name
 	if memory := f.Next.Machines[name]; memory.ConfigSentTo != "" && memory.LastReconciled.IsZero() && core.NodeIsNew(r, seen) {
 		r.WasReady, r.Failing = false, health.Node // A new cluster may not have its CNI yet.
@@ -55,7 +55,7 @@ func (f *roller) verifyTry(m *schema.TalosMachine, r *statefile.RolloutState, se
 
 // BlameTry records that a machine refuses new connections while it tries a config, as behind a
 // firewall that keeps established ones. If the try then expires, it is not repeated.
-func BlameTry(s *statefile.State, machine string) {
+func BlameTry(s *clusterstate.State, machine string) {
 	if r := core.FlightOf(s, machine).Rollout; r != nil && r.Phase == core.PhaseTried {
 		r.Cause = core.NoNewConnection
 	}
@@ -72,7 +72,7 @@ func problemKeys(seen core.Seen) string {
 
 // newProblems returns the problems that the machine did not have before the change. A component
 // that the change reconfigured always counts.
-func newProblems(r *statefile.RolloutState, seen core.Seen) health.Problems {
+func newProblems(r *clusterstate.RolloutState, seen core.Seen) health.Problems {
 	before := strings.Split(r.Failing, ",")
 	return slices.DeleteFunc(core.Problems(seen), func(p health.Problem) bool {
 		return slices.Contains(before, p.Key())
@@ -81,14 +81,14 @@ func newProblems(r *statefile.RolloutState, seen core.Seen) health.Problems {
 
 // apiServerCrashes reports a failure that is not worth waiting out. Other components do not
 // qualify: they exit whenever their API server restarts.
-func apiServerCrashes(r *statefile.RolloutState, seen core.Seen) bool {
+func apiServerCrashes(r *clusterstate.RolloutState, seen core.Seen) bool {
 	return r.WasReady && slices.ContainsFunc(core.Problems(seen), func(p health.Problem) bool {
 		return p.Component == health.APIServer && p.CrashLoop
 	})
 }
 
 // recovered reports whether the rollout may leave a machine that has its new config.
-func recovered(in *core.Input, next *statefile.State, r *statefile.RolloutState, seen core.Seen) bool {
+func recovered(in *core.Input, next *clusterstate.State, r *clusterstate.RolloutState, seen core.Seen) bool {
 	if r.WasReady || rollsBack(next, r.Machine) {
 		return core.Unhealthy(in, next, r.Machine) == ""
 	}

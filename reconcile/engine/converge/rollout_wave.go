@@ -11,7 +11,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/reconcile/engine/waves"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // beginWave changes the first machine of the queue, and the workers that may go with it. Their
@@ -39,7 +39,7 @@ func (f *roller) wave(reboots bool, mayStart func(*schema.TalosMachine) bool) wa
 func (f *roller) refill(changed, staged []*schema.TalosMachine, planned []core.Action) (calls []core.Action) {
 	running := core.Rollouts(f.Next)
 	if f.yielded || !activity.Rollout.HasLock(f.Next) || !waves.MayRefill(f.Decision, running) ||
-		!slices.ContainsFunc(running, func(flight statefile.Flight) bool { return rebooting(flight.Rollout) }) {
+		!slices.ContainsFunc(running, func(flight clusterstate.Flight) bool { return rebooting(flight.Rollout) }) {
 		return nil
 	}
 	started := func(m *schema.TalosMachine) bool {
@@ -72,7 +72,7 @@ func appendCall(calls []core.Action, call *core.Action) []core.Action {
 
 // resumeWave gives each flight without a pending call its turn. Retries wait for the others.
 func (f *roller) resumeWave() (calls []core.Action) {
-	var retry *statefile.RolloutState
+	var retry *clusterstate.RolloutState
 	overtaking := f.overtaking()
 	for _, flight := range core.Rollouts(f.Next) {
 		switch {
@@ -93,7 +93,7 @@ func (f *roller) resumeWave() (calls []core.Action) {
 	return calls
 }
 
-func retries(f statefile.Flight) bool {
+func retries(f clusterstate.Flight) bool {
 	if f.Rollback != nil || f.Rollout == nil {
 		return false
 	}
@@ -102,9 +102,9 @@ func retries(f statefile.Flight) bool {
 
 // retryAlone continues with one retry of a wave that has finished, and returns the other retries to
 // the queue. If a machine has stopped or rolls back, it returns them all.
-func (f *roller) retryAlone(r *statefile.RolloutState) *core.Action {
+func (f *roller) retryAlone(r *clusterstate.RolloutState) *core.Action {
 	wave := core.Rollouts(f.Next)
-	failed := slices.ContainsFunc(wave, func(mate statefile.Flight) bool { return !retries(mate) })
+	failed := slices.ContainsFunc(wave, func(mate clusterstate.Flight) bool { return !retries(mate) })
 	for _, mate := range wave {
 		if retries(mate) && (failed || mate.Rollout != r) {
 			endRollout(f.Next, mate.Rollout)
@@ -117,7 +117,7 @@ func (f *roller) retryAlone(r *statefile.RolloutState) *core.Action {
 }
 
 // backsOut reports whether a machine must give up its drain. A rollback does so only for a cluster shutdown.
-func (f *roller) backsOut(r *statefile.RolloutState) bool {
+func (f *roller) backsOut(r *clusterstate.RolloutState) bool {
 	if core.QueuedShutdown(f.Next) != nil {
 		return true
 	}
@@ -150,6 +150,6 @@ func uncordonBesideWave(d *steps.Decision) {
 }
 
 // runningRollout returns the rollout on any machine where it has neither stopped nor failed to drain, or nil.
-func runningRollout(s *statefile.State) *statefile.RolloutState {
-	return core.FindRollout(s, func(r *statefile.RolloutState) bool { return r.Stopped == "" && !core.DrainFailed(r) })
+func runningRollout(s *clusterstate.State) *clusterstate.RolloutState {
+	return core.FindRollout(s, func(r *clusterstate.RolloutState) bool { return r.Stopped == "" && !core.DrainFailed(r) })
 }

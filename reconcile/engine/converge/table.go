@@ -8,7 +8,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/reconcile/engine/upgrade"
 	"ichor.maesh.dev/reconcile/engine/virtualip"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // row is one kind of the agent's own work.
@@ -25,12 +25,12 @@ type row struct {
 	// owns lists its calls that store an intent. record makes the changes that are stored with the
 	// intent, and resolve finds its outcome.
 	owns    []call
-	record  func(*statefile.State, core.Action, statefile.Intent)
-	resolve func(*steps.Decision, statefile.Intent) steps.Outcome
+	record  func(*clusterstate.State, core.Action, clusterstate.Intent)
+	resolve func(*steps.Decision, clusterstate.Intent) steps.Outcome
 	// report, if set, replaces the cluster's status while the intent is pending.
-	report func(*steps.Decision, statefile.Intent, core.Verdict) core.Verdict
+	report func(*steps.Decision, clusterstate.Intent, core.Verdict) core.Verdict
 	// keepsLock, if set, reports whether the work keeps the lock after an intent is resolved.
-	keepsLock func(*statefile.State, statefile.Intent, steps.Outcome) bool
+	keepsLock func(*clusterstate.State, clusterstate.Intent, steps.Outcome) bool
 }
 
 // table lists the work in order of priority.
@@ -83,7 +83,7 @@ const (
 
 // callOf is the only code that derives an intent's purpose. An intent does not store its owner, so
 // these rules must keep matching every stored intent.
-func callOf(intent statefile.Intent) call {
+func callOf(intent clusterstate.Intent) call {
 	switch kind := core.ActionKind(intent.Action); {
 	case intent.Facts[upgrade.FactImage] != "": // An upgrade owns all its calls, even if it is signed.
 		return call{mark: forUpgrade}

@@ -11,7 +11,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/activity"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 func TestTable_EveryCallHasOneOwner(t *testing.T) {
@@ -32,7 +32,7 @@ func TestTable_EveryCallHasOneOwner(t *testing.T) {
 	for _, match := range kinds {
 		kind := core.ActionKind(match[1])
 		unowned := core.Idempotent(kind) || slices.Contains(signedOnly, kind) || slices.Contains(upgradeOnly, kind)
-		require.Equal(t, unowned, Resolver(statefile.Intent{Action: string(kind)}) == nil, "%s", kind)
+		require.Equal(t, unowned, Resolver(clusterstate.Intent{Action: string(kind)}) == nil, "%s", kind)
 	}
 }
 
@@ -52,34 +52,34 @@ func TestTable_MatchesActivities(t *testing.T) {
 func TestOwner_StoredIntents(t *testing.T) {
 	image := map[string]string{"image": "installer:v1"}
 	for _, test := range []struct {
-		intent statefile.Intent
+		intent clusterstate.Intent
 		want   activity.Work
 	}{
-		{statefile.Intent{Action: "first-config", Digest: "c1"}, activity.FirstConfig},
-		{statefile.Intent{Action: "bootstrap"}, activity.Bootstrap},
-		{statefile.Intent{Action: "bootstrap", Operation: "d1"}, activity.Bootstrap},
-		{statefile.Intent{Action: "reboot"}, activity.Join},
-		{statefile.Intent{Action: "reboot", Digest: "c1"}, activity.Rollout},
-		{statefile.Intent{Action: "reboot", Facts: image}, activity.Upgrade},
-		{statefile.Intent{Action: "install", Facts: image, Operation: "d1"}, activity.Upgrade},
-		{statefile.Intent{Action: "forfeit-leadership", Facts: image}, activity.Upgrade},
-		{statefile.Intent{Action: "forfeit-leadership"}, activity.Defragment},
-		{statefile.Intent{Action: "delete-kube-proxy"}, activity.KubeProxy},
+		{clusterstate.Intent{Action: "first-config", Digest: "c1"}, activity.FirstConfig},
+		{clusterstate.Intent{Action: "bootstrap"}, activity.Bootstrap},
+		{clusterstate.Intent{Action: "bootstrap", Operation: "d1"}, activity.Bootstrap},
+		{clusterstate.Intent{Action: "reboot"}, activity.Join},
+		{clusterstate.Intent{Action: "reboot", Digest: "c1"}, activity.Rollout},
+		{clusterstate.Intent{Action: "reboot", Facts: image}, activity.Upgrade},
+		{clusterstate.Intent{Action: "install", Facts: image, Operation: "d1"}, activity.Upgrade},
+		{clusterstate.Intent{Action: "forfeit-leadership", Facts: image}, activity.Upgrade},
+		{clusterstate.Intent{Action: "forfeit-leadership"}, activity.Defragment},
+		{clusterstate.Intent{Action: "delete-kube-proxy"}, activity.KubeProxy},
 	} {
 		require.Equal(t, test.want, owner(test.intent).work, "%+v", test.intent)
 	}
 	for _, action := range []string{"reboot", "forfeit-leadership", "restart-service", "remove-member"} {
-		require.Nil(t, Resolver(statefile.Intent{Action: action, Operation: "d1"}), "a signed %s belongs to its operation", action)
+		require.Nil(t, Resolver(clusterstate.Intent{Action: action, Operation: "d1"}), "a signed %s belongs to its operation", action)
 	}
-	require.Nil(t, Resolver(statefile.Intent{Action: "of a later version"}))
-	require.NotEqual(t, callOf(statefile.Intent{Action: "restart-service", Facts: map[string]string{"vip": "192.0.2.1"}}),
-		callOf(statefile.Intent{Action: "restart-service", Facts: map[string]string{"hung": "yes"}}))
+	require.Nil(t, Resolver(clusterstate.Intent{Action: "of a later version"}))
+	require.NotEqual(t, callOf(clusterstate.Intent{Action: "restart-service", Facts: map[string]string{"vip": "192.0.2.1"}}),
+		callOf(clusterstate.Intent{Action: "restart-service", Facts: map[string]string{"hung": "yes"}}))
 }
 
 func TestQueued_LockHolderYieldsOnlyToAPlannedCall(t *testing.T) {
 	// This rollout would queue an upgrade, and the upgrade's lock queues the rollout.
-	d := &steps.Decision{In: &core.Input{}, Next: &statefile.State{
-		Lock: &statefile.Lock{Holder: core.LockUpgrade}, Rollout: &statefile.RolloutState{Phase: core.PhaseDrain},
+	d := &steps.Decision{In: &core.Input{}, Next: &clusterstate.State{
+		Lock: &clusterstate.Lock{Holder: core.LockUpgrade}, Rollout: &clusterstate.RolloutState{Phase: core.PhaseDrain},
 	}}
 	require.Empty(t, d.Queued(activity.Upgrade).String())
 	require.Empty(t, d.Queued(activity.FirstConfig).String())

@@ -4,7 +4,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/reconcile/engine/upgrade"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 )
 
@@ -36,7 +36,7 @@ func Withdraw(d *steps.Decision) {
 
 // suspendRollout keeps the record of a change that was sent, until the machine is healthy with it or
 // no longer needs it. Without the record, a failure would spread when the mode ends.
-func suspendRollout(d *steps.Decision, flight statefile.Flight) {
+func suspendRollout(d *steps.Decision, flight clusterstate.Flight) {
 	r := flight.Rollout
 	if !needsRecord(d, r) {
 		endRollout(d.Next, r)
@@ -46,7 +46,7 @@ func suspendRollout(d *steps.Decision, flight statefile.Flight) {
 	r.Evacuation, r.Epoch = nil, 0 // An unconfirmed try reverts, which is not the change's fault.
 }
 
-func needsRecord(d *steps.Decision, r *statefile.RolloutState) bool {
+func needsRecord(d *steps.Decision, r *clusterstate.RolloutState) bool {
 	if m := d.In.Cluster.Machine(r.Machine); m == nil || !d.Excluded(m).None() {
 		return false
 	}

@@ -10,7 +10,7 @@ import (
 	"ichor.maesh.dev/kube/workload"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/render"
 	"ichor.maesh.dev/talos/secretbundle"
@@ -234,7 +234,7 @@ func (a Action) String() string {
 // action is always safe; a later one only if all before it are first configs, Node updates,
 // calls of a cluster shutdown or calls of one wave.
 type Plan struct {
-	Next    *statefile.State
+	Next    *clusterstate.State
 	Actions []Action
 	// NeedBackups, NeedKubernetes and NeedGates request another decision with that part of Input set.
 	NeedBackups, NeedKubernetes, NeedGates bool
@@ -274,6 +274,6 @@ type Beginning struct {
 
 // ResolvedIntent is an intent whose outcome has been observed.
 type ResolvedIntent struct {
-	Intent  statefile.Intent
+	Intent  clusterstate.Intent
 	Outcome string
 }

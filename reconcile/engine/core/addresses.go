@@ -6,12 +6,12 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 )
 
 // Targets returns the machines to observe: those in Git, and unremoved ones in the state.
-func Targets(c Cluster, s *statefile.State) []talos.Target {
+func Targets(c Cluster, s *clusterstate.State) []talos.Target {
 	var targets []talos.Target
 	for _, m := range c.Machines {
 		target := talos.Target{Name: m.Metadata.Name, Endpoint: m.Spec.Endpoint, ControlPlane: IsControlPlane(m),
@@ -44,7 +44,7 @@ func (in *Input) Displaced(name string) bool {
 
 // TrackAddress records a machine's endpoint. It keeps the previous one for as long as the machine
 // is there, or a rollback could return it there.
-func TrackAddress(in *Input, next *statefile.State, m *schema.TalosMachine) {
+func TrackAddress(in *Input, next *clusterstate.State, m *schema.TalosMachine) {
 	name := m.Metadata.Name
 	record := next.Machines[name]
 	if record.Managed && record.Address != m.Spec.Endpoint && (record.PreviousAddress == "" || record.PreviousAddress == m.Spec.Endpoint) {

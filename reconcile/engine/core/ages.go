@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // momentAge is the monotonic time since this process first saw a moment. before is set if the
@@ -61,7 +62,7 @@ type knownSince struct {
 }
 
 // Update records the moments in s and returns their ages.
-func (k *KnownMoments) Update(s *statefile.State, now statefile.Instant) *Ages {
+func (k *KnownMoments) Update(s *clusterstate.State, now statefile.Instant) *Ages {
 	tookOver := k.since == nil || k.epoch != s.Writer.Epoch
 	if tookOver || now.Since(k.updated) > longestGap {
 		k.resumed = now
@@ -113,7 +114,7 @@ func (in *Input) WatchedFor(silence time.Duration) bool {
 
 // IntentAge returns the age of an intent. Another writer's clock may have been hours ahead, but its
 // intent is at least as old as this process's takeover.
-func (in *Input) IntentAge(intent statefile.Intent) time.Duration {
+func (in *Input) IntentAge(intent clusterstate.Intent) time.Duration {
 	age := in.Elapsed(intent.At)
 	if intent.Writer.Epoch != in.State.Writer.Epoch {
 		age = max(age, in.TimeAsWriter(in.State))

@@ -7,11 +7,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // agingState is a state that one process has known since it was empty.
 type agingState struct {
-	statefile.State
+	clusterstate.State
 	known KnownMoments
 	now   statefile.Instant
 }
@@ -32,15 +33,15 @@ func (s *agingState) after(passed time.Duration) *Input {
 }
 
 func TestElapsed_CoversEveryTimestamp(t *testing.T) {
-	for name, stamp := range map[string]func(*statefile.State, time.Time){
-		"in a map": func(s *statefile.State, at time.Time) {
-			s.Machines = map[string]*statefile.MachineState{"w-1": {FirstApproved: at}}
+	for name, stamp := range map[string]func(*clusterstate.State, time.Time){
+		"in a map": func(s *clusterstate.State, at time.Time) {
+			s.Machines = map[string]*clusterstate.MachineState{"w-1": {FirstApproved: at}}
 		},
-		"in a list": func(s *statefile.State, at time.Time) {
-			s.Cordons = []statefile.LeftCordon{{Evacuation: statefile.Evacuation{Since: at}}}
+		"in a list": func(s *clusterstate.State, at time.Time) {
+			s.Cordons = []clusterstate.LeftCordon{{Evacuation: clusterstate.Evacuation{Since: at}}}
 		},
-		"behind a pointer": func(s *statefile.State, at time.Time) { s.Lock = &statefile.Lock{Since: at} },
-		"in a condition":   func(s *statefile.State, at time.Time) { s.Ready.Since = at },
+		"behind a pointer": func(s *clusterstate.State, at time.Time) { s.Lock = &clusterstate.Lock{Since: at} },
+		"in a condition":   func(s *clusterstate.State, at time.Time) { s.Ready.Since = at },
 	} {
 		s := newAgingState()
 		at := s.now.Wall
@@ -55,9 +56,9 @@ func TestElapsed_CoversEveryTimestamp(t *testing.T) {
 func TestElapsed_KeepsTheAgeOfACopy(t *testing.T) {
 	s := newAgingState()
 	at := s.now.Wall
-	s.Lock = &statefile.Lock{Since: at}
+	s.Lock = &clusterstate.Lock{Since: at}
 	s.after(time.Minute)
-	s.Rollout = &statefile.RolloutState{Since: at}
+	s.Rollout = &clusterstate.RolloutState{Since: at}
 	require.Equal(t, 2*time.Minute, s.after(time.Minute).Elapsed(at))
 }
 
@@ -66,7 +67,7 @@ func TestElapsed_RestartsForARepeatedTimestamp(t *testing.T) {
 	s := newAgingState()
 	s.Latest = s.now.Wall.Add(time.Hour)
 	s.after(30 * time.Minute)
-	s.Operations = []*statefile.OperationState{{StepSince: s.Latest}}
+	s.Operations = []*clusterstate.OperationState{{StepSince: s.Latest}}
 	require.Equal(t, time.Minute, s.after(time.Minute).ElapsedAtLeast(s.Latest))
 	s.Ready.Since = s.Latest
 	require.Equal(t, 2*time.Minute, s.after(time.Minute).ElapsedAtLeast(s.Latest))

@@ -4,7 +4,7 @@ import (
 	"golang.org/x/mod/semver"
 
 	"ichor.maesh.dev/internal/helper/fact"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/render"
 )
 
@@ -19,7 +19,7 @@ const ConditionBootEntryUnknown = "BootEntryUnknown"
 
 // BootEntryInDoubt reports whether the running system may not be the default entry. It is false
 // between an install that has not failed and its reboot, which is meant to start the other entry.
-func BootEntryInDoubt(memory *statefile.MachineState, seen Seen) bool {
+func BootEntryInDoubt(memory *clusterstate.MachineState, seen Seen) bool {
 	if seen.BootID == "" || AwaitsInstalledSystem(memory, seen) {
 		return false
 	}
@@ -32,13 +32,13 @@ func BootEntryInDoubt(memory *statefile.MachineState, seen Seen) bool {
 }
 
 // AwaitsInstalledSystem reports whether an install was sent on the running boot, and has not failed.
-func AwaitsInstalledSystem(memory *statefile.MachineState, seen Seen) bool {
+func AwaitsInstalledSystem(memory *clusterstate.MachineState, seen Seen) bool {
 	failed := memory.DefaultEntry != nil && memory.DefaultEntry.Incomplete
 	return seen.BootID == memory.InstalledOn && !failed
 }
 
 // RunsEntry reports whether the machine is known to run the entry.
-func RunsEntry(seen Seen, entry *statefile.BootEntry) bool {
+func RunsEntry(seen Seen, entry *clusterstate.BootEntry) bool {
 	return RunsInstaller(seen, render.Installer{Version: entry.Version, Schematic: entry.Schematic})
 }
 
@@ -50,7 +50,7 @@ func InstallerFindsRunningEntry(version string) bool {
 
 // DefaultEntryReplaceable reports whether such an installer may replace the default entry. After a kexec,
 // it takes the default for the running entry. The running system must work, because only that one remains.
-func DefaultEntryReplaceable(memory *statefile.MachineState, seen Seen) bool {
+func DefaultEntryReplaceable(memory *clusterstate.MachineState, seen Seen) bool {
 	if seen.RunsDefaultEntry() != fact.No || seen.BootEntries.Kexec {
 		return false
 	}
@@ -58,7 +58,7 @@ func DefaultEntryReplaceable(memory *statefile.MachineState, seen Seen) bool {
 }
 
 // InstallKeepsRunning reports whether an install of the image in Git leaves the running system on the disk.
-func InstallKeepsRunning(memory *statefile.MachineState, seen Seen) bool {
+func InstallKeepsRunning(memory *clusterstate.MachineState, seen Seen) bool {
 	if !BootEntryInDoubt(memory, seen) {
 		return true
 	}

@@ -6,7 +6,7 @@ import (
 	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/problem/remedy"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 )
 
@@ -18,7 +18,7 @@ const (
 )
 
 // BootEntryDoubt describes a doubt and how it ends, or returns diag.None. It does not name the machine.
-func BootEntryDoubt(in *Input, name string, memory *statefile.MachineState, seen Seen) diag.Message {
+func BootEntryDoubt(in *Input, name string, memory *clusterstate.MachineState, seen Seen) diag.Message {
 	if !BootEntryInDoubt(memory, seen) {
 		return diag.None
 	}
@@ -38,7 +38,7 @@ func BootEntryDoubt(in *Input, name string, memory *statefile.MachineState, seen
 }
 
 // otherDefaultDoubt is for a machine whose variables show that its next boot starts another entry.
-func otherDefaultDoubt(in *Input, name string, memory *statefile.MachineState, seen Seen) diag.Message {
+func otherDefaultDoubt(in *Input, name string, memory *clusterstate.MachineState, seen Seen) diag.Message {
 	next := seen.NextEntry()
 	if talos.IsResetEntry(next) {
 		return diag.Newf("the default boot entry is %s, so a reboot may wipe the machine", next).With(MakeRunningDefault(name, seen))
@@ -58,7 +58,7 @@ func otherDefaultDoubt(in *Input, name string, memory *statefile.MachineState, s
 }
 
 // declaresDefaultEntry reports whether Git may still declare the suspect system, so that an install would bring it back.
-func declaresDefaultEntry(in *Input, name string, memory *statefile.MachineState, seen Seen) bool {
+func declaresDefaultEntry(in *Input, name string, memory *clusterstate.MachineState, seen Seen) bool {
 	declared := seen.Config.Installer
 	if in.State != nil {
 		if n := FlightOf(in.State, name).Node; n != nil && n.Image == declared.Image {
@@ -71,7 +71,7 @@ func declaresDefaultEntry(in *Input, name string, memory *statefile.MachineState
 	return declared.Version != seen.TalosVersion && declared.Version == talos.EntryVersion(seen.NextEntry())
 }
 
-func declares(seen Seen, entry *statefile.BootEntry) bool {
+func declares(seen Seen, entry *clusterstate.BootEntry) bool {
 	return entry.Version == seen.Config.Installer.Version && entry.Schematic == seen.Config.Installer.Schematic
 }
 
@@ -105,7 +105,7 @@ func describeEntry(seen Seen) string {
 func detachMedia(name string) remedy.Remedy { return remedy.Do("detach any boot media from %s", name) }
 
 // CheckConsole is the remedy for a machine that does not respond after its upgrade's reboot. n may be nil.
-func CheckConsole(name string, n *statefile.NodeUpgrade) remedy.Remedy {
+func CheckConsole(name string, n *clusterstate.NodeUpgrade) remedy.Remedy {
 	previous := "the system that worked"
 	if n != nil && n.PreviousTitle != "" {
 		previous = fmt.Sprintf("%q", n.PreviousTitle)
@@ -121,7 +121,7 @@ func IsCheckConsole(r remedy.Remedy, name string) bool {
 }
 
 // ConsoleAfterUpgrade returns CheckConsole for a silent machine that may have started a broken system, or no remedy.
-func ConsoleAfterUpgrade(s *statefile.State, name string) remedy.Remedy {
+func ConsoleAfterUpgrade(s *clusterstate.State, name string) remedy.Remedy {
 	n := FlightOf(s, name).Node
 	stoppedInBoot := n != nil && n.Phase == UpgradeReboot && n.Stopped != ""
 	suspect := s.Machines[name].FailedEntry != nil || FindCondition(s.Machines[name], ConditionBootEntryUnknown) != nil

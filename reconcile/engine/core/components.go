@@ -4,7 +4,7 @@ import (
 	"iter"
 
 	"ichor.maesh.dev/internal/text/plural"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/render"
 )
 
@@ -18,7 +18,7 @@ type ImageChange struct {
 }
 
 // ImageChanges returns the images of a step, with its own component first.
-func ImageChanges(c *statefile.ComponentUpgrade) []ImageChange {
+func ImageChanges(c *clusterstate.ComponentUpgrade) []ImageChange {
 	changes := []ImageChange{{render.Component(c.Component), c.From, c.To}}
 	for _, component := range KubernetesComponents[1:] {
 		if from, to := companion(c, component); *to != "" {
@@ -29,7 +29,7 @@ func ImageChanges(c *statefile.ComponentUpgrade) []ImageChange {
 }
 
 // DescribeImages names the components of a step.
-func DescribeImages(c *statefile.ComponentUpgrade) string {
+func DescribeImages(c *clusterstate.ComponentUpgrade) string {
 	if others := len(ImageChanges(c)) - 1; others > 0 {
 		return c.Component + " and " + plural.Of(others, "other component", "other components")
 	}
@@ -37,9 +37,9 @@ func DescribeImages(c *statefile.ComponentUpgrade) string {
 }
 
 // NewStep returns the record of a step. Only its first change may be the API server's.
-func NewStep(in *Input, machine string, changes []ImageChange) statefile.ComponentUpgrade {
+func NewStep(in *Input, machine string, changes []ImageChange) clusterstate.ComponentUpgrade {
 	first := changes[0]
-	c := statefile.ComponentUpgrade{Machine: machine, Component: string(first.Component), From: first.From, To: first.To, Since: in.Timestamp()}
+	c := clusterstate.ComponentUpgrade{Machine: machine, Component: string(first.Component), From: first.From, To: first.To, Since: in.Timestamp()}
 	for _, change := range changes[1:] {
 		from, to := companion(&c, change.Component)
 		*from, *to = change.From, change.To
@@ -47,7 +47,7 @@ func NewStep(in *Input, machine string, changes []ImageChange) statefile.Compone
 	return c
 }
 
-func companion(c *statefile.ComponentUpgrade, component render.Component) (from, to *string) {
+func companion(c *clusterstate.ComponentUpgrade, component render.Component) (from, to *string) {
 	switch component {
 	case render.ControllerManager:
 		return &c.ControllerManagerFrom, &c.ControllerManagerTo

@@ -6,7 +6,7 @@ import (
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/problem/remedy"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // Verdict is a status reason and a message with the remedy. The zero value means no verdict.
@@ -17,11 +17,11 @@ type Verdict struct {
 
 func (v Verdict) None() bool { return v.Reason == "" }
 
-func FindCondition(m *statefile.MachineState, kind string) *statefile.Condition {
-	return xslices.Find(m.Conditions, func(c statefile.Condition) bool { return c.Type == kind })
+func FindCondition(m *clusterstate.MachineState, kind string) *clusterstate.Condition {
+	return xslices.Find(m.Conditions, func(c clusterstate.Condition) bool { return c.Type == kind })
 }
 
-func SetCondition(m *statefile.MachineState, c statefile.Condition) {
+func SetCondition(m *clusterstate.MachineState, c clusterstate.Condition) {
 	if had := FindCondition(m, c.Type); had != nil {
 		if had.Status == c.Status && had.Reason == c.Reason {
 			c.Since = had.Since
@@ -33,11 +33,11 @@ func SetCondition(m *statefile.MachineState, c statefile.Condition) {
 }
 
 // RaiseCondition sets a condition that is true and is its own reason.
-func RaiseCondition(in *Input, m *statefile.MachineState, condition string, message diag.Message) {
+func RaiseCondition(in *Input, m *clusterstate.MachineState, condition string, message diag.Message) {
 	SetCondition(m, Verdict{Reason: condition, Message: message}.Condition(condition, in.Timestamp()))
 }
 
-func DropCondition(m *statefile.MachineState, condition string) {
+func DropCondition(m *clusterstate.MachineState, condition string) {
 	for i := range m.Conditions {
 		if m.Conditions[i].Type == condition {
 			m.Conditions = append(m.Conditions[:i:i], m.Conditions[i+1:]...)
@@ -76,8 +76,8 @@ func (v Verdict) With(remedies ...remedy.Remedy) Verdict {
 }
 
 // Condition returns the verdict as a condition that is true.
-func (v Verdict) Condition(kind string, since time.Time) statefile.Condition {
-	c := statefile.Condition{Type: kind, Status: true, Reason: v.Reason, Since: since}
+func (v Verdict) Condition(kind string, since time.Time) clusterstate.Condition {
+	c := clusterstate.Condition{Type: kind, Status: true, Reason: v.Reason, Since: since}
 	c.SetMessage(v.Message)
 	return c
 }

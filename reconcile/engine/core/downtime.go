@@ -6,7 +6,7 @@ import (
 
 	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/health"
 )
 
@@ -23,7 +23,7 @@ const (
 const startup = 5 * time.Minute
 
 // Failing reports whether a machine that should be running was not when the state was written.
-func Failing(s *statefile.State, name string) bool {
+func Failing(s *clusterstate.State, name string) bool {
 	m := s.Machines[name]
 	if reason.Status.Of(m.Ready.Reason).Is(reason.Down) {
 		return !m.Removed
@@ -33,7 +33,7 @@ func Failing(s *statefile.State, name string) bool {
 
 // Downtime tells which machines may be down because of the agent's own work.
 type Downtime struct {
-	state *statefile.State
+	state *clusterstate.State
 	now   time.Time
 	// changing are the machines that a call is interrupting.
 	changing []string
@@ -54,13 +54,13 @@ const reportDelay = 30 * time.Second
 
 // PlannedDowntime derives the downtime from the calls that were sent. Work that has not sent one,
 // has stopped, is paused or was abandoned explains nothing.
-func PlannedDowntime(s *statefile.State, now time.Time, paused bool) Downtime {
+func PlannedDowntime(s *clusterstate.State, now time.Time, paused bool) Downtime {
 	d := Downtime{state: s, now: now}
 	if op := ShuttingDown(s); op != nil {
 		d.addShutdown(op)
 	}
 	for _, op := range s.Operations {
-		if op.Phase == statefile.OperationShutDown && op.Kind == string(schema.OperationNode) {
+		if op.Phase == clusterstate.OperationShutDown && op.Kind == string(schema.OperationNode) {
 			d.addNodeShutdown(op)
 		}
 	}
@@ -80,7 +80,7 @@ func PlannedDowntime(s *statefile.State, now time.Time, paused bool) Downtime {
 }
 
 // addNodeShutdown adds a machine that was shut down, until its next boot has ended or is overdue.
-func (d *Downtime) addNodeShutdown(op *statefile.OperationState) {
+func (d *Downtime) addNodeShutdown(op *clusterstate.OperationState) {
 	m := d.state.Machines[op.Target]
 	if m == nil {
 		return
@@ -98,8 +98,8 @@ func (d *Downtime) addNodeShutdown(op *statefile.OperationState) {
 }
 
 // addShutdown adds the machines that a cluster shutdown has stopped.
-func (d *Downtime) addShutdown(op *statefile.OperationState) {
-	if op.Shutdown == nil || op.Step == statefile.ShutdownReturning && d.now.Sub(op.StepSince) >= DefaultTiming().Return {
+func (d *Downtime) addShutdown(op *clusterstate.OperationState) {
+	if op.Shutdown == nil || op.Step == clusterstate.ShutdownReturning && d.now.Sub(op.StepSince) >= DefaultTiming().Return {
 		return
 	}
 	for _, stopped := range op.Shutdown.Machines {
@@ -108,7 +108,7 @@ func (d *Downtime) addShutdown(op *statefile.OperationState) {
 			continue
 		}
 		ranSince := responds(m) || m.BootID != stopped.BootID
-		if op.Phase == statefile.OperationPaused && ranSince {
+		if op.Phase == clusterstate.OperationPaused && ranSince {
 			continue
 		}
 		d.addReboot(stopped.Name, stopped.BootID, op.StepSince)
@@ -155,7 +155,7 @@ func (d *Downtime) addRunningWork() {
 	}
 	for _, op := range s.Operations {
 		switch {
-		case op.Phase != statefile.OperationRunning:
+		case op.Phase != clusterstate.OperationRunning:
 		case op.Kind == string(schema.OperationEtcdRestore):
 			// A restore waits for an hour before it pauses, which is too long to be silent.
 			if op.Marked && d.now.Sub(op.StepSince) < DefaultTiming().Return {
@@ -182,10 +182,10 @@ func (d *Downtime) addRunningWork() {
 }
 
 // interrupts reports whether a pending call may be why its machine fails.
-func (d *Downtime) interrupts(i *statefile.Intent) bool {
+func (d *Downtime) interrupts(i *clusterstate.Intent) bool {
 	switch kind := ActionKind(i.Action); kind {
 	case ActDefragment: // The call returns when the member works again.
-		return i.Outcome != statefile.OutcomeOK || d.now.Sub(i.OutcomeAt) < reportDelay
+		return i.Outcome != clusterstate.OutcomeOK || d.now.Sub(i.OutcomeAt) < reportDelay
 	case ActRestartService: // Restarting containerd also restarts the Talos API.
 		m := d.state.Machines[i.Machine]
 		return m != nil && responds(m) || i.Outcome == "" || d.now.Sub(i.OutcomeAt) < reportDelay
@@ -292,7 +292,7 @@ func (d Downtime) Starting(name string) bool {
 
 // bootedFromDisk reports whether a new machine has been seen to run its installed system. It also answers
 // for a moment before its install, but then shows the config that it has received as the persistent one.
-func bootedFromDisk(m *statefile.MachineState) bool {
+func bootedFromDisk(m *clusterstate.MachineState) bool {
 	return m.Managed && m.PersistentDigest != m.ConfigDigest
 }
 
@@ -308,6 +308,6 @@ func (d Downtime) failsToStart(name string) bool {
 	return m.Ready.Reason == "ChangePending" || m.Ready.Reason == "RebootRequired" || reason.Status.Of(m.Ready.Reason).Is(reason.Down)
 }
 
-func responds(m *statefile.MachineState) bool {
+func responds(m *clusterstate.MachineState) bool {
 	return m.Unhealthy == nil || !m.Unhealthy.Since.IsZero()
 }

@@ -6,15 +6,15 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // Talos answers as a booting machine for a moment between its first config and its install.
 func TestStarting_ExcusesTheRebootAfterTheInstall(t *testing.T) {
 	now := time.Date(2026, 11, 29, 12, 0, 0, 0, time.UTC)
-	silent := &statefile.MachineState{Managed: true, ConfigSentTo: "fingerprint", ConfigDigest: "a", PersistentDigest: "a",
-		Unhealthy: &statefile.Unhealthy{}, Ready: statefile.Condition{Reason: "Unreachable", Since: now}}
-	state := &statefile.State{Machines: map[string]*statefile.MachineState{"w-1": silent}}
+	silent := &clusterstate.MachineState{Managed: true, ConfigSentTo: "fingerprint", ConfigDigest: "a", PersistentDigest: "a",
+		Unhealthy: &clusterstate.Unhealthy{}, Ready: clusterstate.Condition{Reason: "Unreachable", Since: now}}
+	state := &clusterstate.State{Machines: map[string]*clusterstate.MachineState{"w-1": silent}}
 	require.True(t, PlannedDowntime(state, now.Add(time.Minute), false).Starting("w-1"))
 	require.False(t, PlannedDowntime(state, now.Add(6*time.Minute), false).Starting("w-1"))
 

@@ -6,13 +6,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 func TestQuotaRemedy_MemberThatIchorMayNotChange(t *testing.T) {
 	m := &schema.TalosMachine{}
 	m.Metadata.Name, m.Source.File = "cp-4", "cp-4.yaml"
-	in := &Input{Cluster: Cluster{Object: &schema.TalosCluster{}, Machines: []*schema.TalosMachine{m}}, State: &statefile.State{}}
+	in := &Input{Cluster: Cluster{Object: &schema.TalosCluster{}, Machines: []*schema.TalosMachine{m}}, State: &clusterstate.State{}}
 	remedy := func() string { return quotaRemedy(in, EtcdView{}, []string{"cp-4"}).String() }
 
 	require.Contains(t, remedy(), "approve cp-4 until etcd is repaired (set spec.approved: true in cp-4.yaml)")
@@ -21,7 +21,7 @@ func TestQuotaRemedy_MemberThatIchorMayNotChange(t *testing.T) {
 	m.Spec.Approved = true
 	require.Contains(t, remedy(), "ichor etcd defrag cp-4")
 
-	in.State.Machines = map[string]*statefile.MachineState{"cp-4": {Ready: statefile.Condition{Reason: "ControlPlaneOverCap"}}}
+	in.State.Machines = map[string]*clusterstate.MachineState{"cp-4": {Ready: clusterstate.Condition{Reason: "ControlPlaneOverCap"}}}
 	require.Contains(t, remedy(), "cp-4 is held; raise spec.controlPlane.count")
 
 	in.State.Machines["cp-4"].Ready.Reason = ""

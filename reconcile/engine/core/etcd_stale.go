@@ -7,7 +7,7 @@ import (
 	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/problem/remedy"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/exclusion"
 	"ichor.maesh.dev/talos"
 )
@@ -29,7 +29,7 @@ func SignedOut(in *Input, name string) bool {
 
 // StillExcluded reports whether a restore has left a machine out, and nothing shows that its etcd data
 // has changed since. Without an agent, a machine can be wiped and join between two runs.
-func StillExcluded(in *Input, record *statefile.MachineState, seen Seen) bool {
+func StillExcluded(in *Input, record *clusterstate.MachineState, seen Seen) bool {
 	if !exclusion.Recorded(record) {
 		return false
 	}
@@ -60,7 +60,7 @@ func restoredMembers(in *Input) []talos.EtcdMember {
 }
 
 // HasStaleData reports whether a machine's etcd data is known not to be the only copy.
-func HasStaleData(m *statefile.MachineState) bool {
+func HasStaleData(m *clusterstate.MachineState) bool {
 	return MemberWasRemoved(m) || exclusion.Recorded(m)
 }
 

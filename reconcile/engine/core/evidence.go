@@ -3,7 +3,7 @@ package core
 import (
 	"fmt"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // InstallNeverStarted is an output of ActSettleInstall. The others are InstallerExited, and "" if
@@ -18,7 +18,7 @@ func InstallerExited(code int) string { return fmt.Sprintf("the installer exited
 func StaysUp(stage string) bool { return stage == "running" || stage == "booting" }
 
 // Repeats reports whether a call repeats one that never started.
-func Repeats(s *statefile.State, machine string, kind ActionKind, boot string) bool {
+func Repeats(s *clusterstate.State, machine string, kind ActionKind, boot string) bool {
 	m := s.Machines[machine]
-	return m != nil && m.Unstarted == statefile.UnstartedCall{Action: string(kind), BootID: boot}
+	return m != nil && m.Unstarted == clusterstate.UnstartedCall{Action: string(kind), BootID: boot}
 }

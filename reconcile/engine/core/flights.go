@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // A flight is the work on one machine, and a wave is the flights of one kind of work. Decisions pass
@@ -12,12 +12,12 @@ import (
 // are in the state's own fields, and all others in State.Flights.
 
 // Flights returns one flight for each machine that has any. It omits State.Intent, which blocks all work.
-func Flights(s *statefile.State) []statefile.Flight {
+func Flights(s *clusterstate.State) []clusterstate.Flight {
 	flights := slices.Clone(s.Flights)
-	of := func(name string) *statefile.Flight {
-		n := slices.IndexFunc(flights, func(f statefile.Flight) bool { return f.Machine() == name })
+	of := func(name string) *clusterstate.Flight {
+		n := slices.IndexFunc(flights, func(f clusterstate.Flight) bool { return f.Machine() == name })
 		if n < 0 {
-			n, flights = 0, slices.Insert(flights, 0, statefile.Flight{})
+			n, flights = 0, slices.Insert(flights, 0, clusterstate.Flight{})
 		}
 		return &flights[n]
 	}
@@ -37,7 +37,7 @@ func Flights(s *statefile.State) []statefile.Flight {
 }
 
 // Rollouts returns the flights of config changes and rollbacks.
-func Rollouts(s *statefile.State) (wave []statefile.Flight) {
+func Rollouts(s *clusterstate.State) (wave []clusterstate.Flight) {
 	for _, f := range Flights(s) {
 		f.Node = nil
 		f.Component = nil
@@ -49,7 +49,7 @@ func Rollouts(s *statefile.State) (wave []statefile.Flight) {
 }
 
 // Upgrades returns the flights of Talos and Kubernetes upgrades.
-func Upgrades(s *statefile.State) (wave []statefile.Flight) {
+func Upgrades(s *clusterstate.State) (wave []clusterstate.Flight) {
 	for _, f := range Flights(s) {
 		f.Rollout = nil
 		f.Rollback = nil
@@ -61,18 +61,18 @@ func Upgrades(s *statefile.State) (wave []statefile.Flight) {
 }
 
 // EditFlight creates, changes or ends the flight of a machine.
-func EditFlight(s *statefile.State, name string, edit func(*statefile.Flight)) {
+func EditFlight(s *clusterstate.State, name string, edit func(*clusterstate.Flight)) {
 	flights := Flights(s)
-	n := slices.IndexFunc(flights, func(f statefile.Flight) bool { return f.Machine() == name })
+	n := slices.IndexFunc(flights, func(f clusterstate.Flight) bool { return f.Machine() == name })
 	if n < 0 {
-		n, flights = len(flights), append(flights, statefile.Flight{})
+		n, flights = len(flights), append(flights, clusterstate.Flight{})
 	}
 	edit(&flights[n])
 	storeFlights(s, flights)
 }
 
-func storeFlights(s *statefile.State, flights []statefile.Flight) {
-	u := cmp.Or(s.Upgrade, &statefile.Upgrade{})
+func storeFlights(s *clusterstate.State, flights []clusterstate.Flight) {
+	u := cmp.Or(s.Upgrade, &clusterstate.Upgrade{})
 	s.Rollout = nil
 	s.Rollback = nil
 	u.Node = nil
@@ -93,33 +93,33 @@ func storeFlights(s *statefile.State, flights []statefile.Flight) {
 			f.Node = nil
 			f.Component = nil
 		}
-		if f != (statefile.Flight{}) {
+		if f != (clusterstate.Flight{}) {
 			s.Flights = append(s.Flights, f)
 		}
 	}
 }
 
 // DropIntent removes an intent, wherever it is stored.
-func DropIntent(s *statefile.State, intent statefile.Intent) {
+func DropIntent(s *clusterstate.State, intent clusterstate.Intent) {
 	if s.Intent != nil && s.Intent.Machine == intent.Machine {
 		s.Intent = nil
 		return
 	}
-	EditFlight(s, intent.Machine, func(f *statefile.Flight) { f.Intent = nil })
+	EditFlight(s, intent.Machine, func(f *clusterstate.Flight) { f.Intent = nil })
 }
 
 // RollingBack reports whether any machine is being rolled back.
-func RollingBack(s *statefile.State) bool {
-	return slices.ContainsFunc(s.AllFlights(), func(f statefile.Flight) bool { return f.Rollback != nil })
+func RollingBack(s *clusterstate.State) bool {
+	return slices.ContainsFunc(s.AllFlights(), func(f clusterstate.Flight) bool { return f.Rollback != nil })
 }
 
 // Advances reports whether the rollout on a machine is not stopped, and awaits neither a retry nor a recovery.
-func Advances(r *statefile.RolloutState) bool {
+func Advances(r *clusterstate.RolloutState) bool {
 	return r != nil && r.Stopped == "" && r.Phase != PhaseAgain && r.Phase != PhaseLater && r.Phase != PhaseRecover
 }
 
 // FindRollout returns the rollout on the first machine that matches, or nil.
-func FindRollout(s *statefile.State, match func(*statefile.RolloutState) bool) *statefile.RolloutState {
+func FindRollout(s *clusterstate.State, match func(*clusterstate.RolloutState) bool) *clusterstate.RolloutState {
 	for _, f := range s.AllFlights() {
 		if f.Rollout != nil && match(f.Rollout) {
 			return f.Rollout
@@ -129,13 +129,13 @@ func FindRollout(s *statefile.State, match func(*statefile.RolloutState) bool) *
 }
 
 // AnyRollout returns the rollout on any machine, or nil.
-func AnyRollout(s *statefile.State) *statefile.RolloutState {
-	return FindRollout(s, func(*statefile.RolloutState) bool { return true })
+func AnyRollout(s *clusterstate.State) *clusterstate.RolloutState {
+	return FindRollout(s, func(*clusterstate.RolloutState) bool { return true })
 }
 
 // FlightOf returns the records of the work on one machine, wherever they are stored.
-func FlightOf(s *statefile.State, name string) (of statefile.Flight) {
-	add := func(f *statefile.Flight) {
+func FlightOf(s *clusterstate.State, name string) (of clusterstate.Flight) {
+	add := func(f *clusterstate.Flight) {
 		if f.Intent != nil && f.Intent.Machine == name {
 			of.Intent = f.Intent
 		}
@@ -152,9 +152,9 @@ func FlightOf(s *statefile.State, name string) (of statefile.Flight) {
 			of.Component = f.Component
 		}
 	}
-	add(&statefile.Flight{Intent: s.Intent, Rollout: s.Rollout, Rollback: s.Rollback})
+	add(&clusterstate.Flight{Intent: s.Intent, Rollout: s.Rollout, Rollback: s.Rollback})
 	if u := s.Upgrade; u != nil {
-		add(&statefile.Flight{Node: u.Node, Component: u.Component})
+		add(&clusterstate.Flight{Node: u.Node, Component: u.Component})
 	}
 	for n := range s.Flights {
 		add(&s.Flights[n])
@@ -163,7 +163,7 @@ func FlightOf(s *statefile.State, name string) (of statefile.Flight) {
 }
 
 // Wave returns the machines that are in flight together. It omits a machine that goes alone.
-func Wave(s *statefile.State) (names []string) {
+func Wave(s *clusterstate.State) (names []string) {
 	for _, f := range s.Flights {
 		names = append(names, f.Machine())
 	}
@@ -171,12 +171,12 @@ func Wave(s *statefile.State) (names []string) {
 }
 
 // WaveWaits reports whether a call to a worker of the wave is pending.
-func WaveWaits(s *statefile.State) bool {
-	return slices.ContainsFunc(s.Flights, func(f statefile.Flight) bool { return f.Intent != nil })
+func WaveWaits(s *clusterstate.State) bool {
+	return slices.ContainsFunc(s.Flights, func(f clusterstate.Flight) bool { return f.Intent != nil })
 }
 
 // Stopped returns the status of a flight that waits for an operator, or the zero Verdict.
-func Stopped(f statefile.Flight) Verdict {
+func Stopped(f clusterstate.Flight) Verdict {
 	switch {
 	case f.Node != nil && f.Node.Stopped != "":
 		return Verdict{Reason: f.Node.Reason, Message: f.Node.Diagnose()}
@@ -189,7 +189,7 @@ func Stopped(f statefile.Flight) Verdict {
 }
 
 // Failed reports whether a flight has stopped, is rolled back, or has had a failed attempt.
-func Failed(f statefile.Flight) bool {
+func Failed(f clusterstate.Flight) bool {
 	if !Stopped(f).None() || f.Rollback != nil {
 		return true
 	}
@@ -203,7 +203,7 @@ func Failed(f statefile.Flight) bool {
 }
 
 // DrainFailed reports whether a rollout, which may be nil, waits to repeat a drain that has failed.
-func DrainFailed(r *statefile.RolloutState) bool {
+func DrainFailed(r *clusterstate.RolloutState) bool {
 	return r != nil && r.Stopped == "" && r.Phase == PhaseLater && r.DrainSettings != ""
 }
 
@@ -211,12 +211,12 @@ func DrainFailed(r *statefile.RolloutState) bool {
 const ReasonDrainFailed = "DrainFailed"
 
 // UpgradeDrainFailed is DrainFailed for a Talos upgrade, which may be nil.
-func UpgradeDrainFailed(n *statefile.NodeUpgrade) bool {
+func UpgradeDrainFailed(n *clusterstate.NodeUpgrade) bool {
 	return n != nil && n.Stopped != "" && n.Reason == ReasonDrainFailed
 }
 
 // DrainOf returns the drain of a machine in flight, or nil.
-func DrainOf(f statefile.Flight) (e *statefile.Evacuation) {
+func DrainOf(f clusterstate.Flight) (e *clusterstate.Evacuation) {
 	if f.Rollout != nil {
 		e = f.Rollout.Evacuation
 	}
@@ -227,6 +227,6 @@ func DrainOf(f statefile.Flight) (e *statefile.Evacuation) {
 }
 
 // InWave reports whether a machine is in flight together with others.
-func InWave(s *statefile.State, name string) bool {
-	return slices.ContainsFunc(s.Flights, func(f statefile.Flight) bool { return f.Machine() == name })
+func InWave(s *clusterstate.State, name string) bool {
+	return slices.ContainsFunc(s.Flights, func(f clusterstate.Flight) bool { return f.Machine() == name })
 }

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/problem/diag"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/health"
 )
@@ -15,7 +15,7 @@ import (
 func RunsReady(seen Seen) bool { return len(Problems(seen)) == 0 }
 
 // Unhealthy returns why a machine is not healthy, or "" if it is.
-func Unhealthy(in *Input, s *statefile.State, name string) string {
+func Unhealthy(in *Input, s *clusterstate.State, name string) string {
 	seen, _ := in.Observed(name)
 	if problems := Problems(seen); len(problems) > 0 {
 		return problems.String()
@@ -31,7 +31,7 @@ func Unhealthy(in *Input, s *statefile.State, name string) string {
 }
 
 // AwaitsLease reports whether a machine lacks only a renewal of its Node's lease to be healthy.
-func AwaitsLease(in *Input, s *statefile.State, name string) bool {
+func AwaitsLease(in *Input, s *clusterstate.State, name string) bool {
 	memory := s.Machines[name]
 	if memory == nil || memory.Unhealthy == nil || memory.Unhealthy.QuietSince.IsZero() {
 		return false
@@ -42,19 +42,19 @@ func AwaitsLease(in *Input, s *statefile.State, name string) bool {
 }
 
 // TrackHealth advances a machine's quiet period. It must run before the boot ID is recorded.
-func TrackHealth(in *Input, name string, memory *statefile.MachineState) {
+func TrackHealth(in *Input, name string, memory *clusterstate.MachineState) {
 	if m := in.Cluster.Machine(name); m == nil || !m.Spec.Approved || memory.Removed {
 		memory.Unhealthy = nil
 		return
 	}
 	seen, _ := in.Observed(name)
 	if seen.Mode != talos.ModeConfigured {
-		memory.Unhealthy = &statefile.Unhealthy{}
+		memory.Unhealthy = &clusterstate.Unhealthy{}
 		return
 	}
 	ready := RunsReady(seen)
 	rebooted := memory.BootID != "" && seen.BootID != "" && memory.BootID != seen.BootID
-	var record statefile.Unhealthy
+	var record clusterstate.Unhealthy
 	switch {
 	case rebooted:
 	case memory.Unhealthy != nil:
@@ -79,9 +79,9 @@ func TrackHealth(in *Input, name string, memory *statefile.MachineState) {
 }
 
 // RestartQuietPeriod makes a machine prove its health again, even if no component restarts.
-func RestartQuietPeriod(in *Input, name string, memory *statefile.MachineState) {
+func RestartQuietPeriod(in *Input, name string, memory *clusterstate.MachineState) {
 	if memory.Unhealthy == nil {
-		memory.Unhealthy = &statefile.Unhealthy{}
+		memory.Unhealthy = &clusterstate.Unhealthy{}
 	}
 	TrackHealth(in, name, memory)
 }
@@ -95,7 +95,7 @@ func justRestarted(in *Input, seen Seen) bool {
 
 // FailingFor reports whether a machine responds, fails now, and has not been healthy in this boot
 // for at least limit.
-func FailingFor(in *Input, s *statefile.State, name string, limit time.Duration) bool {
+func FailingFor(in *Input, s *clusterstate.State, name string, limit time.Duration) bool {
 	memory := s.Machines[name]
 	if memory == nil || memory.Unhealthy == nil || memory.Unhealthy.Since.IsZero() {
 		return false
@@ -107,25 +107,25 @@ func FailingFor(in *Input, s *statefile.State, name string, limit time.Duration)
 
 // Booting reports whether a machine is in the normal course of a boot. A control plane whose etcd
 // finds no quorum stays in that stage, so the time is limited.
-func Booting(in *Input, s *statefile.State, name string) bool {
+func Booting(in *Input, s *clusterstate.State, name string) bool {
 	seen, _ := in.Observed(name)
 	return seen.Stage == "booting" && !FailingFor(in, s, name, 2*in.Timing.Patience)
 }
 
 // NeedsRepair reports whether a machine has failed for too long to be merely starting. A change
 // may be what fixes it, so the change must not wait for it to be healthy.
-func NeedsRepair(in *Input, s *statefile.State, name string) bool {
+func NeedsRepair(in *Input, s *clusterstate.State, name string) bool {
 	return FailingFor(in, s, name, in.Timing.Patience)
 }
 
 // RecentlyUnhealthy reports whether a machine responds and is not healthy, but may merely be starting.
-func RecentlyUnhealthy(in *Input, s *statefile.State, name string) bool {
+func RecentlyUnhealthy(in *Input, s *clusterstate.State, name string) bool {
 	record := s.Machines[name].Unhealthy
 	return record != nil && !record.Since.IsZero() && in.Elapsed(record.Since) < in.Timing.Patience
 }
 
 // OtherAPIServerDown returns why the API server on name must not be interrupted, or diag.None.
-func OtherAPIServerDown(in *Input, s *statefile.State, controlPlanes []string, name string) diag.Message {
+func OtherAPIServerDown(in *Input, s *clusterstate.State, controlPlanes []string, name string) diag.Message {
 	if seen, _ := in.Observed(name); Problems(seen).Has(health.APIServer) {
 		return diag.None
 	}

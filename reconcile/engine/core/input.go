@@ -11,7 +11,7 @@ import (
 
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/machineconfig/installdisk"
 	"ichor.maesh.dev/talos/render"
@@ -194,7 +194,7 @@ type Listing struct {
 type Input struct {
 	Cluster Cluster
 	// State is the stored state. Decide never modifies it.
-	State *statefile.State
+	State *clusterstate.State
 	// Seen holds the machines probed in this pass, by name.
 	Seen map[string]Seen
 	// Backups is nil when the destinations were not listed in this pass.
@@ -281,7 +281,7 @@ func (in *Input) Aside() *AsideWorkers { return &in.aside }
 func (in *Input) Timestamp() time.Time { return Stamp(in.Now) }
 
 // TimeAsWriter returns the time since the current writer took over.
-func (in *Input) TimeAsWriter(s *statefile.State) time.Duration {
+func (in *Input) TimeAsWriter(s *clusterstate.State) time.Duration {
 	if in.WriterAge != nil {
 		return *in.WriterAge
 	}
@@ -291,11 +291,11 @@ func (in *Input) TimeAsWriter(s *statefile.State) time.Duration {
 // Stamp normalizes a time to the form stored in the state.
 func Stamp(t time.Time) time.Time { return t.UTC().Round(0).Truncate(time.Millisecond) }
 
-func (in *Input) Record(name string) *statefile.MachineState {
+func (in *Input) Record(name string) *clusterstate.MachineState {
 	if m := in.State.Machines[name]; m != nil {
 		return m
 	}
-	return &statefile.MachineState{}
+	return &clusterstate.MachineState{}
 }
 
 func IsControlPlane(m *schema.TalosMachine) bool { return m.Spec.Role == schema.RoleControlPlane }

@@ -8,7 +8,7 @@ import (
 
 	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 	"ichor.maesh.dev/talos/render"
@@ -35,12 +35,12 @@ func RunningSchematic(on render.Installation) string {
 }
 
 // ReturnsToImage reports whether Git declares the schematic that a machine ran before its last install.
-func ReturnsToImage(memory *statefile.MachineState, seen Seen) bool {
+func ReturnsToImage(memory *clusterstate.MachineState, seen Seen) bool {
 	return memory.PreviousSchematic != "" && memory.PreviousSchematic == seen.Config.Installer.Schematic
 }
 
 // DropsExtensions reports whether the image in Git would take a machine's extensions by accident.
-func DropsExtensions(memory *statefile.MachineState, seen Seen) bool {
+func DropsExtensions(memory *clusterstate.MachineState, seen Seen) bool {
 	return seen.Config.Installer.LosesExtensions(seen.Installation) && !ReturnsToImage(memory, seen)
 }
 
@@ -50,8 +50,8 @@ func TalosAhead(seen Seen) bool {
 }
 
 // ChangesContents reports whether a commit has declared other extensions or kernel arguments than a machine runs.
-func ChangesContents(memory *statefile.MachineState, seen Seen) bool {
-	target, request := seen.Config.Installer, cmp.Or(memory.Upgrade, &statefile.UpgradeRequest{})
+func ChangesContents(memory *clusterstate.MachineState, seen Seen) bool {
+	target, request := seen.Config.Installer, cmp.Or(memory.Upgrade, &clusterstate.UpgradeRequest{})
 	switch {
 	case !ImagesCompared(seen) || memory.Upgrade == nil && !TalosAhead(seen):
 		return false

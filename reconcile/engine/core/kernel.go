@@ -9,7 +9,7 @@ import (
 
 	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/internal/text/printable"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/health"
 	"ichor.maesh.dev/talos/machineconfig/kernelsettings"
 )
@@ -23,7 +23,7 @@ const kernelPrefix = "kernel/"
 func IsKernelProblem(p health.Problem) bool { return strings.HasPrefix(p.Component, kernelPrefix) }
 
 // KernelProblems returns the settings that have failed since a baseline, which may be nil.
-func KernelProblems(in *Input, before *statefile.KernelBaseline, seen Seen) (problems health.Problems) {
+func KernelProblems(in *Input, before *clusterstate.KernelBaseline, seen Seen) (problems health.Problems) {
 	if before == nil || seen.Active == nil {
 		return nil
 	}

@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/health"
 )
 
@@ -23,7 +23,7 @@ type KeyView struct {
 
 // FollowKeys returns a machine's record of its keys, updated from an observation. It returns nil
 // until a change of them is pending.
-func FollowKeys(was *statefile.DiskKeys, seen Seen) *statefile.DiskKeys {
+func FollowKeys(was *clusterstate.DiskKeys, seen Seen) *clusterstate.DiskKeys {
 	view, active := seen.Config, seen.Config.Keys.Active
 	switch {
 	case view.Active == "" || view.Wanted == "" || seen.BootID == "":
@@ -31,7 +31,7 @@ func FollowKeys(was *statefile.DiskKeys, seen Seen) *statefile.DiskKeys {
 	case was == nil && !view.Keys.Change:
 		return nil
 	case was == nil:
-		return &statefile.DiskKeys{State: active.State, Others: active.Others, Boot: seen.BootID}
+		return &clusterstate.DiskKeys{State: active.State, Others: active.Others, Boot: seen.BootID}
 	}
 	k := *was
 	if k.Boot != seen.BootID || k.Opened == "" && k.State != active.State {
@@ -48,12 +48,12 @@ func FollowKeys(was *statefile.DiskKeys, seen Seen) *statefile.DiskKeys {
 	return &k
 }
 
-func late(k *statefile.DiskKeys) bool {
+func late(k *clusterstate.DiskKeys) bool {
 	return k != nil && k.Opened != "" && k.State != "" && k.Opened != k.State
 }
 
 // AwaitsKeyBoot reports whether a machine must boot once more to put its active keys on STATE.
-func AwaitsKeyBoot(memory *statefile.MachineState) bool { return late(memory.Keys) }
+func AwaitsKeyBoot(memory *clusterstate.MachineState) bool { return late(memory.Keys) }
 
 // KeyFailures describes the slots that Talos could not bring in line with the active config.
 func KeyFailures(seen Seen) (failures []string) {

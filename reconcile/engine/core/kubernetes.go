@@ -6,19 +6,19 @@ import (
 	"time"
 
 	"ichor.maesh.dev/kube"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/render"
 )
 
 // DrainKey identifies one drain of a machine, so that results of earlier drains are ignored.
-func DrainKey(machine string, e *statefile.Evacuation) string {
+func DrainKey(machine string, e *clusterstate.Evacuation) string {
 	return machine + " for " + e.Owner + " since " + e.Since.Format(time.RFC3339Nano)
 }
 
 // CordonedNode returns a drain's Node and machine name. Git may have renamed or dropped the
 // machine.
-func CordonedNode(v *KubernetesView, machine string, e *statefile.Evacuation) (node kube.Node, name string, known bool) {
+func CordonedNode(v *KubernetesView, machine string, e *clusterstate.Evacuation) (node kube.Node, name string, known bool) {
 	for name, node := range v.Nodes {
 		if node.UID == e.NodeUID && node.UID != "" {
 			return node, name, true

@@ -2,18 +2,18 @@ package core
 
 import (
 	"ichor.maesh.dev/problem/remedy"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // Marked reports whether an ownership mark lets this Ichor manage a machine: it is empty, this
 // state's, or the previous owner's between a signed adopt and the next config change.
-func Marked(in *Input, memory *statefile.MachineState, owner string) bool {
+func Marked(in *Input, memory *clusterstate.MachineState, owner string) bool {
 	adopted := memory != nil && owner == memory.TakenFrom
 	return owner == "" || owner == in.Mark || adopted
 }
 
 // AdoptFirst returns the remedies for an operation on a machine that this state does not manage.
-func AdoptFirst(memory *statefile.MachineState, name string) []remedy.Remedy {
+func AdoptFirst(memory *clusterstate.MachineState, name string) []remedy.Remedy {
 	adopt := remedy.Run("ichor node adopt %s", name).As("adopt it first")
 	if memory != nil && WasManagedElsewhere(memory) {
 		return []remedy.Remedy{remedy.UseOtherState, adopt}

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // moment is a timestamp in the state, in Unix milliseconds.
@@ -17,7 +17,7 @@ func momentOf(at time.Time) moment { return moment(at.UnixMilli()) }
 type momentCounts map[moment]int
 
 // momentsIn finds every timestamp by its type, so that a new field can start a wait without being listed.
-func momentsIn(s *statefile.State) momentCounts {
+func momentsIn(s *clusterstate.State) momentCounts {
 	counts := momentCounts{}
 	counts.add(reflect.ValueOf(s), 1)
 	return counts
@@ -25,7 +25,7 @@ func momentsIn(s *statefile.State) momentCounts {
 
 var (
 	timeType      = reflect.TypeFor[time.Time]()
-	conditionType = reflect.TypeFor[statefile.Condition]()
+	conditionType = reflect.TypeFor[clusterstate.Condition]()
 )
 
 func (c momentCounts) add(v reflect.Value, weight int) {

@@ -4,7 +4,7 @@ import (
 	"maps"
 
 	"ichor.maesh.dev/internal/helper/fact"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // NetworkChange is a change of the pod network, service network or DNS domain that would harm the
@@ -24,7 +24,7 @@ func EtcdNeverHadData(in *Input) bool {
 	}
 	record := in.State.Bootstrap
 	if record == nil {
-		return in.State.Origin == statefile.OriginNew
+		return in.State.Origin == clusterstate.OriginNew
 	}
 	seen, _ := in.Observed(record.Machine)
 	return record.Done.IsZero() && seen.Etcd.Data == fact.No

@@ -9,7 +9,7 @@ import (
 	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // Sources of operation files.
@@ -82,28 +82,28 @@ func FileLocation(source, file string) string { return source + " " + file }
 func OperationLock(digest string) string { return lockOperation + digest[:min(12, len(digest))] }
 
 // IsOperationLock reports whether an operation holds the lock.
-func IsOperationLock(l *statefile.Lock) bool {
+func IsOperationLock(l *clusterstate.Lock) bool {
 	return l != nil && strings.HasPrefix(l.Holder, lockOperation)
 }
 
 // AcceptedOperation returns the accepted operation with the digest, or nil. Copies of its file
 // under other names are never accepted.
-func AcceptedOperation(s *statefile.State, digest string) *statefile.OperationState {
-	return FindOperation(s, func(op *statefile.OperationState) bool {
+func AcceptedOperation(s *clusterstate.State, digest string) *clusterstate.OperationState {
+	return FindOperation(s, func(op *clusterstate.OperationState) bool {
 		return op.Digest == digest && !op.AcceptedAt.IsZero()
 	})
 }
 
 // OperatedOn reports whether a running or paused operation still needs the machine's record.
-func OperatedOn(s *statefile.State, name string) bool {
-	return slices.ContainsFunc(s.Operations, func(op *statefile.OperationState) bool {
-		return op.Target == name && (op.Phase == statefile.OperationRunning || op.Phase == statefile.OperationPaused)
+func OperatedOn(s *clusterstate.State, name string) bool {
+	return slices.ContainsFunc(s.Operations, func(op *clusterstate.OperationState) bool {
+		return op.Target == name && (op.Phase == clusterstate.OperationRunning || op.Phase == clusterstate.OperationPaused)
 	})
 }
 
 // Removing returns the active removal that took a machine out of etcd or started its wipe, or nil.
-func Removing(s *statefile.State, name string) *statefile.OperationState {
-	return FindOperation(s, func(op *statefile.OperationState) bool {
+func Removing(s *clusterstate.State, name string) *clusterstate.OperationState {
+	return FindOperation(s, func(op *clusterstate.OperationState) bool {
 		if op.Target != name || op.Action != schema.ActionRemove || op.Phase.Over() {
 			return false
 		}
@@ -112,20 +112,20 @@ func Removing(s *statefile.State, name string) *statefile.OperationState {
 }
 
 // Restoring returns the restore that is running, or paused after writing its marker, or nil.
-func Restoring(s *statefile.State) *statefile.OperationState {
-	return FindOperation(s, func(op *statefile.OperationState) bool {
-		begun := op.Phase == statefile.OperationRunning && op.Once || op.Marked && op.Phase == statefile.OperationPaused
+func Restoring(s *clusterstate.State) *clusterstate.OperationState {
+	return FindOperation(s, func(op *clusterstate.OperationState) bool {
+		begun := op.Phase == clusterstate.OperationRunning && op.Once || op.Marked && op.Phase == clusterstate.OperationPaused
 		return op.Kind == string(schema.OperationEtcdRestore) && begun
 	})
 }
 
 // OperationOf finds an operation in a state by its digest.
-func OperationOf(s *statefile.State, digest string) *statefile.OperationState {
-	return FindOperation(s, func(op *statefile.OperationState) bool { return op.Digest == digest })
+func OperationOf(s *clusterstate.State, digest string) *clusterstate.OperationState {
+	return FindOperation(s, func(op *clusterstate.OperationState) bool { return op.Digest == digest })
 }
 
 // FindOperation returns the first operation that matches, or nil.
-func FindOperation(s *statefile.State, matches func(*statefile.OperationState) bool) *statefile.OperationState {
+func FindOperation(s *clusterstate.State, matches func(*clusterstate.OperationState) bool) *clusterstate.OperationState {
 	if n := slices.IndexFunc(s.Operations, matches); n >= 0 {
 		return s.Operations[n]
 	}

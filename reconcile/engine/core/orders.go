@@ -8,7 +8,7 @@ import (
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/recovery/restorecheck"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // BackupOrder is an operation's snapshot request to the backup controller.
@@ -22,19 +22,19 @@ type BackupOrder struct {
 }
 
 // RecordBackupOrder records the request in s. It returns ErrStale if another one is pending.
-func RecordBackupOrder(o BackupOrder, s *statefile.State) error {
+func RecordBackupOrder(o BackupOrder, s *clusterstate.State) error {
 	memory := s.Backups[o.Backup]
 	if memory == nil {
 		if s.Backups == nil {
-			s.Backups = map[string]*statefile.BackupState{}
+			s.Backups = map[string]*clusterstate.BackupState{}
 		}
-		memory = &statefile.BackupState{}
+		memory = &clusterstate.BackupState{}
 		s.Backups[o.Backup] = memory
 	}
 	if r := memory.Request; r != nil && r.Done.IsZero() {
 		return ErrStale
 	}
-	memory.Request = &statefile.BackupRequest{Digest: o.Digest, At: o.At, Survivors: o.Survivors}
+	memory.Request = &clusterstate.BackupRequest{Digest: o.Digest, At: o.At, Survivors: o.Survivors}
 	return nil
 }
 
@@ -80,13 +80,13 @@ type RestoreView struct {
 	Undo recovery.Undo
 	// Restored is set once a restore that replaced etcd has ended. Cancelled is set if a
 	// cancellation ended it. Cordons holds the machines that it could not uncordon.
-	Restored *statefile.RestoreRecord
+	Restored *clusterstate.RestoreRecord
 	// RestoredSince is another restore that ended after this one was signed, and keeps it from starting.
-	RestoredSince *statefile.RestoreRecord
+	RestoredSince *clusterstate.RestoreRecord
 	// RestoredOn is set once the restored etcd runs. Excluded are the machines that the operation leaves out.
 	RestoredOn, Excluded []recovery.Machine
 	Cancelled            bool
-	Cordons              map[string]statefile.Evacuation
+	Cordons              map[string]clusterstate.Evacuation
 	// Step is the marker's phase, and Say the progress message.
 	Step, Say string
 	// Problem is why the restore cannot continue, with the remedy.

@@ -9,7 +9,7 @@ import (
 
 	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/kube/storage/live"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/health"
 )
@@ -168,7 +168,7 @@ func PassedChecks(in *Input, name string) string {
 }
 
 // NodeIsNew reports whether a machine fails only because of a Node that it did not have before a rollout's change.
-func NodeIsNew(r *statefile.RolloutState, seen Seen) bool {
+func NodeIsNew(r *clusterstate.RolloutState, seen Seen) bool {
 	problems := Problems(seen)
 	return seen.outside.reporting && len(problems) == 1 && problems.Has(health.Node) && !slices.Contains(strings.Split(r.Passed, ","), checkNode)
 }

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/internal/helper/fact"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/health"
 	"ichor.maesh.dev/talos/machineconfig/transition"
 )
@@ -17,7 +17,7 @@ import (
 const pathPrefix = "path/"
 
 // WorkingPaths updates the needs that a machine's change must keep with what is observed now.
-func WorkingPaths(in *Input, s *statefile.State, a Action, earlier []string) (working []string) {
+func WorkingPaths(in *Input, s *clusterstate.State, a Action, earlier []string) (working []string) {
 	name := a.Machine
 	// An unhealthy machine may still suffer from an earlier change, or from its rollback.
 	healthy := Unhealthy(in, s, name) == ""
@@ -96,7 +96,7 @@ func pathProblems(in *Input, name string) (problems health.Problems) {
 
 // LostCheck describes a need that was met before a try and is not known to be met now, or returns "".
 // blame is false if the change need not be the cause.
-func LostCheck(in *Input, r *statefile.RolloutState) (why string, blame bool) {
+func LostCheck(in *Input, r *clusterstate.RolloutState) (why string, blame bool) {
 	if in.outside == nil {
 		return "", false
 	}
@@ -126,7 +126,7 @@ func LostCheck(in *Input, r *statefile.RolloutState) (why string, blame bool) {
 	return why, false
 }
 
-func (n need) appliesTo(in *Input, r *statefile.RolloutState) bool {
+func (n need) appliesTo(in *Input, r *clusterstate.RolloutState) bool {
 	switch n.baseline {
 	case beforeChange:
 		return MustKeep(in, r.Machine, n.name)

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/internal/helper/fact"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // A need that was unmet before a change is no concern of that change. A need whose probe could not
@@ -31,7 +31,7 @@ func UntestedPaths(in *Input, name string, working []string, earlier map[string]
 }
 
 // UntestedByBoot adds the needs that only Ichor's own reboot records, for a staged config that has booted without one.
-func UntestedByBoot(memory *statefile.MachineState) map[string]string {
+func UntestedByBoot(memory *clusterstate.MachineState) map[string]string {
 	untested := memory.UntestedPaths
 	for _, n := range needs() {
 		if n.external && !slices.Contains(strings.Fields(memory.Paths.Working), n.name) {
@@ -60,7 +60,7 @@ func InDoubt(in *Input, name, need string) bool {
 
 // DescribeUntested names the needs that a machine's change may have broken unnoticed, or returns "".
 // One that could not be tested before the change is settled if it works now.
-func DescribeUntested(in *Input, s *statefile.State, name string) string {
+func DescribeUntested(in *Input, s *clusterstate.State, name string) string {
 	healthy := in.outside != nil && Unhealthy(in, s, name) == ""
 	var paths []string
 	for _, n := range needs() {

@@ -1,6 +1,6 @@
 package core
 
-import "ichor.maesh.dev/statefile"
+import "ichor.maesh.dev/statefile/clusterstate"
 
 // The phases of a rollout on one machine. The values are stored.
 const (
@@ -28,12 +28,14 @@ const (
 )
 
 // AwaitsEtcd reports whether a bootstrap was sent, and etcd has not been seen to run.
-func AwaitsEtcd(s *statefile.State) bool { return s.Bootstrap != nil && s.Bootstrap.Done.IsZero() }
+func AwaitsEtcd(s *clusterstate.State) bool { return s.Bootstrap != nil && s.Bootstrap.Done.IsZero() }
 
 // Bootstrapped reports whether the cluster is known to have an etcd, whoever started it.
-func Bootstrapped(s *statefile.State) bool { return s.Bootstrap != nil && !s.Bootstrap.Done.IsZero() }
+func Bootstrapped(s *clusterstate.State) bool {
+	return s.Bootstrap != nil && !s.Bootstrap.Done.IsZero()
+}
 
 // MayHaveRun reports whether the cluster may have had an etcd before the one that its state records.
-func MayHaveRun(s *statefile.State) bool {
-	return s.Origin != statefile.OriginNew || s.Bootstrap != nil && s.Bootstrap.Rebuild
+func MayHaveRun(s *clusterstate.State) bool {
+	return s.Origin != clusterstate.OriginNew || s.Bootstrap != nil && s.Bootstrap.Rebuild
 }

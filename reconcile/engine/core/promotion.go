@@ -5,7 +5,7 @@ import (
 
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // Promotion is what a decision knows about spec.rollout.after, in both directions.
@@ -32,13 +32,13 @@ type Promotion struct {
 type Upstream struct {
 	// Soaks is the record in its state. Problem is why the state cannot be read, or why its newest
 	// commit has failed.
-	Soaks   *statefile.Soaks
+	Soaks   *clusterstate.Soaks
 	Problem string
 	// Succeeded is its record of files, or nil. Standstill is why its commits cannot succeed now, or "".
-	Succeeded  *statefile.SucceededFiles
+	Succeeded  *clusterstate.SucceededFiles
 	Standstill string
 	// Halt is nil unless its newest commit is known to need a person, or to wait for a freeze.
-	Halt *statefile.Standstill
+	Halt *clusterstate.Standstill
 	// Uses lists the files that it names for its machines in the follower's commit.
 	Uses []string
 	// Object is its document in the follower's commit, or nil. Its own agent may not have that yet.

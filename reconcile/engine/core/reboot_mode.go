@@ -2,7 +2,7 @@ package core
 
 import (
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/render"
 )
@@ -20,7 +20,7 @@ func RebootMode(rollout schema.RolloutSpec, newImage bool) talos.RebootMode {
 }
 
 // BootsNewImage reports whether a reboot belongs to an upgrade, or ends a boot on which an installer has run. s may be nil.
-func BootsNewImage(s *statefile.State, a Action) bool {
+func BootsNewImage(s *clusterstate.State, a Action) bool {
 	if a.Component == render.Talos {
 		return true
 	}

@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/render"
 )
@@ -25,7 +25,7 @@ func TestRebootMode_OnlyUpgradesDefaultToTheFirmware(t *testing.T) {
 }
 
 func TestBootsNewImage(t *testing.T) {
-	s := &statefile.State{Machines: map[string]*statefile.MachineState{"w-1": {InstalledOn: "boot-1"}}}
+	s := &clusterstate.State{Machines: map[string]*clusterstate.MachineState{"w-1": {InstalledOn: "boot-1"}}}
 	require.True(t, BootsNewImage(nil, Action{Machine: "w-1", Boot: "boot-2", Component: render.Talos}))
 	require.True(t, BootsNewImage(s, Action{Machine: "w-1", Boot: "boot-1"}), "a signed reboot starts the pending install")
 	require.False(t, BootsNewImage(s, Action{Machine: "w-1", Boot: "boot-2"}))

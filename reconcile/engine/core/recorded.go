@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/problem/remedy"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // Format version 1 stores these facts only in conditions. Decisions read them here, or in the
@@ -18,28 +18,28 @@ const (
 )
 
 // MemberWasRemoved reports whether a machine's member was seen to leave an etcd that kept running.
-func MemberWasRemoved(m *statefile.MachineState) bool {
+func MemberWasRemoved(m *clusterstate.MachineState) bool {
 	return FindCondition(m, ConditionMemberRemoved) != nil
 }
 
 // WasSplit reports whether the last finished decision found more than one etcd cluster.
-func WasSplit(s *statefile.State) bool { return s.Ready.Reason == ReasonEtcdSplit }
+func WasSplit(s *clusterstate.State) bool { return s.Ready.Reason == ReasonEtcdSplit }
 
 // WasReady reports whether the last finished decision found the cluster Ready.
-func WasReady(s *statefile.State) bool { return s.Ready.Status }
+func WasReady(s *clusterstate.State) bool { return s.Ready.Status }
 
 // WasManagedElsewhere reports whether the last finished decision found another Ichor's mark on a machine.
-func WasManagedElsewhere(m *statefile.MachineState) bool {
+func WasManagedElsewhere(m *clusterstate.MachineState) bool {
 	return m.Ready.Reason == ReasonManagedElsewhere
 }
 
 // AwaitedAdoption reports whether the last finished decision found that someone else had configured a machine.
-func AwaitedAdoption(m *statefile.MachineState) bool {
+func AwaitedAdoption(m *clusterstate.MachineState) bool {
 	return m.Ready.Reason == ReasonAdopting
 }
 
 // wentDownAfter reports whether a machine has an unplanned outage that began after a time.
-func wentDownAfter(m *statefile.MachineState, t time.Time) bool {
+func wentDownAfter(m *clusterstate.MachineState, t time.Time) bool {
 	down := FindCondition(m, ConditionDown)
 	return down != nil && down.Since.After(t)
 }

@@ -7,7 +7,7 @@ import (
 	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/health"
 )
@@ -76,12 +76,12 @@ func RemoveDisplaced(machine string) remedy.Remedy {
 }
 
 // Resume continues an operation from its current pause.
-func Resume(op *statefile.OperationState) remedy.Remedy {
+func Resume(op *clusterstate.OperationState) remedy.Remedy {
 	return remedy.Run("ichor operation resume %s --pause %s", op.Name, strconv.Itoa(op.Pause))
 }
 
 // Cancel ends an operation.
-func Cancel(op *statefile.OperationState) remedy.Remedy {
+func Cancel(op *clusterstate.OperationState) remedy.Remedy {
 	return remedy.Run("ichor operation cancel %s", op.Name)
 }
 

@@ -2,7 +2,7 @@ package core
 
 import (
 	"ichor.maesh.dev/internal/helper/fact"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // EtcdFails reports whether a machine that responds shows that its etcd member does not work.
@@ -40,13 +40,13 @@ func MajorityLostData(in *Input) bool {
 }
 
 // RecordedDown reports whether a machine was unreachable or failing when the state was written.
-func RecordedDown(s *statefile.State, name string) bool {
+func RecordedDown(s *clusterstate.State, name string) bool {
 	m := s.Machines[name]
 	return m != nil && m.Unhealthy != nil && m.Unhealthy.QuietSince.IsZero()
 }
 
 // Trying reports whether a machine may be trying a config. That can hide it until Talos rolls back.
-func Trying(s *statefile.State, name string) bool {
+func Trying(s *clusterstate.State, name string) bool {
 	f := FlightOf(s, name)
 	if f.Intent != nil && f.Intent.Action == string(ActTryCAs) {
 		return true

@@ -1,7 +1,7 @@
 package core
 
 import (
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/secretbundle"
 )
 
@@ -19,6 +19,6 @@ const FactDroppedCA = "dropped"
 
 // LeftAccepting reports whether a machine accepts a new CA only because its rotation was cancelled.
 // That is ordinary drift. Any other stage is kept until a rotation changes it.
-func LeftAccepting(s *statefile.State, machine string, at secretbundle.CAStage) bool {
+func LeftAccepting(s *clusterstate.State, machine string, at secretbundle.CAStage) bool {
 	return at == secretbundle.CAAccept && s != nil && s.Rotation == nil && s.Machines[machine] != nil && s.Machines[machine].Managed
 }

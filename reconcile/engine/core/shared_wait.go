@@ -7,14 +7,14 @@ import (
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/problem/remedy"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // RemoveAfter is the exit of a wait for shared files that does not depend on the other cluster.
 var RemoveAfter = remedy.Edit("remove spec.rollout.after").When("to continue earlier")
 
 // SharedWait returns why no change starts before the cluster in spec.rollout.after has succeeded, or diag.None.
-func (in *Input) SharedWait(s *statefile.State) diag.Message {
+func (in *Input) SharedWait(s *clusterstate.State) diag.Message {
 	after := in.Cluster.Object.Spec.Rollout.After
 	if s.SharedWait == nil || after == nil {
 		return diag.None

@@ -6,14 +6,14 @@ import (
 	"slices"
 	"time"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // CloneState returns a copy of a state, to which a decision can add machines.
-func CloneState(s *statefile.State) *statefile.State {
+func CloneState(s *clusterstate.State) *clusterstate.State {
 	c := s.Clone()
 	if c.Machines == nil {
-		c.Machines = map[string]*statefile.MachineState{}
+		c.Machines = map[string]*clusterstate.MachineState{}
 	}
 	return c
 }
@@ -25,7 +25,7 @@ var ErrStale = errors.New("the state changed after the decision was made; retryi
 func MachineKey(name string) string { return "machine/" + name }
 
 // Idle reports whether a plan changes nothing.
-func Idle(p Plan, state *statefile.State) bool {
+func Idle(p Plan, state *clusterstate.State) bool {
 	calls := len(p.Actions) > 0 || slices.ContainsFunc(p.Jobs, func(job Action) bool { return !Polled(job) })
 	orders := len(p.Begin) > 0 || len(p.Backups) > 0 || p.Restore != nil
 	if calls || orders {
@@ -36,10 +36,10 @@ func Idle(p Plan, state *statefile.State) bool {
 
 // SameState reports whether two states are equal for a decision. It ignores fields that every write
 // updates, and backup records, which are maintained outside of passes.
-func SameState(a, b *statefile.State) bool {
+func SameState(a, b *clusterstate.State) bool {
 	left, right := *a, *b
-	for _, s := range []*statefile.State{&left, &right} {
-		s.Audit = statefile.AuditHead{}
+	for _, s := range []*clusterstate.State{&left, &right} {
+		s.Audit = clusterstate.AuditHead{}
 		s.Latest = time.Time{}
 		s.Writer.Since = time.Time{}
 		s.Backups = nil

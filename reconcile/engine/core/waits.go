@@ -7,7 +7,7 @@ import (
 
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/problem/diag"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // Awaited is who or what can end a wait.
@@ -94,7 +94,7 @@ func (in *Input) AwaitStep(machine string, since time.Time, limit time.Duration)
 }
 
 // AwaitCall is Await for the effect of a call.
-func (in *Input) AwaitCall(intent statefile.Intent, limit time.Duration) Wait {
+func (in *Input) AwaitCall(intent clusterstate.Intent, limit time.Duration) Wait {
 	return in.Await(Wait{Machine: intent.Machine, Since: intent.At, Limit: limit, Age: in.IntentAge(intent)})
 }
 

@@ -10,7 +10,7 @@ import (
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // MaxClockLag is how far the clock may be behind the latest time in the state.
@@ -21,7 +21,7 @@ const MinuteFormat = "2006-01-02 15:04Z"
 
 // CalendarWait returns the window or the end of a freeze that reboots and upgrades wait for, or diag.None.
 // The preposition fits "it reboots in a maintenance window".
-func (in *Input) CalendarWait(s *statefile.State) (preposition string, what diag.Message) {
+func (in *Input) CalendarWait(s *clusterstate.State) (preposition string, what diag.Message) {
 	if in.Cluster.Object.Spec.Rollout.RebootPolicy() == schema.RebootsWindow {
 		return in.windowWait(s, in.Cluster.Object.Spec.Rollout.Freezes)
 	}
@@ -32,14 +32,14 @@ func (in *Input) CalendarWait(s *statefile.State) (preposition string, what diag
 }
 
 // WindowWait is CalendarWait for a reboot that no freeze stops.
-func (in *Input) WindowWait(s *statefile.State) (preposition string, what diag.Message) {
+func (in *Input) WindowWait(s *clusterstate.State) (preposition string, what diag.Message) {
 	if in.Cluster.Object.Spec.Rollout.RebootPolicy() != schema.RebootsWindow {
 		return "", diag.None
 	}
 	return in.windowWait(s, nil)
 }
 
-func (in *Input) windowWait(s *statefile.State, freezes []schema.Freeze) (preposition string, what diag.Message) {
+func (in *Input) windowWait(s *clusterstate.State, freezes []schema.Freeze) (preposition string, what diag.Message) {
 	next := in.closed(s, calendar{windowed: true, windows: in.Cluster.Object.Spec.Rollout.Windows, freezes: freezes})
 	if next == diag.None {
 		return "", diag.None
@@ -48,14 +48,14 @@ func (in *Input) windowWait(s *statefile.State, freezes []schema.Freeze) (prepos
 }
 
 // WindowOpen reports whether a window is open and no freeze applies, or else when that will be.
-func (in *Input) WindowOpen(s *statefile.State) (open bool, next diag.Message) {
+func (in *Input) WindowOpen(s *clusterstate.State) (open bool, next diag.Message) {
 	rollout := in.Cluster.Object.Spec.Rollout
 	next = in.closed(s, calendar{windowed: true, windows: rollout.Windows, freezes: rollout.Freezes})
 	return next == diag.None, next
 }
 
 // CalendarOpens returns the end of the current freeze, or else the start of the next window. It is zero if neither applies.
-func (in *Input) CalendarOpens(s *statefile.State) time.Time {
+func (in *Input) CalendarOpens(s *clusterstate.State) time.Time {
 	if freeze := in.CurrentFreeze(s); freeze != nil {
 		return freeze.Until
 	}
@@ -68,7 +68,7 @@ func (in *Input) CalendarOpens(s *statefile.State) time.Time {
 
 // closed checks both the local clock and the last writer's, so that one wrong clock cannot cause
 // a reboot at a forbidden time.
-func (in *Input) closed(s *statefile.State, c calendar) diag.Message {
+func (in *Input) closed(s *clusterstate.State, c calendar) diag.Message {
 	if behind := s.Latest.Sub(in.Now); behind > MaxClockLag {
 		unknown := "one applies"
 		if c.windowed {

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 func utc(text string) time.Time {
@@ -22,7 +22,7 @@ func utc(text string) time.Time {
 
 func calendarWait(rollout schema.RolloutSpec, now, latest time.Time) string {
 	in := &Input{Now: now, Cluster: Cluster{Object: &schema.TalosCluster{Spec: schema.ClusterSpec{Rollout: rollout}}}}
-	_, what := in.CalendarWait(&statefile.State{Latest: latest})
+	_, what := in.CalendarWait(&clusterstate.State{Latest: latest})
 	return what.String()
 }
 

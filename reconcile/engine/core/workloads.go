@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/kube/workload"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/render"
 )
 
@@ -41,12 +41,12 @@ const RegistryProbe render.Component = "probe"
 
 // Affected reports whether workloads are worse on a machine, so that the next change goes there first.
 // Until that is reported, only a newer commit does, because pods that flap would reorder every rollout.
-func Affected(s *statefile.State, name string) bool {
+func Affected(s *clusterstate.State, name string) bool {
 	if s.Trial == nil {
 		return false
 	}
 	for _, f := range s.Trial.Findings {
-		if !SeenOn(f, name) || f.Phase == statefile.FindingOutlasted {
+		if !SeenOn(f, name) || f.Phase == clusterstate.FindingOutlasted {
 			continue
 		}
 		if f.Phase.Reported() || f.Commit != s.Revision.Applied {
@@ -57,8 +57,8 @@ func Affected(s *statefile.State, name string) bool {
 }
 
 // SeenOn reports whether a finding is about something that fails on a machine.
-func SeenOn(f statefile.Finding, name string) bool {
-	if f.Symptom == statefile.SymptomElsewhere {
+func SeenOn(f clusterstate.Finding, name string) bool {
+	if f.Symptom == clusterstate.SymptomElsewhere {
 		return !f.Unobserved && slices.Contains(f.On, name)
 	}
 	return f.Machine == name

@@ -14,7 +14,7 @@ import (
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/render"
 )
 
@@ -77,10 +77,10 @@ func others(d *steps.Decision, name string) []string {
 	return slices.DeleteFunc(slices.Clone(d.Wanted), func(other string) bool { return other == name })
 }
 
-func factsOf(d *steps.Decision, h *statefile.Handover, l lease) facts {
+func factsOf(d *steps.Decision, h *clusterstate.Handover, l lease) facts {
 	unhealthy := func(other string) bool { return core.Unhealthy(d.In, d.Next, other) != "" }
 	wait := core.Wait{Machine: h.Machine, Since: h.Since, Limit: d.In.Timing.ComeBack, Age: d.In.ElapsedAtLeast(h.Since)}
-	if h.Phase == statefile.HandoverWaiting || h.Phase == statefile.HandoverReleasing {
+	if h.Phase == clusterstate.HandoverWaiting || h.Phase == clusterstate.HandoverReleasing {
 		d.In.AwaitAged(wait)
 	}
 	return facts{
@@ -92,14 +92,14 @@ func factsOf(d *steps.Decision, h *statefile.Handover, l lease) facts {
 }
 
 // progress returns what the caller does in the handover's phase.
-func progress(d *steps.Decision, h *statefile.Handover, l lease) steps.Progress {
+func progress(d *steps.Decision, h *clusterstate.Handover, l lease) steps.Progress {
 	switch h.Phase {
-	case statefile.HandoverProved:
+	case clusterstate.HandoverProved:
 		return steps.Progress{}
-	case statefile.HandoverReleasing:
+	case clusterstate.HandoverReleasing:
 		why := fmt.Sprintf("letting the controller manager's lease on %s expire, to test a changed one", h.Machine)
 		return steps.Progress{Act: &core.Action{Kind: core.ActReleaseLease, Machine: h.Machine, Owner: l.identity, Why: why}}
-	case statefile.HandoverTimedOut, statefile.HandoverFailed:
+	case clusterstate.HandoverTimedOut, clusterstate.HandoverFailed:
 		return steps.Progress{Stuck: stopMessage(d, h, l)}
 	}
 	if l.state == unreadable {
@@ -108,14 +108,14 @@ func progress(d *steps.Decision, h *statefile.Handover, l lease) steps.Progress 
 	return steps.Progress{Wait: diag.Newf("a changed controller manager must lead before the one on %s changes", h.Machine)}
 }
 
-func stopMessage(d *steps.Decision, h *statefile.Handover, l lease) diag.Message {
+func stopMessage(d *steps.Decision, h *clusterstate.Handover, l lease) diag.Message {
 	cause := "no changed controller manager keeps the lease"
 	remedies := []remedy.Remedy{remedy.Revert, remedy.Correct}
 	switch {
-	case h.Phase == statefile.HandoverTimedOut && l.state == unreadable:
+	case h.Phase == clusterstate.HandoverTimedOut && l.state == unreadable:
 		cause = fmt.Sprintf("the lease of the controller manager cannot be read (%s)", l.problem)
 		remedies = []remedy.Remedy{remedy.Do("repair the Kubernetes API")}
-	case h.Phase == statefile.HandoverTimedOut:
+	case h.Phase == clusterstate.HandoverTimedOut:
 		cause = "no changed controller manager has led within " + duration.Format(d.In.Timing.ComeBack)
 		remedies = []remedy.Remedy{remedy.Do("repair the other control planes"), remedy.Revert, remedy.Correct}
 	case h.Lost > 0:

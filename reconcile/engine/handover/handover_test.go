@@ -9,7 +9,7 @@ import (
 
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // A stored record may have no phase.
@@ -19,7 +19,7 @@ func TestTransitions(t *testing.T) {
 	for name, c := range map[string]struct {
 		stored string
 		facts  facts
-		want   statefile.HandoverPhase
+		want   clusterstate.HandoverPhase
 	}{
 		"the old one leads":            {`{"phase":"queued"}`, old, "releasing"},
 		"no healthy successor":         {`{"phase":"waiting"}`, facts{lease: old.lease}, "waiting"},
@@ -41,7 +41,7 @@ func TestTransitions(t *testing.T) {
 		"older record, changed leads":  {`{"releases":1,"leader":"b"}`, changed, "proved"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			state := &statefile.State{Handover: &statefile.Handover{Machine: "a"}}
+			state := &clusterstate.State{Handover: &clusterstate.Handover{Machine: "a"}}
 			require.NoError(t, json.Unmarshal([]byte(c.stored), state.Handover))
 			d := &steps.Decision{In: &core.Input{State: state, Now: time.Now()}, Next: state, Wanted: []string{"a", "b"}}
 			Track(d)

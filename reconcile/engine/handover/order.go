@@ -7,7 +7,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/reconcile/engine/virtualip"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // Reorder swaps the last two control planes that await a change if the last one has the lease. Its
@@ -45,6 +45,6 @@ func staysLast(d *steps.Decision, name string) bool {
 }
 
 // HasLastManager reports whether a machine has the only controller manager that is known to work.
-func HasLastManager(s *statefile.State, name string) bool {
+func HasLastManager(s *clusterstate.State, name string) bool {
 	return s.Handover != nil && s.Handover.Failed && s.Handover.Machine == name
 }

@@ -2,7 +2,7 @@ package handover
 
 import (
 	"ichor.maesh.dev/reconcile/engine/steps"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 const (
@@ -23,46 +23,46 @@ type facts struct {
 }
 
 // next returns the next phase of a handover.
-func next(h *statefile.Handover, f facts) statefile.HandoverPhase {
+func next(h *clusterstate.Handover, f facts) clusterstate.HandoverPhase {
 	if f.lease.permitsChange() {
-		return statefile.HandoverProved
+		return clusterstate.HandoverProved
 	}
-	if h.Phase == statefile.HandoverFailed || h.Lost >= maxLost {
-		return statefile.HandoverFailed
+	if h.Phase == clusterstate.HandoverFailed || h.Lost >= maxLost {
+		return clusterstate.HandoverFailed
 	}
 	// This precedes the deadline, so that a handover continues after a pause or an outage.
 	if f.lease.state == oldLeads && !f.justReleased {
 		if h.Releases >= maxReleases {
-			return statefile.HandoverFailed
+			return clusterstate.HandoverFailed
 		}
 		if f.othersHealthy {
-			return statefile.HandoverReleasing
+			return clusterstate.HandoverReleasing
 		}
 	}
-	if h.Phase == statefile.HandoverTimedOut || f.deadlinePassed {
-		return statefile.HandoverTimedOut
+	if h.Phase == clusterstate.HandoverTimedOut || f.deadlinePassed {
+		return clusterstate.HandoverTimedOut
 	}
-	return statefile.HandoverWaiting
+	return clusterstate.HandoverWaiting
 }
 
 // enter records a transition.
-func enter(d *steps.Decision, h *statefile.Handover, phase statefile.HandoverPhase) {
+func enter(d *steps.Decision, h *clusterstate.Handover, phase clusterstate.HandoverPhase) {
 	h.Phase = phase
 	switch phase {
-	case statefile.HandoverReleasing:
+	case clusterstate.HandoverReleasing:
 		h.Releases++
 		h.ReleasedAt = d.In.Timestamp()
 		h.Since = h.ReleasedAt
-	case statefile.HandoverProved:
+	case clusterstate.HandoverProved:
 		h.Leader = ""
 		h.Failed = false
-	case statefile.HandoverTimedOut, statefile.HandoverFailed:
+	case clusterstate.HandoverTimedOut, clusterstate.HandoverFailed:
 		h.Failed = true
 	}
 }
 
 // countLoss counts a changed controller manager that had the lease, and no longer has it.
-func countLoss(h *statefile.Handover, l lease) {
+func countLoss(h *clusterstate.Handover, l lease) {
 	if l.state == unreadable {
 		return
 	}

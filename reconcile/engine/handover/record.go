@@ -6,12 +6,12 @@ import (
 	"golang.org/x/mod/semver"
 
 	"ichor.maesh.dev/reconcile/engine/steps"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 )
 
 // recordOf returns the handover of a machine, or nil.
-func recordOf(d *steps.Decision, name string) *statefile.Handover {
+func recordOf(d *steps.Decision, name string) *clusterstate.Handover {
 	if h := d.Next.Handover; h != nil && h.Machine == name {
 		return h
 	}
@@ -19,15 +19,15 @@ func recordOf(d *steps.Decision, name string) *statefile.Handover {
 }
 
 // begin returns the handover of a machine, and starts its deadline if a new wait begins.
-func begin(d *steps.Decision, name string, l lease) *statefile.Handover {
+func begin(d *steps.Decision, name string, l lease) *clusterstate.Handover {
 	h := recordOf(d, name)
 	if h == nil {
-		h = &statefile.Handover{Machine: name, Commit: d.In.Cluster.Commit, Phase: statefile.HandoverQueued}
+		h = &clusterstate.Handover{Machine: name, Commit: d.In.Cluster.Commit, Phase: clusterstate.HandoverQueued}
 		d.Next.Handover = h
 	}
-	proofLapsed := h.Phase == statefile.HandoverProved && !l.permitsChange()
-	if h.Phase == statefile.HandoverQueued || proofLapsed {
-		h.Phase = statefile.HandoverWaiting
+	proofLapsed := h.Phase == clusterstate.HandoverProved && !l.permitsChange()
+	if h.Phase == clusterstate.HandoverQueued || proofLapsed {
+		h.Phase = clusterstate.HandoverWaiting
 		h.Since = d.In.Timestamp()
 	}
 	return h
@@ -47,31 +47,31 @@ func Track(d *steps.Decision) {
 	case obsolete(d, h):
 		d.Next.Handover = nil
 	case h.Commit != d.In.Cluster.Commit:
-		*h = statefile.Handover{Machine: h.Machine, Commit: d.In.Cluster.Commit, Phase: statefile.HandoverQueued, Failed: true}
-	case h.Phase != statefile.HandoverQueued:
+		*h = clusterstate.Handover{Machine: h.Machine, Commit: d.In.Cluster.Commit, Phase: clusterstate.HandoverQueued, Failed: true}
+	case h.Phase != clusterstate.HandoverQueued:
 		d.In.RequestKubernetes() // Await may be reached only after this pass has read the Nodes.
 	}
 }
 
 // convert gives a phase to a record from a release that stored none.
-func convert(h *statefile.Handover) {
+func convert(h *clusterstate.Handover) {
 	if h.Failed && h.Lost+h.Releases > 0 {
-		h.Phase = statefile.HandoverFailed
+		h.Phase = clusterstate.HandoverFailed
 		return
 	}
-	h.Phase = statefile.HandoverQueued
+	h.Phase = clusterstate.HandoverQueued
 	// That release emptied the holder, so the old leader often won again through no fault of the others.
 	h.Releases = min(h.Releases, 1)
 }
 
-func obsolete(d *steps.Decision, h *statefile.Handover) bool {
+func obsolete(d *steps.Decision, h *clusterstate.Handover) bool {
 	if !slices.Contains(d.Wanted, h.Machine) {
 		return true
 	}
-	if h.Phase == statefile.HandoverProved && h.Commit != d.In.Cluster.Commit {
+	if h.Phase == clusterstate.HandoverProved && h.Commit != d.In.Cluster.Commit {
 		return true
 	}
-	operated := slices.ContainsFunc(d.Next.Operations, func(op *statefile.OperationState) bool {
+	operated := slices.ContainsFunc(d.Next.Operations, func(op *clusterstate.OperationState) bool {
 		return op.Target == h.Machine && !op.Phase.Over()
 	})
 	if operated {
@@ -111,5 +111,5 @@ func Stopped(d *steps.Decision, name string) bool {
 	if h == nil || !enabled(d) {
 		return false
 	}
-	return h.Phase == statefile.HandoverTimedOut || h.Phase == statefile.HandoverFailed
+	return h.Phase == clusterstate.HandoverTimedOut || h.Phase == clusterstate.HandoverFailed
 }

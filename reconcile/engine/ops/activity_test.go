@@ -14,7 +14,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // emptySpec returns a spec of the type with an empty body.
@@ -35,13 +35,13 @@ func TestActivities_AgentAndPlanAgree(t *testing.T) {
 	require.NoError(t, err)
 	var conditions []struct {
 		Name  string
-		State *statefile.State
+		State *clusterstate.State
 	}
 	require.NoError(t, yaml.Unmarshal(data, &conditions))
 	cluster := core.Cluster{Object: &schema.TalosCluster{}}
 	outcomes := map[string]bool{}
 	for _, c := range conditions {
-		c.State.Bootstrap = &statefile.BootstrapRecord{Done: time.Now()}
+		c.State.Bootstrap = &clusterstate.BootstrapRecord{Done: time.Now()}
 		for _, typ := range schema.OperationTypes() {
 			if typ.Target == schema.TargetOperation {
 				continue
@@ -58,7 +58,7 @@ func TestActivities_AgentAndPlanAgree(t *testing.T) {
 
 			d := steps.NewDecision(&core.Input{Cluster: cluster, State: c.State, Operations: &core.Operations{}})
 			d.Wanted = []string{"cp-1"}
-			op := &statefile.OperationState{Name: "new", Digest: "new", Kind: string(typ.Kind), Action: typ.Action, Phase: statefile.OperationPending}
+			op := &clusterstate.OperationState{Name: "new", Digest: "new", Kind: string(typ.Kind), Action: typ.Action, Phase: clusterstate.OperationPending}
 			d.Next.Operations = append(d.Next.Operations, op)
 			decided := "starts"
 			switch why := mayNotStart(d, op, spec).String(); {

@@ -16,7 +16,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 const (
@@ -59,7 +59,7 @@ func Admit(d *steps.Decision) {
 		return
 	}
 	if d.Next.OperationsFrom == "" {
-		if d.Next.Origin == statefile.OriginLost && !skipExisting(d) {
+		if d.Next.Origin == clusterstate.OriginLost && !skipExisting(d) {
 			return
 		}
 		d.Next.OperationsFrom = ops.Commit
@@ -111,7 +111,7 @@ func dropOperations(d *steps.Decision) {
 			present[f.Digest+path.Base(core.FileName(f))] = true
 		}
 	}
-	d.Next.Operations = slices.DeleteFunc(d.Next.Operations, func(op *statefile.OperationState) bool {
+	d.Next.Operations = slices.DeleteFunc(d.Next.Operations, func(op *clusterstate.OperationState) bool {
 		switch {
 		case !op.Phase.Over() || op.Evacuation != nil && !op.Evacuation.Lifted:
 			return false
@@ -132,13 +132,13 @@ func makeRoom(d *steps.Decision, present map[string]bool) {
 	if d.In.Operations == nil || d.In.Operations.Stale != "" || refusedOperations(d) < MaxRefused {
 		return
 	}
-	d.Next.Operations = slices.DeleteFunc(d.Next.Operations, func(op *statefile.OperationState) bool {
+	d.Next.Operations = slices.DeleteFunc(d.Next.Operations, func(op *clusterstate.OperationState) bool {
 		return neverAccepted(op) && !present[op.Digest+path.Base(op.File)]
 	})
 }
 
-func neverAccepted(op *statefile.OperationState) bool {
-	return op.Phase == statefile.OperationRefused && op.AcceptedAt.IsZero()
+func neverAccepted(op *clusterstate.OperationState) bool {
+	return op.Phase == clusterstate.OperationRefused && op.AcceptedAt.IsZero()
 }
 
 // refusedOperations counts the files refused at admission.
@@ -152,7 +152,7 @@ func refusedOperations(d *steps.Decision) (count int) {
 }
 
 // keptUntil returns when a finished operation is dropped.
-func keptUntil(op *statefile.OperationState) time.Time {
+func keptUntil(op *clusterstate.OperationState) time.Time {
 	if op.AcceptedAt.IsZero() {
 		most, _ := operation.MaxLife(schema.OperationSpec{}, false) // Its expiresAt is untrusted.
 		if latest := op.FirstSeen.Add(most); op.ExpiresAt.After(latest) {
@@ -171,9 +171,9 @@ func longOver(f core.Submitted, now time.Time) bool {
 }
 
 // recordFile adds a record for a new file.
-func recordFile(d *steps.Decision, f core.Submitted) *statefile.OperationState {
+func recordFile(d *steps.Decision, f core.Submitted) *clusterstate.OperationState {
 	name := printable.Text(strings.TrimSuffix(fileBase(f), ".yaml"))
-	op := &statefile.OperationState{Name: name[:min(len(name), 63)], Digest: f.Digest, Source: f.Source, File: core.FileName(f),
+	op := &clusterstate.OperationState{Name: name[:min(len(name), 63)], Digest: f.Digest, Source: f.Source, File: core.FileName(f),
 		FirstSeen: operationTime(d), ExpiresAt: stampOf(f.ExpiresAt)}
 	if read, refusal := operation.Read(f.File, f.Data); refusal == nil {
 		op.Kind, op.Target = string(read.Spec.Kind), operation.TargetOf(read.Spec)
@@ -307,10 +307,10 @@ func checkFile(d *steps.Decision, f core.Submitted) (operation.Admitted, bool, *
 }
 
 // settleFile records a file's acceptance or refusal.
-func settleFile(d *steps.Decision, op *statefile.OperationState, f core.Submitted, admitted operation.Admitted, override bool, refusal *operation.Refusal) {
+func settleFile(d *steps.Decision, op *clusterstate.OperationState, f core.Submitted, admitted operation.Admitted, override bool, refusal *operation.Refusal) {
 	now := operationTime(d)
 	if refusal != nil {
-		op.Phase = statefile.OperationRefused
+		op.Phase = clusterstate.OperationRefused
 		op.Refusal = string(refusal.Reason)
 		why := refusalMessage(refusal.Reason, withRestoreAgain(op, refusal.Reason, diag.New(refusal.Message)))
 		op.SetMessage(diag.New(why.Text(remedy.Renderer{Cluster: d.In.Cluster.Name()})))
@@ -318,7 +318,7 @@ func settleFile(d *steps.Decision, op *statefile.OperationState, f core.Submitte
 		return
 	}
 	spec := admitted.Operation.Spec
-	op.Phase = statefile.OperationPending
+	op.Phase = clusterstate.OperationPending
 	op.Refusal = ""
 	op.SetMessage(diag.New("accepted and queued"))
 	op.FinishedAt = time.Time{}
@@ -335,9 +335,9 @@ func endPending(d *steps.Decision) {
 	now := operationTime(d)
 	for _, op := range d.Next.Operations {
 		switch {
-		case op.Phase != statefile.OperationPending:
+		case op.Phase != clusterstate.OperationPending:
 		case d.In.Operations.Gone[core.FileLocation(op.Source, op.File)]:
-			finish(d, op, statefile.OperationCancelled, diag.Newf("its file %s was removed before it started", op.File))
+			finish(d, op, clusterstate.OperationCancelled, diag.Newf("its file %s was removed before it started", op.File))
 		case d.In.Observes() && !changesNothing(schema.OperationKind(op.Kind)):
 			// The refusal is final, so that the end of the mode starts no forgotten request.
 			refuseAccepted(d, op, refusedObserveMode, diag.New(observeMode))
@@ -349,7 +349,7 @@ func endPending(d *steps.Decision) {
 }
 
 // SpecOf parses an accepted operation from the bytes in the state.
-func SpecOf(op *statefile.OperationState) (schema.OperationSpec, *operation.Refusal) {
+func SpecOf(op *clusterstate.OperationState) (schema.OperationSpec, *operation.Refusal) {
 	read, refusal := operation.Read(op.Name+".yaml", []byte(op.Data))
 	if refusal != nil {
 		return schema.OperationSpec{}, refusal
@@ -359,7 +359,7 @@ func SpecOf(op *statefile.OperationState) (schema.OperationSpec, *operation.Refu
 
 // verify checks the stored bytes and signature, which may have changed since admission. It runs at
 // each start, resume and takeover. The signer must have been authorized at the given time.
-func verify(d *steps.Decision, op *statefile.OperationState, at time.Time) (schema.OperationSpec, *operation.Refusal) {
+func verify(d *steps.Decision, op *clusterstate.OperationState, at time.Time) (schema.OperationSpec, *operation.Refusal) {
 	ops := d.In.Operations
 	spec, refusal := SpecOf(op)
 	if refusal != nil {
@@ -389,13 +389,13 @@ func verify(d *steps.Decision, op *statefile.OperationState, at time.Time) (sche
 }
 
 // markAuthorized records that the signer is authorized now, as verified by this writer.
-func markAuthorized(d *steps.Decision, op *statefile.OperationState) {
+func markAuthorized(d *steps.Decision, op *clusterstate.OperationState) {
 	op.JudgedAt = operationTime(d)
 	markVerified(d, op)
 }
 
 // markVerified notes that this writer verified an operation's signature.
-func markVerified(d *steps.Decision, op *statefile.OperationState) {
+func markVerified(d *steps.Decision, op *clusterstate.OperationState) {
 	op.JudgedEpoch = d.Next.Writer.Epoch
 	d.Plan.Judged = append(d.Plan.Judged, op.Digest)
 }

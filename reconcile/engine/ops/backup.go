@@ -12,7 +12,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 const stepRequested = "snapshot"
@@ -29,8 +29,8 @@ func (s Situation) backup() *schema.TalosEtcdBackup {
 // RunBackups is [Run] for a paused cluster. Only signed backups and the return from a cluster shutdown
 // proceed, because they change no machine.
 func RunBackups(d *steps.Decision) {
-	runMatching(d, func(op *statefile.OperationState) bool {
-		return op.Kind == string(schema.OperationEtcdBackup) || core.IsClusterShutdown(op) && op.Phase == statefile.OperationShutDown
+	runMatching(d, func(op *clusterstate.OperationState) bool {
+		return op.Kind == string(schema.OperationEtcdBackup) || core.IsClusterShutdown(op) && op.Phase == clusterstate.OperationShutDown
 	})
 }
 
@@ -54,7 +54,7 @@ func refuseBackup(s Situation) (refuse, wait diag.Message) {
 // nextBackup requests one snapshot and waits for the result. Only a resume retries it.
 func nextBackup(s Situation) move {
 	name := s.Spec.EtcdBackup.BackupRef.Name
-	var request *statefile.BackupRequest
+	var request *clusterstate.BackupRequest
 	memory := s.In.State.Backups[name]
 	if memory != nil {
 		request = memory.Request

@@ -13,7 +13,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/bundles"
 	"ichor.maesh.dev/talos/secretbundle"
 )
@@ -37,13 +37,13 @@ func nextRotation(s Situation) move {
 	switch {
 	case r == nil || r.Operation != s.Op.Digest:
 		return s.startRotation()
-	case r.Phase == statefile.RotationRestart:
+	case r.Phase == clusterstate.RotationRestart:
 		return s.restartForRotation(r)
 	case switching(s.Decision):
 		return s.switchControlPlanes(r)
 	case s.Op.FailureReason != "":
 		return s.pauseRotation(s.Op.Failure())
-	case r.Phase == statefile.RotationDone:
+	case r.Phase == clusterstate.RotationDone:
 		return s.finishRotation(r)
 	}
 	return s.rotateMachines(r)
@@ -76,8 +76,8 @@ func (s Situation) startRotation() move {
 		return move{Step: stepRequested, Wait: p.Wait}
 	}
 	signed := s.Spec.CARotation
-	s.Next.Rotation = &statefile.CARotation{Authority: signed.Authority, From: signed.From, To: signed.To, Operation: s.Op.Digest}
-	return s.enterPhase(statefile.RotationAccept)
+	s.Next.Rotation = &clusterstate.CARotation{Authority: signed.Authority, From: signed.From, To: signed.To, Operation: s.Op.Digest}
+	return s.enterPhase(clusterstate.RotationAccept)
 }
 
 // takeOverRotation continues a rotation from what the machines show. The gates are not consulted,
@@ -85,31 +85,31 @@ func (s Situation) startRotation() move {
 func (s Situation) takeOverRotation() move {
 	r := s.Next.Rotation
 	if earlier := core.OperationOf(s.Next, r.Operation); earlier != nil && !earlier.Phase.Over() {
-		finish(s.Decision, earlier, statefile.OperationCancelled, diag.New("continued by "+s.Op.Name))
+		finish(s.Decision, earlier, clusterstate.OperationCancelled, diag.New("continued by "+s.Op.Name))
 	}
 	r.Operation = s.Op.Digest
 	return s.enterPhase(r.Phase)
 }
 
 // enterPhase stores a phase before any machine is changed for it.
-func (s Situation) enterPhase(phase statefile.RotationPhase) move {
+func (s Situation) enterPhase(phase clusterstate.RotationPhase) move {
 	setRotationPhase(s.Decision, phase)
 	switch phase {
-	case statefile.RotationRestart:
+	case clusterstate.RotationRestart:
 		return move{Step: stepRestartPods, Wait: diag.New(restartingPods)}
-	case statefile.RotationDone:
+	case clusterstate.RotationDone:
 		return move{Step: stepSnapshotAfter, Wait: diag.New("every machine has dropped the old CA")}
 	}
 	return move{Step: string(phase), Wait: diag.New(phaseGoal(s.Next.Rotation))}
 }
 
-func phaseGoal(r *statefile.CARotation) string {
+func phaseGoal(r *clusterstate.CARotation) string {
 	goal := [...]string{secretbundle.CAAccept: "accepting the new", secretbundle.CAIssue: "switching to the new", secretbundle.CADrop: "dropping the old"}
 	return fmt.Sprintf("%s %s CA", goal[bundles.StageOf(r.Phase)], bundles.RotationOf(r).Authority.Title())
 }
 
 // rotateMachines advances the phase on one machine at a time.
-func (s Situation) rotateMachines(r *statefile.CARotation) move {
+func (s Situation) rotateMachines(r *clusterstate.CARotation) move {
 	names := rotationOrder(s.Decision, r)
 	if !slices.Contains(names, r.Machine) {
 		next := slices.IndexFunc(names, func(name string) bool { return !s.stillProved(r, name) })
@@ -126,14 +126,14 @@ func (s Situation) rotateMachines(r *statefile.CARotation) move {
 	return s.turnMove(r, p)
 }
 
-func (s Situation) startTurn(r *statefile.CARotation, name string) {
+func (s Situation) startTurn(r *clusterstate.CARotation, name string) {
 	r.Machine, r.Since, r.Kubelet, r.Failure = name, s.In.Timestamp(), "", ""
 	// Appending to nil keeps an empty list in its decoded form.
 	r.Proved = append([]string(nil), slices.DeleteFunc(r.Proved, func(proved string) bool { return proved == name })...)
 }
 
 // turnMove returns the move for the current machine's progress, and ends its turn if it is done.
-func (s Situation) turnMove(r *statefile.CARotation, p steps.Progress) move {
+func (s Situation) turnMove(r *clusterstate.CARotation, p steps.Progress) move {
 	name := r.Machine
 	progress := fmt.Sprintf("%s (%d of %d machines done)", phaseGoal(r), len(r.Proved), len(rotationOrder(s.Decision, r)))
 	if p.Done() {
@@ -151,12 +151,12 @@ func (s Situation) turnMove(r *statefile.CARotation, p steps.Progress) move {
 }
 
 // rotationAge returns the time spent on the current machine or phase since the last resume.
-func (s Situation) rotationAge(r *statefile.CARotation) time.Duration {
+func (s Situation) rotationAge(r *clusterstate.CARotation) time.Duration {
 	return min(s.In.ElapsedAtLeast(r.Since), s.Since())
 }
 
 // rotationTimedOut records the limit of the current machine or phase, and reports whether it has been reached.
-func (s Situation) rotationTimedOut(r *statefile.CARotation, limit time.Duration) bool {
+func (s Situation) rotationTimedOut(r *clusterstate.CARotation, limit time.Duration) bool {
 	since := r.Since
 	if s.Op.StepSince.After(since) {
 		since = s.Op.StepSince
@@ -164,17 +164,17 @@ func (s Situation) rotationTimedOut(r *statefile.CARotation, limit time.Duration
 	return s.In.AwaitAged(core.Wait{Machine: s.Op.Target, Since: since, Limit: limit, Age: s.rotationAge(r)}).Expired()
 }
 
-func (s Situation) endPhase(r *statefile.CARotation) move {
+func (s Situation) endPhase(r *clusterstate.CARotation) move {
 	if why := leftBehind(s.Decision); why != diag.None {
 		return s.pauseRotation(why)
 	}
 	switch {
-	case r.Phase == statefile.RotationAccept:
-		return s.enterPhase(statefile.RotationIssue)
-	case r.Phase == statefile.RotationDrop:
-		return s.enterPhase(statefile.RotationDone)
+	case r.Phase == clusterstate.RotationAccept:
+		return s.enterPhase(clusterstate.RotationIssue)
+	case r.Phase == clusterstate.RotationDrop:
+		return s.enterPhase(clusterstate.RotationDone)
 	}
-	return s.enterPhase(statefile.RotationDrop)
+	return s.enterPhase(clusterstate.RotationDrop)
 }
 
 const safeToPause = "; the rotation is safe to leave paused"
@@ -188,7 +188,7 @@ func (s Situation) pauseRotation(why diag.Message) move {
 
 // finishRotation removes the last trust in the old CA and takes the first snapshot without it. A
 // failed snapshot only adds a note.
-func (s Situation) finishRotation(r *statefile.CARotation) move {
+func (s Situation) finishRotation(r *clusterstate.CARotation) move {
 	if bundles.RotationOf(r).Authority == secretbundle.AuthorityKubernetes {
 		job := pruneClientCAs(r.To, r.From)
 		job.Operation, job.Attempt = s.Op.Digest, s.Op.Pause+1

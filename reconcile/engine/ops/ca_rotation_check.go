@@ -11,7 +11,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/activity"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/secretbundle"
 )
@@ -111,7 +111,7 @@ func rotates(d *steps.Decision, name string) bool {
 }
 
 // rotationOrder returns the machines of a phase, in order.
-func rotationOrder(d *steps.Decision, r *statefile.CARotation) []string {
+func rotationOrder(d *steps.Decision, r *clusterstate.CARotation) []string {
 	var controlPlanes, workers []string
 	for _, m := range d.InOrder() {
 		switch name := m.Metadata.Name; {
@@ -124,7 +124,7 @@ func rotationOrder(d *steps.Decision, r *statefile.CARotation) []string {
 	}
 	// A kubelet keeps its certificate until its own machine drops the old CA, so API servers must
 	// drop it last. They also switch last, because pods fail from then until they are restarted.
-	if secretbundle.Authority(r.Authority) == secretbundle.AuthorityKubernetes && r.Phase != statefile.RotationAccept {
+	if secretbundle.Authority(r.Authority) == secretbundle.AuthorityKubernetes && r.Phase != clusterstate.RotationAccept {
 		return append(workers, controlPlanes...)
 	}
 	// Workers get their Talos certificates and CAs from the control planes.

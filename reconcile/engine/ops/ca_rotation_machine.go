@@ -10,7 +10,7 @@ import (
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/bundles"
 	"ichor.maesh.dev/talos/secretbundle"
@@ -43,7 +43,7 @@ func unsettledConfig(seen core.Seen) bool {
 	return seen.Config.Persistent != "" && seen.Config.Persistent != seen.Config.Active
 }
 
-func stagedConfig(s *statefile.State, name string) diag.Message {
+func stagedConfig(s *clusterstate.State, name string) diag.Message {
 	if core.HasStaleData(s.Machines[name]) { // It would not be Ready after a reboot.
 		return diag.Newf("a config is staged on %s, whose etcd member was removed", name).
 			With(remedy.Do("let it rejoin first, as its status describes"))
@@ -66,7 +66,7 @@ func betweenMachines(s Situation) bool {
 }
 
 // stillProved reports whether a machine has completed the phase and shows it in this observation.
-func (s Situation) stillProved(r *statefile.CARotation, name string) bool {
+func (s Situation) stillProved(r *clusterstate.CARotation, name string) bool {
 	if _, proved := slices.BinarySearch(r.Proved, name); !proved {
 		return false
 	}
@@ -76,7 +76,7 @@ func (s Situation) stillProved(r *statefile.CARotation, name string) bool {
 
 // rotateMachine changes a machine's CAs, verifies them and makes sure that they are stored. Each
 // step follows from the observation, so it survives a reboot or a new agent.
-func (s Situation) rotateMachine(r *statefile.CARotation, name string) steps.Progress {
+func (s Situation) rotateMachine(r *clusterstate.CARotation, name string) steps.Progress {
 	rotation, stage := bundles.RotationOf(r), bundles.StageOf(r.Phase)
 	seen, at, why := s.rotatable(rotation, name)
 	if why != diag.None {
@@ -139,7 +139,7 @@ func unapproved(name string) diag.Message {
 }
 
 // kubeletUnproved returns "" once the kubelet has restarted and the API server has accepted it.
-func (s Situation) kubeletUnproved(r *statefile.CARotation, name string, seen core.Seen, controlPlane bool) string {
+func (s Situation) kubeletUnproved(r *clusterstate.CARotation, name string, seen core.Seen, controlPlane bool) string {
 	s.In.RequestKubernetes()
 	kubelet, _ := talos.ServiceNamed(seen.Services, "kubelet")
 	node, registered := core.NodeOf(s.In, name)
@@ -160,7 +160,7 @@ func (s Situation) kubeletUnproved(r *statefile.CARotation, name string, seen co
 
 // resolveCAs resolves both calls that change CAs. They are idempotent, so one that shows no effect
 // is decided again.
-func resolveCAs(s Situation, intent statefile.Intent) steps.Outcome {
+func resolveCAs(s Situation, intent clusterstate.Intent) steps.Outcome {
 	r, memory := s.Next.Rotation, s.Next.Machines[intent.Machine]
 	if r == nil || memory == nil {
 		return steps.TimedOut("its rotation has ended")

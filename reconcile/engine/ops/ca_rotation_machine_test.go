@@ -6,14 +6,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/reconcile/engine/core"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 func TestStagedConfig_NoRebootForRemovedMember(t *testing.T) {
-	memory := &statefile.MachineState{}
-	state := &statefile.State{Machines: map[string]*statefile.MachineState{"cp-3": memory}}
+	memory := &clusterstate.MachineState{}
+	state := &clusterstate.State{Machines: map[string]*clusterstate.MachineState{"cp-3": memory}}
 	require.Contains(t, stagedConfig(state, "cp-3").String(), "'ichor node reboot cp-3'")
-	memory.Conditions = []statefile.Condition{{Type: core.ConditionMemberRemoved, Status: true}}
+	memory.Conditions = []clusterstate.Condition{{Type: core.ConditionMemberRemoved, Status: true}}
 	require.Contains(t, stagedConfig(state, "cp-3").String(), "let it rejoin first")
 	require.NotContains(t, stagedConfig(state, "cp-3").String(), "reboot")
 }

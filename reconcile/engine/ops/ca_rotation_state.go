@@ -10,13 +10,13 @@ import (
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/bundles"
 	"ichor.maesh.dev/talos/secretbundle"
 )
 
 // setRotationPhase starts a phase, and records the CA that issues certificates in it.
-func setRotationPhase(d *steps.Decision, phase statefile.RotationPhase) {
+func setRotationPhase(d *steps.Decision, phase clusterstate.RotationPhase) {
 	r := d.Next.Rotation
 	r.Phase, r.Since, r.Proved, r.Machine, r.Kubelet, r.Failure = phase, d.In.Timestamp(), nil, "", "", ""
 	if bundles.StageOf(phase) >= secretbundle.CAIssue {
@@ -36,7 +36,7 @@ func FollowRotation(d *steps.Decision) {
 		switch {
 		case op != nil && !op.Phase.Over():
 			return
-		case r.Phase == statefile.RotationDone, r.Phase == statefile.RotationAccept && op != nil && op.Phase == statefile.OperationCancelled:
+		case r.Phase == clusterstate.RotationDone, r.Phase == clusterstate.RotationAccept && op != nil && op.Phase == clusterstate.OperationCancelled:
 			d.Next.Rotation = nil // An ordinary rollout removes a CA that is only accepted.
 			return
 		}
@@ -51,10 +51,10 @@ func FollowRotation(d *steps.Decision) {
 		return // A rotation would hold that work forever, and a CA that is only accepted does no harm.
 	}
 	if shown > secretbundle.CAOld && (d.Next.Rotation == nil || shown > bundles.StageOf(d.Next.Rotation.Phase)) {
-		d.Next.Rotation = &statefile.CARotation{Authority: string(rotation.Authority), From: rotation.From, To: rotation.To}
-		setRotationPhase(d, statefile.RotationPhase(shown.String()))
+		d.Next.Rotation = &clusterstate.CARotation{Authority: string(rotation.Authority), From: rotation.From, To: rotation.To}
+		setRotationPhase(d, clusterstate.RotationPhase(shown.String()))
 	}
-	if r := d.Next.Rotation; r != nil && r.Phase == statefile.RotationDrop && !slices.ContainsFunc(rotationOrder(d, r), func(name string) bool {
+	if r := d.Next.Rotation; r != nil && r.Phase == clusterstate.RotationDrop && !slices.ContainsFunc(rotationOrder(d, r), func(name string) bool {
 		seen, _ := d.In.Observed(name)
 		at, _ := rotation.StageOf(seen.Active)
 		return at != secretbundle.CADrop || unsettledConfig(seen)
@@ -67,7 +67,7 @@ func FollowRotation(d *steps.Decision) {
 // were still rendered with the new CA, so only the next decision can compare the machines with Git.
 func RotationJustCancelled(d *steps.Decision) bool {
 	before := d.In.State.Rotation
-	return before != nil && before.Phase == statefile.RotationAccept && d.Next.Rotation == nil
+	return before != nil && before.Phase == clusterstate.RotationAccept && d.Next.Rotation == nil
 }
 
 // shownStage returns the furthest stage of a control plane. Workers are not trusted with this.
@@ -104,7 +104,7 @@ func RotationVerdict(d *steps.Decision) core.Verdict {
 		waiting = "system pods may be cut off from the API until it continues"
 	}
 	switch {
-	case op != nil && op.Phase == statefile.OperationPaused:
+	case op != nil && op.Phase == clusterstate.OperationPaused:
 		why := op.Failure()
 		if switching(d) { // A stored pause may call this point safe, which it is not.
 			cause, _, _ := strings.Cut(why.Cause(), safeToPause)
@@ -128,12 +128,12 @@ func RotationReminder(d *steps.Decision) diag.Message {
 }
 
 // cancelRotation lets a rotation only go forward once a machine may use the new CA.
-func cancelRotation(s *statefile.State, op *statefile.OperationState) (effect, refusal string) {
+func cancelRotation(s *clusterstate.State, op *clusterstate.OperationState) (effect, refusal string) {
 	switch r := s.Rotation; {
-	case r == nil || r.Operation != op.Digest || r.Phase == statefile.RotationDone:
-	case r.Phase != statefile.RotationAccept:
+	case r == nil || r.Operation != op.Digest || r.Phase == clusterstate.RotationDone:
+	case r.Phase != clusterstate.RotationAccept:
 		refusal = fmt.Sprintf("%s cannot be cancelled in phase %s, because machines already use the new CA; resume it instead", op.Name, r.Phase)
-	case op.Phase == statefile.OperationPaused:
+	case op.Phase == clusterstate.OperationPaused:
 		effect = fmt.Sprintf("%s (%s) is cancelled, and a config rollout removes the new CA from the machines that accept it", op.Name, about(op))
 	}
 	return effect, refusal

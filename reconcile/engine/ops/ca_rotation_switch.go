@@ -10,7 +10,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/activity"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/bundles"
 	"ichor.maesh.dev/talos/health"
 	"ichor.maesh.dev/talos/secretbundle"
@@ -28,7 +28,7 @@ func switching(d *steps.Decision) bool {
 	if r == nil || secretbundle.Authority(r.Authority) != secretbundle.AuthorityKubernetes {
 		return false
 	}
-	return r.Phase == statefile.RotationRestart || r.Phase == statefile.RotationIssue && slices.ContainsFunc(rotatingControlPlanes(d), func(name string) bool {
+	return r.Phase == clusterstate.RotationRestart || r.Phase == clusterstate.RotationIssue && slices.ContainsFunc(rotatingControlPlanes(d), func(name string) bool {
 		if at, known := observedStage(d, name); known {
 			return at >= secretbundle.CAIssue
 		}
@@ -53,7 +53,7 @@ func servesNewCA(d *steps.Decision, name string) bool {
 }
 
 // switchControlPlanes finishes the phase issue. The workers have completed it already.
-func (s Situation) switchControlPlanes(r *statefile.CARotation) move {
+func (s Situation) switchControlPlanes(r *clusterstate.CARotation) move {
 	if s.Op.FailureReason != "" {
 		r.Failure = s.Op.FailureReason
 		r.Since = s.In.Timestamp()
@@ -64,7 +64,7 @@ func (s Situation) switchControlPlanes(r *statefile.CARotation) move {
 		return slices.Contains(r.Proved, name) && (!known || at >= secretbundle.CAIssue)
 	})
 	if len(pending) == 0 {
-		return s.enterPhase(statefile.RotationRestart)
+		return s.enterPhase(clusterstate.RotationRestart)
 	}
 	if name := s.nextToSwitch(r, pending); name != "" {
 		s.startTurn(r, name)
@@ -96,7 +96,7 @@ func (s Situation) switchControlPlanes(r *statefile.CARotation) move {
 func (s Situation) allowRepairs() { core.ReleaseLock(s.Next, core.OperationLock(s.Op.Digest)) }
 
 // turnStalled reports whether the current control plane should no longer hold up the others.
-func (s Situation) turnStalled(r *statefile.CARotation) bool {
+func (s Situation) turnStalled(r *clusterstate.CARotation) bool {
 	limit := s.In.Timing.ComeBack
 	if _, _, why := s.rotatable(bundles.RotationOf(r), r.Machine); why != diag.None {
 		limit = s.In.Timing.Patience
@@ -105,7 +105,7 @@ func (s Situation) turnStalled(r *statefile.CARotation) bool {
 }
 
 // nextToSwitch returns the control plane that starts a new turn, or "" if the current turn goes on.
-func (s Situation) nextToSwitch(r *statefile.CARotation, pending []string) string {
+func (s Situation) nextToSwitch(r *clusterstate.CARotation, pending []string) string {
 	current := slices.Index(pending, r.Machine)
 	if current >= 0 && !s.turnStalled(r) {
 		return ""
@@ -136,7 +136,7 @@ func (s Situation) restartPods(fingerprint string) (core.JobResult, time.Duratio
 	return s.In.Job(job), s.In.Timing.Return + time.Duration(len(s.In.Cluster.Machines))*s.In.Timing.Quiet
 }
 
-func (s Situation) restartForRotation(r *statefile.CARotation) move {
+func (s Situation) restartForRotation(r *clusterstate.CARotation) move {
 	result, _ := s.restartPods(r.To)
 	if result.Failure != "" {
 		s.allowRepairs()
@@ -150,7 +150,7 @@ func (s Situation) restartForRotation(r *statefile.CARotation) move {
 	if why := leftBehind(s.Decision); why != diag.None {
 		return s.pauseRotation(why)
 	}
-	return s.enterPhase(statefile.RotationDrop)
+	return s.enterPhase(clusterstate.RotationDrop)
 }
 
 // finishUnattended requests the jobs that a Kubernetes rotation needs even if no operation runs, as
@@ -166,7 +166,7 @@ func finishUnattended(d *steps.Decision) {
 		}
 		return
 	}
-	if op := core.OperationOf(d.Next, r.Operation); (op == nil || op.Phase == statefile.OperationPaused) && switching(d) &&
+	if op := core.OperationOf(d.Next, r.Operation); (op == nil || op.Phase == clusterstate.OperationPaused) && switching(d) &&
 		!slices.ContainsFunc(rotatingControlPlanes(d), func(name string) bool { return !servesNewCA(d, name) }) {
 		d.In.Job(core.Action{Kind: core.ActRestartPods, Digest: r.To})
 	}

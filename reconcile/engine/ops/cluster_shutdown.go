@@ -13,7 +13,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 )
 
@@ -22,7 +22,7 @@ import (
 // return (cluster_shutdown_return.go). cluster_shutdown_end.go ends one that is no longer wanted.
 type clusterShutdown struct {
 	Situation
-	*statefile.ClusterShutdown
+	*clusterstate.ClusterShutdown
 }
 
 // checkClusterShutdown requires the signed machines, and that Ichor manages those that it would
@@ -42,7 +42,7 @@ func checkClusterShutdown(s Situation) (refuse, wait diag.Message) {
 }
 
 // stoppable returns the configured machines that respond and are not paused.
-func stoppable(in *core.Input, s *statefile.State) []string {
+func stoppable(in *core.Input, s *clusterstate.State) []string {
 	return xslices.Filter(slices.Sorted(maps.Keys(core.ShutdownMachines(in.Cluster, s))), func(name string) bool {
 		seen, ok := in.Observed(name)
 		removed := s.Machines[name] != nil && s.Machines[name].Removed
@@ -85,7 +85,7 @@ func otherMachines(signed schema.ShutdownOperation, machines map[string]string) 
 }
 
 // runClusterShutdown advances a cluster shutdown. No other reconciliation runs meanwhile.
-func runClusterShutdown(d *steps.Decision, op *statefile.OperationState) {
+func runClusterShutdown(d *steps.Decision, op *clusterstate.OperationState) {
 	Run(d)
 	d.PlanCalls(d.Signed)
 	if activity.Exclusive(d.Next) != op {
@@ -98,8 +98,8 @@ func runClusterShutdown(d *steps.Decision, op *statefile.OperationState) {
 }
 
 // cancelClusterShutdown ends the wait for the machines.
-func cancelClusterShutdown(_ *statefile.State, op *statefile.OperationState) (effect, refusal string) {
-	if op.Phase == statefile.OperationShutDown {
+func cancelClusterShutdown(_ *clusterstate.State, op *clusterstate.OperationState) (effect, refusal string) {
+	if op.Phase == clusterstate.OperationShutDown {
 		effect = op.Name + " stops waiting for the machines to return; rollouts and alerts resume"
 	}
 	return effect, ""
@@ -107,9 +107,9 @@ func cancelClusterShutdown(_ *statefile.State, op *statefile.OperationState) (ef
 
 // shutdownStatus returns the verdicts of the cluster and of the machines that are down as planned.
 // They omit connection errors, which would cause state writes while nothing happens.
-func shutdownStatus(in *core.Input, op *statefile.OperationState) (core.Verdict, map[string]core.Verdict) {
+func shutdownStatus(in *core.Input, op *clusterstate.OperationState) (core.Verdict, map[string]core.Verdict) {
 	verdicts := map[string]core.Verdict{}
-	for _, m := range cmp.Or(op.Shutdown, &statefile.ClusterShutdown{}).Machines {
+	for _, m := range cmp.Or(op.Shutdown, &clusterstate.ClusterShutdown{}).Machines {
 		switch seen, ok := in.Observed(m.Name); {
 		case ok && seen.BootID != m.BootID:
 		case !ok && in.Record(m.Name).BootID != m.BootID: // It has run since, so the shutdown does not explain its silence.
@@ -120,9 +120,9 @@ func shutdownStatus(in *core.Input, op *statefile.OperationState) (core.Verdict,
 		}
 	}
 	switch op.Phase {
-	case statefile.OperationShutDown:
+	case clusterstate.OperationShutDown:
 		return core.Verdictf("ShutDown", "%s: %s", op.Name, op.Diagnose()), verdicts
-	case statefile.OperationPaused:
+	case clusterstate.OperationPaused:
 		return core.Verdictf("OperationPaused", "the shutdown %s is paused, and only backups run until it is resumed or cancelled: %s", op.Name, op.Failure()), verdicts
 	}
 	return core.Verdictf("ShuttingDown", "%s: %s", op.Name, op.Diagnose()), verdicts
@@ -132,7 +132,7 @@ func nextClusterShutdown(s Situation) move {
 	if s.Op.FailureReason != "" {
 		return s.failing("")
 	}
-	if s.sent(core.ActShutdown) == 0 && s.Op.Phase == statefile.OperationRunning {
+	if s.sent(core.ActShutdown) == 0 && s.Op.Phase == clusterstate.OperationRunning {
 		if why, _ := checkClusterShutdown(s); why != diag.None {
 			return move{Pause: why}
 		}
@@ -146,7 +146,7 @@ func nextClusterShutdown(s Situation) move {
 	}
 	c := clusterShutdown{s, s.Op.Shutdown}
 	c.refresh()
-	if c.Op.Phase == statefile.OperationShutDown {
+	if c.Op.Phase == clusterstate.OperationShutDown {
 		return c.awaitReturn()
 	}
 	if why := c.restarted(); why != diag.None {
@@ -164,11 +164,11 @@ func nextClusterShutdown(s Situation) move {
 }
 
 // newClusterShutdown lists the machines to stop. Talos accepts no shutdown in maintenance mode.
-func newClusterShutdown(s Situation) *statefile.ClusterShutdown {
-	record := &statefile.ClusterShutdown{Pause: s.Op.Pause}
+func newClusterShutdown(s Situation) *clusterstate.ClusterShutdown {
+	record := &clusterstate.ClusterShutdown{Pause: s.Op.Pause}
 	for _, name := range slices.Sorted(maps.Keys(core.ShutdownMachines(s.In.Cluster, s.Next))) {
 		if seen, _ := s.In.Observed(name); seen.Mode != talos.ModeMaintenance && !s.Next.Machines[name].Removed {
-			record.Machines = append(record.Machines, statefile.ShutdownMachine{Name: name})
+			record.Machines = append(record.Machines, clusterstate.ShutdownMachine{Name: name})
 		}
 	}
 	return record
@@ -178,10 +178,10 @@ func newClusterShutdown(s Situation) *statefile.ClusterShutdown {
 func (c clusterShutdown) refresh() {
 	resumed := c.ClusterShutdown.Pause != c.Op.Pause
 	c.ClusterShutdown.Pause = c.Op.Pause
-	c.Machines = slices.DeleteFunc(c.Machines, func(m statefile.ShutdownMachine) bool {
+	c.Machines = slices.DeleteFunc(c.Machines, func(m clusterstate.ShutdownMachine) bool {
 		return c.Next.Machines[m.Name] == nil || c.Next.Machines[m.Name].Removed
 	})
-	if c.Op.Phase != statefile.OperationRunning {
+	if c.Op.Phase != clusterstate.OperationRunning {
 		return
 	}
 	c.skipPaused()
@@ -196,7 +196,7 @@ func (c clusterShutdown) refresh() {
 // skipPaused drops the paused machines that have had no call, and names them in the result.
 func (c clusterShutdown) skipPaused() {
 	var skipped []string
-	c.Machines = slices.DeleteFunc(c.Machines, func(m statefile.ShutdownMachine) bool {
+	c.Machines = slices.DeleteFunc(c.Machines, func(m clusterstate.ShutdownMachine) bool {
 		skip := !m.Sent && pausedInGit(c.In.Cluster, m.Name)
 		if skip {
 			skipped = append(skipped, m.Name)

@@ -14,7 +14,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/reconcile/healthgate"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/validate"
 )
 
@@ -88,7 +88,7 @@ func describeClusterShutdown(d *description) {
 
 // whileOff describes an operation for a cluster that was last seen off. An agent in that cluster cannot
 // refuse it, and would run it when the power returns.
-func (d *description) whileOff(shutdown *statefile.OperationState) {
+func (d *description) whileOff(shutdown *clusterstate.OperationState) {
 	if d.state.AgentOn != "" {
 		d.blockedBy(shutdown)
 		return

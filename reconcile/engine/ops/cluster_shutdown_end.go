@@ -9,13 +9,15 @@ import (
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // A shutdown that outlives its occasion must end. If it only paused, its resume would switch off a
 // cluster that is meant to run.
 
-func hasExpired(op *statefile.OperationState, now time.Time) bool { return !now.Before(op.ExpiresAt) }
+func hasExpired(op *clusterstate.OperationState, now time.Time) bool {
+	return !now.Before(op.ExpiresAt)
+}
 
 // endObsoleteShutdowns ends the shutdowns that must not continue.
 func endObsoleteShutdowns(d *steps.Decision) {
@@ -24,30 +26,30 @@ func endObsoleteShutdowns(d *steps.Decision) {
 		why, refusal := obsoleteShutdown(d.In, d.Next, op, operationTime(d))
 		switch {
 		case why == diag.None:
-		case beingCancelled(d.Next, op) != "" && op.Phase == statefile.OperationPaused: // The cancel would be refused.
+		case beingCancelled(d.Next, op) != "" && op.Phase == clusterstate.OperationPaused: // The cancel would be refused.
 		case refusal == refusedNothingToDo && readsAgain(d, op):
 		case refusal != "":
 			refuseAccepted(d, op, refusal, why)
 		default:
-			finish(d, op, statefile.OperationCancelled, why)
+			finish(d, op, clusterstate.OperationCancelled, why)
 		}
 	}
 }
 
 // obsoleteShutdown returns why a shutdown must end, or diag.None. The
 // refusal is empty if the operation has sent a call, or its machines have restarted.
-func obsoleteShutdown(in *core.Input, s *statefile.State, op *statefile.OperationState, now time.Time) (diag.Message, operation.Reason) {
+func obsoleteShutdown(in *core.Input, s *clusterstate.State, op *clusterstate.OperationState, now time.Time) (diag.Message, operation.Reason) {
 	if why := restartedSinceSigned(in, s, op); why != diag.None {
 		return why, ""
 	}
-	started := op.Phase == statefile.OperationRunning || op.Phase == statefile.OperationPaused
+	started := op.Phase == clusterstate.OperationRunning || op.Phase == clusterstate.OperationPaused
 	if !core.IsClusterShutdown(op) || !started || s.Intent != nil && s.Intent.Operation == op.Digest {
 		return diag.None, ""
 	}
 	if powerHasReturned(in, op) {
 		return diag.New("the machines restarted before the shutdown had finished, so it stops no more of them"), ""
 	}
-	if sentCalls(op) && op.Phase == statefile.OperationPaused && hasExpired(op, now) && noneIsStopped(in, op) {
+	if sentCalls(op) && op.Phase == clusterstate.OperationPaused && hasExpired(op, now) && noneIsStopped(in, op) {
 		return diag.Newf("it expired at %s, and every machine that it asked to shut down is running", op.ExpiresAt.Format(time.RFC3339)), ""
 	}
 	if sentCalls(op) {
@@ -64,28 +66,28 @@ func obsoleteShutdown(in *core.Input, s *statefile.State, op *statefile.Operatio
 
 // knowsBoots reports whether a running shutdown has recorded a boot. It can then outlast a network
 // failure, because it would notice a restart.
-func knowsBoots(op *statefile.OperationState) bool {
-	return op.Phase == statefile.OperationRunning && hasRecordedBoots(op)
+func knowsBoots(op *clusterstate.OperationState) bool {
+	return op.Phase == clusterstate.OperationRunning && hasRecordedBoots(op)
 }
 
-func expiredShutdown(op *statefile.OperationState) diag.Message {
+func expiredShutdown(op *clusterstate.OperationState) diag.Message {
 	return diag.Newf("it expired at %s before it had stopped a machine", op.ExpiresAt.Format(time.RFC3339))
 }
 
 // noneIsStopped reports whether every machine that was sent its call has ignored it, or has restarted.
-func noneIsStopped(in *core.Input, op *statefile.OperationState) bool {
-	return op.Shutdown != nil && !slices.ContainsFunc(op.Shutdown.Machines, func(m statefile.ShutdownMachine) bool {
+func noneIsStopped(in *core.Input, op *clusterstate.OperationState) bool {
+	return op.Shutdown != nil && !slices.ContainsFunc(op.Shutdown.Machines, func(m clusterstate.ShutdownMachine) bool {
 		seen, responds := in.Observed(m.Name)
 		return m.Sent && (!responds || steps.GoingDown(seen.Stage))
 	})
 }
 
 // powerHasReturned reports whether a shutdown was interrupted, and every machine that responds has restarted since.
-func powerHasReturned(in *core.Input, op *statefile.OperationState) bool {
+func powerHasReturned(in *core.Input, op *clusterstate.OperationState) bool {
 	if op.Shutdown == nil {
 		return false
 	}
-	interrupted := op.Phase == statefile.OperationPaused
+	interrupted := op.Phase == clusterstate.OperationPaused
 	restarted := false
 	for _, m := range op.Shutdown.Machines {
 		interrupted = interrupted || !m.Sent && !m.Off
@@ -102,10 +104,10 @@ func powerHasReturned(in *core.Input, op *statefile.OperationState) bool {
 }
 
 // reportObsoleteShutdowns replaces the resume that the status would offer while no agent runs.
-func reportObsoleteShutdowns(in *core.Input, s *statefile.State) {
+func reportObsoleteShutdowns(in *core.Input, s *clusterstate.State) {
 	for _, op := range s.Operations {
 		why, _ := obsoleteShutdown(in, s, op, in.Timestamp())
-		if why == diag.None || op.Phase != statefile.OperationPaused {
+		if why == diag.None || op.Phase != clusterstate.OperationPaused {
 			continue
 		}
 		why = why.With(remedy.Apply.As("end the operation"))
@@ -120,9 +122,9 @@ func reportObsoleteShutdowns(in *core.Input, s *statefile.State) {
 // supersedeShutdowns ends the earlier cluster shutdowns that are paused, or wait for their machines.
 func supersedeShutdowns(s Situation) {
 	for _, op := range s.Next.Operations {
-		waits := op.Phase == statefile.OperationPaused || op.Phase == statefile.OperationShutDown
+		waits := op.Phase == clusterstate.OperationPaused || op.Phase == clusterstate.OperationShutDown
 		if core.IsClusterShutdown(op) && waits {
-			finish(s.Decision, op, statefile.OperationCancelled, diag.Newf("superseded by %s", s.Op.Name))
+			finish(s.Decision, op, clusterstate.OperationCancelled, diag.Newf("superseded by %s", s.Op.Name))
 		}
 	}
 }
@@ -130,7 +132,7 @@ func supersedeShutdowns(s Situation) {
 // declineWhileOff refuses an operation while the cluster is shut down. A second shutdown that waited
 // instead would run as soon as the power returns.
 func declineWhileOff(s Situation) diag.Message {
-	if s.Next.ShutdownStage() != statefile.ShutdownOff || s.Etcd.Known { // A paused control plane stays on.
+	if s.Next.ShutdownStage() != clusterstate.ShutdownOff || s.Etcd.Known { // A paused control plane stays on.
 		return diag.None
 	}
 	return diag.Newf("the cluster is shut down by %s", core.ShuttingDown(s.Next).Name).With(remedy.Do("power it on"))

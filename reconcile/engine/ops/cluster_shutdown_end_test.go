@@ -8,14 +8,14 @@ import (
 
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // Without an agent, nothing has ended the operation when its status is read or its resume is planned.
 func TestExpiredShutdown_OffersNoResume(t *testing.T) {
 	expiry := time.Date(2026, 11, 29, 10, 0, 0, 0, time.UTC)
-	op := &statefile.OperationState{Name: "off", Kind: string(schema.OperationShutdown), Phase: statefile.OperationPaused, Pause: 1, Unchanged: true, ExpiresAt: expiry}
-	state := &statefile.State{Operations: []*statefile.OperationState{op}}
+	op := &clusterstate.OperationState{Name: "off", Kind: string(schema.OperationShutdown), Phase: clusterstate.OperationPaused, Pause: 1, Unchanged: true, ExpiresAt: expiry}
+	state := &clusterstate.State{Operations: []*clusterstate.OperationState{op}}
 	blockers := func(now time.Time) []string {
 		d := &description{cluster: core.Cluster{Object: &schema.TalosCluster{}}, state: state, named: op, spec: schema.OperationSpec{CreatedAt: now}}
 		d.resume(schema.ResumeOperation{Operation: "off", Pause: 1})

@@ -12,11 +12,11 @@ import (
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // offMessage reports what is known about each machine, and no more.
-func offMessage(c *statefile.ClusterShutdown) string {
+func offMessage(c *clusterstate.ClusterShutdown) string {
 	var unconfirmed, unwitnessed, skipped []string
 	for _, m := range c.Machines {
 		switch {
@@ -65,7 +65,7 @@ func (c clusterShutdown) awaitReturn() move {
 		stopped++
 	}
 	if back == 0 && !c.etcdHasRestarted() {
-		return move{Step: statefile.ShutdownOff, rest: diag.New(offMessage(c.ClusterShutdown))}
+		return move{Step: clusterstate.ShutdownOff, rest: diag.New(offMessage(c.ClusterShutdown))}
 	}
 	for _, m := range c.Machines {
 		if m.Sent && missing == "" && unhealthy == diag.None {
@@ -77,23 +77,23 @@ func (c clusterShutdown) awaitReturn() move {
 		return c.awaitRest(diag.Newf("%d of %s restarted, and %s", back, count, why))
 	}
 	if c.Etcd.ReadOnly() { // Kubernetes cannot confirm that the machines are Ready.
-		return move{Step: statefile.ShutdownReturning, Done: diag.Newf("the cluster is back: %s restarted, but %s", count, c.Etcd.DescribeAlarms())}
+		return move{Step: clusterstate.ShutdownReturning, Done: diag.Newf("the cluster is back: %s restarted, but %s", count, c.Etcd.DescribeAlarms())}
 	}
-	return move{Step: statefile.ShutdownReturning, Done: diag.Newf("the cluster is back: %s restarted and Ready, and %s", count, core.CountMembers(c.Etcd))}
+	return move{Step: clusterstate.ShutdownReturning, Done: diag.Newf("the cluster is back: %s restarted and Ready, and %s", count, core.CountMembers(c.Etcd))}
 }
 
 // etcdHasRestarted reports whether etcd responds after a machine has restarted. Control planes that
 // lost their power before their call can start by themselves, while the machines that were shut down stay off.
 func (c clusterShutdown) etcdHasRestarted() bool {
-	return c.Etcd.Known && slices.ContainsFunc(c.Machines, func(m statefile.ShutdownMachine) bool { return c.newBoot(&m) })
+	return c.Etcd.Known && slices.ContainsFunc(c.Machines, func(m clusterstate.ShutdownMachine) bool { return c.newBoot(&m) })
 }
 
 // awaitRest waits for the machines that are not back or not healthy. After the return timeout, they
 // are ordinary failures, whose repairs and alerts the operation must not hold.
 func (c clusterShutdown) awaitRest(progress diag.Message) move {
 	limit := c.In.Timing.Return
-	if c.Op.Step != statefile.ShutdownReturning || !c.timedOut(limit) {
-		return move{Step: statefile.ShutdownReturning, rest: progress.With(remedy.Run("ichor operation cancel %s", c.Op.Name).When("to stop waiting"))}
+	if c.Op.Step != clusterstate.ShutdownReturning || !c.timedOut(limit) {
+		return move{Step: clusterstate.ShutdownReturning, rest: progress.With(remedy.Run("ichor operation cancel %s", c.Op.Name).When("to stop waiting"))}
 	}
 	if !c.Etcd.Known {
 		return move{Done: diag.Newf("etcd is not back after %s: %s", duration.Format(limit), progress), cancelled: true}
@@ -103,7 +103,7 @@ func (c clusterShutdown) awaitRest(progress diag.Message) move {
 
 // ReportReturn updates the status of a cluster shutdown whose machines have restarted while no agent runs.
 // An observation advances no operation, so the status would still ask to power them on, or to resume.
-func ReportReturn(in *core.Input, s *statefile.State) {
+func ReportReturn(in *core.Input, s *clusterstate.State) {
 	reportObsoleteShutdowns(in, s)
 	op := core.ShuttingDown(s)
 	if op == nil || op.Shutdown == nil || s.Ready.Reason != "ShutDown" {
@@ -128,14 +128,14 @@ func ReportReturn(in *core.Input, s *statefile.State) {
 	if back < stopped {
 		remedies = []remedy.Remedy{complete.When("once all are on"), core.Cancel(op).When("to stop waiting")}
 	}
-	op.Step = statefile.ShutdownReturning
+	op.Step = clusterstate.ShutdownReturning
 	op.SetMessage(diag.Newf("%d of %s restarted", back, plural.Count(stopped, "machine")).With(remedies...))
 	s.Ready.SetMessage(diag.Newf("%s: %s", op.Name, op.Diagnose()))
 }
 
 // stillRuns returns why a machine in its old boot contradicts the phase ShutDown, or diag.None. The
 // agent's own machine may still be stopping.
-func (c clusterShutdown) stillRuns(m *statefile.ShutdownMachine, seen core.Seen) diag.Message {
+func (c clusterShutdown) stillRuns(m *clusterstate.ShutdownMachine, seen core.Seen) diag.Message {
 	if m.Off && !steps.GoingDown(seen.Stage) || c.Since() >= c.In.Timing.Return {
 		return diag.Newf("%s has not shut down: it responds with its old boot ID", m.Name).
 			With(remedy.Resume.When("to continue shutting down"), remedy.Cancel)
@@ -144,11 +144,11 @@ func (c clusterShutdown) stillRuns(m *statefile.ShutdownMachine, seen core.Seen)
 }
 
 // notHealthy returns what a restarted machine still lacks, or diag.None.
-func (c clusterShutdown) notHealthy(m statefile.ShutdownMachine) diag.Message {
+func (c clusterShutdown) notHealthy(m clusterstate.ShutdownMachine) diag.Message {
 	if c.Next.Bootstrap == nil || c.controlPlane(m.Name) && c.Etcd.Known && !c.Etcd.IsVoter(m.Name) {
 		return diag.None // It needs a bootstrap or a join repair, which wait for this operation.
 	}
-	var drain *statefile.Evacuation
+	var drain *clusterstate.Evacuation
 	step := steps.Disrupt(c.Decision, steps.Disruption{Machine: m.Name, Boot: m.BootID, Record: &drain}, steps.StageReturn)
 	if step.Stage == steps.StageDone {
 		return diag.None

@@ -8,7 +8,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // snapshotLimit is how long a cluster shutdown waits for its snapshot.
@@ -51,7 +51,7 @@ func (c clusterShutdown) snapshotIsLate(limit time.Duration) bool {
 		return false
 	}
 	untilFirstCall := c.In.Timing.Patience / 4
-	if slices.ContainsFunc(c.Machines, func(m statefile.ShutdownMachine) bool { return c.group(&m) == groupUnreachable }) {
+	if slices.ContainsFunc(c.Machines, func(m clusterstate.ShutdownMachine) bool { return c.group(&m) == groupUnreachable }) {
 		untilFirstCall += c.In.Timing.Silent + 2*c.In.Timing.Observe
 	}
 	return c.timedOut(limit) || hasExpired(c.Op, operationTime(c.Decision).Add(untilFirstCall))

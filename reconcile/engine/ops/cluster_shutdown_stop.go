@@ -12,7 +12,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/reconcile/healthgate"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 )
 
@@ -47,7 +47,7 @@ func (c clusterShutdown) controlPlane(name string) bool {
 	return c.Next.Machines[name].Role == string(schema.RoleControlPlane)
 }
 
-func (c clusterShutdown) group(m *statefile.ShutdownMachine) stopGroup {
+func (c clusterShutdown) group(m *clusterstate.ShutdownMachine) stopGroup {
 	switch {
 	case !m.Sent && (m.BootID == "" || !c.responds(m)):
 		return groupUnreachable
@@ -65,11 +65,11 @@ func (c clusterShutdown) group(m *statefile.ShutdownMachine) stopGroup {
 
 // stop sends the calls of the first group that is not off, and rests once all are.
 func (c clusterShutdown) stop() move {
-	kubernetesUp := !slices.ContainsFunc(c.Machines, func(m statefile.ShutdownMachine) bool { return c.controlPlane(m.Name) && m.Sent })
+	kubernetesUp := !slices.ContainsFunc(c.Machines, func(m clusterstate.ShutdownMachine) bool { return c.controlPlane(m.Name) && m.Sent })
 	if kubernetesUp && !c.survey() {
 		return move{}
 	}
-	groups := map[stopGroup][]*statefile.ShutdownMachine{}
+	groups := map[stopGroup][]*clusterstate.ShutdownMachine{}
 	for n := range c.Machines {
 		m := &c.Machines[n]
 		if why := c.watch(m); why != diag.None {
@@ -93,7 +93,7 @@ func (c clusterShutdown) stop() move {
 		return move{Pause: diag.New("no machine responds, so none was shut down").
 			With(remedy.Do("check the agent's network").Then(remedy.Resume), remedy.Cancel)}
 	}
-	return move{Step: statefile.ShutdownOff, rest: diag.New(offMessage(c.ClusterShutdown))}
+	return move{Step: clusterstate.ShutdownOff, rest: diag.New(offMessage(c.ClusterShutdown))}
 }
 
 // survey records the etcd leader and the storage workers. It returns false if the decision must be
@@ -121,13 +121,13 @@ func (c clusterShutdown) survey() bool {
 }
 
 // responds reports whether the machine, or one that cannot be identified, is at its address.
-func (c clusterShutdown) responds(m *statefile.ShutdownMachine) bool {
+func (c clusterShutdown) responds(m *clusterstate.ShutdownMachine) bool {
 	_, ok := c.In.Observed(m.Name)
 	return ok || c.In.Unidentified(m.Name)
 }
 
 // due reports whether the machine runs the recorded boot and has not had its call.
-func (c clusterShutdown) due(m *statefile.ShutdownMachine) bool {
+func (c clusterShutdown) due(m *clusterstate.ShutdownMachine) bool {
 	seen, _ := c.In.Observed(m.Name)
 	return !m.Sent && m.BootID != "" && seen.BootID == m.BootID && !steps.GoingDown(seen.Stage)
 }
@@ -135,7 +135,7 @@ func (c clusterShutdown) due(m *statefile.ShutdownMachine) bool {
 // restarted returns why the shutdown must not continue, or diag.None. If the power has failed and returned
 // halfway, continuing would stop a cluster that is meant to run.
 func (c clusterShutdown) restarted() diag.Message {
-	if !slices.ContainsFunc(c.Machines, func(m statefile.ShutdownMachine) bool { return !m.Sent && !m.Off }) {
+	if !slices.ContainsFunc(c.Machines, func(m clusterstate.ShutdownMachine) bool { return !m.Sent && !m.Off }) {
 		return diag.None
 	}
 	for n := range c.Machines {
@@ -150,13 +150,13 @@ func (c clusterShutdown) restarted() diag.Message {
 	return diag.None
 }
 
-func (c clusterShutdown) newBoot(m *statefile.ShutdownMachine) bool {
+func (c clusterShutdown) newBoot(m *clusterstate.ShutdownMachine) bool {
 	seen, _ := c.In.Observed(m.Name)
 	return m.BootID != "" && seen.BootID != "" && seen.BootID != m.BootID
 }
 
 // watch tracks a machine's silence. It returns why the operation must pause, or diag.None.
-func (c clusterShutdown) watch(m *statefile.ShutdownMachine) diag.Message {
+func (c clusterShutdown) watch(m *clusterstate.ShutdownMachine) diag.Message {
 	seen, _ := c.In.Observed(m.Name)
 	switch {
 	case (m.Sent || m.Off) && c.newBoot(m), seen.Mode == talos.ModeMaintenance:
@@ -190,7 +190,7 @@ func (c clusterShutdown) watch(m *statefile.ShutdownMachine) diag.Message {
 
 // ignoredCall returns a message if a machine still runs normally long after its call. Talos drops
 // a request that arrives during another sequence.
-func (c clusterShutdown) ignoredCall(m *statefile.ShutdownMachine) diag.Message {
+func (c clusterShutdown) ignoredCall(m *clusterstate.ShutdownMachine) diag.Message {
 	seen, _ := c.In.Observed(m.Name)
 	if !m.Sent || seen.BootID != m.BootID || steps.GoingDown(seen.Stage) || c.Since() < c.In.Timing.Patience {
 		return diag.None
@@ -200,7 +200,7 @@ func (c clusterShutdown) ignoredCall(m *statefile.ShutdownMachine) diag.Message 
 }
 
 // stopGroup sends the group's remaining calls, or waits for its machines.
-func (c clusterShutdown) stopGroup(group stopGroup, left []*statefile.ShutdownMachine) move {
+func (c clusterShutdown) stopGroup(group stopGroup, left []*clusterstate.ShutdownMachine) move {
 	step := stopSteps[group]
 	var calls []core.Action
 	var names []string
@@ -236,8 +236,8 @@ func (c clusterShutdown) stopGroup(group stopGroup, left []*statefile.ShutdownMa
 
 // resolveClusterShutdown ends an intent as soon as its call can no longer arrive, so that machines
 // stop in parallel. The operation's record keeps the call from being repeated.
-func resolveClusterShutdown(in *core.Input, next *statefile.State, intent statefile.Intent) steps.Outcome {
-	if intent.Outcome != statefile.OutcomeOK && !steps.Elapsed(in, next, intent, in.Timing.Call) {
+func resolveClusterShutdown(in *core.Input, next *clusterstate.State, intent clusterstate.Intent) steps.Outcome {
+	if intent.Outcome != clusterstate.OutcomeOK && !steps.Elapsed(in, next, intent, in.Timing.Call) {
 		return steps.Waiting(diag.Newf("%s has not acknowledged the shutdown request", intent.Machine))
 	}
 	ShutdownSent(next, intent)
@@ -246,18 +246,18 @@ func resolveClusterShutdown(in *core.Input, next *statefile.State, intent statef
 
 // ShutdownSent records a cluster shutdown's call. Once the agent's own machine has accepted it, the
 // operation rests at once, because nothing will be left to observe that machine.
-func ShutdownSent(s *statefile.State, intent statefile.Intent) {
+func ShutdownSent(s *clusterstate.State, intent clusterstate.Intent) {
 	op := core.AcceptedOperation(s, intent.Operation)
 	m := op.Shutdown.Machine(intent.Machine)
 	if m == nil {
 		return
 	}
 	m.Sent, op.StepSince = true, intent.At // Timeouts count from the latest call.
-	if intent.Facts[factLast] != "" && intent.Outcome == statefile.OutcomeOK {
-		op.Phase = statefile.OperationShutDown
+	if intent.Facts[factLast] != "" && intent.Outcome == clusterstate.OutcomeOK {
+		op.Phase = clusterstate.OperationShutDown
 		op.SetMessage(diag.New(offMessage(op.Shutdown)))
-		recordStep(op, statefile.ShutdownOff, intent.At)
+		recordStep(op, clusterstate.ShutdownOff, intent.At)
 		core.ReleaseLock(s, core.OperationLock(op.Digest))
-		s.Ready = statefile.Condition{Type: "Ready", Reason: "ShutDown", Message: op.Name + ": " + op.Message, Since: intent.At}
+		s.Ready = clusterstate.Condition{Type: "Ready", Reason: "ShutDown", Message: op.Name + ": " + op.Message, Since: intent.At}
 	}
 }

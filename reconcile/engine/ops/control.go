@@ -12,11 +12,11 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // namedOperation returns the accepted operation that a pause, resume or cancel names, or nil.
-func namedOperation(s *statefile.State, spec schema.OperationSpec) *statefile.OperationState {
+func namedOperation(s *clusterstate.State, spec schema.OperationSpec) *clusterstate.OperationState {
 	name, digest := spec.Controlled()
 	if op := core.AcceptedOperation(s, digest); op != nil && op.Name == name {
 		return op
@@ -43,7 +43,7 @@ func checkControl(d *steps.Decision, spec schema.OperationSpec) *operation.Refus
 	}
 	if r := spec.Resume; r != nil {
 		switch {
-		case op.Phase != statefile.OperationPaused:
+		case op.Phase != clusterstate.OperationPaused:
 			return no(refusedNotPaused, "%s is %s; only a paused operation can be resumed", op.Name, op.Phase)
 		case op.Pause != r.Pause:
 			return no(refusedOtherPause, "%s is at pause %d, but this resume is for pause %d",
@@ -58,7 +58,7 @@ func checkControl(d *steps.Decision, spec schema.OperationSpec) *operation.Refus
 }
 
 // beingCancelled keeps an operation from its first call while a cancel takes effect.
-func beingCancelled(s *statefile.State, op *statefile.OperationState) string {
+func beingCancelled(s *clusterstate.State, op *clusterstate.OperationState) string {
 	for _, other := range s.Operations {
 		if other.Kind != string(schema.OperationCancel) || other.Phase.Over() {
 			continue
@@ -71,35 +71,35 @@ func beingCancelled(s *statefile.State, op *statefile.OperationState) string {
 }
 
 // AwaitsCancel reports whether a running operation makes no call, because a cancel is about to end it.
-func AwaitsCancel(s *statefile.State, op *statefile.OperationState) bool {
+func AwaitsCancel(s *clusterstate.State, op *clusterstate.OperationState) bool {
 	return beforeFirstCall(op) && beingCancelled(s, op) != ""
 }
 
 // cancellation describes what cancelling an unfinished operation does, or why it is refused.
-func cancellation(state *statefile.State, op *statefile.OperationState) (effect, refusal string) {
+func cancellation(state *clusterstate.State, op *clusterstate.OperationState) (effect, refusal string) {
 	if own := procedureOf(op).cancellable; own != nil {
 		if effect, refusal = own(state, op); effect != "" || refusal != "" {
 			return effect, refusal
 		}
 	}
 	switch {
-	case op.Phase == statefile.OperationPending:
+	case op.Phase == clusterstate.OperationPending:
 		return fmt.Sprintf("%s (%s) is cancelled before it starts", op.Name, about(op)), ""
-	case op.Phase == statefile.OperationPaused:
+	case op.Phase == clusterstate.OperationPaused:
 		return fmt.Sprintf("%s (%s) is cancelled at %s; completed steps are not undone", op.Name, about(op), stepOf(op)), ""
 	case atGates(op):
 		return fmt.Sprintf("%s (%s) stops waiting for the health gates, and any Longhorn eviction is undone", op.Name, about(op)), ""
 	case beforeFirstCall(op):
 		return fmt.Sprintf("%s (%s) is cancelled before it changes a machine, and any cordon is removed", op.Name, about(op)), ""
-	case op.Phase == statefile.OperationShutDown:
+	case op.Phase == clusterstate.OperationShutDown:
 		return "", fmt.Sprintf("%s cannot be cancelled: %s is already shut down, and the operation completes when it is back", op.Name, op.Target)
 	}
 	return "", fmt.Sprintf("%s is running (%s), and can no longer be cancelled unless it pauses",
-		op.Name, cmp.Or(statefile.StepName(op.Step), "starting"))
+		op.Name, cmp.Or(clusterstate.StepName(op.Step), "starting"))
 }
 
 // Controls reports whether a pause and a cancel of the operation would be accepted now.
-func Controls(state *statefile.State, op *statefile.OperationState) (pausable, cancellable bool) {
+func Controls(state *clusterstate.State, op *clusterstate.OperationState) (pausable, cancellable bool) {
 	if op.Phase.Over() || IsControl(schema.OperationKind(op.Kind)) {
 		return false, false
 	}
@@ -121,7 +121,7 @@ func controlWaits(d *steps.Decision, spec schema.OperationSpec) diag.Message {
 }
 
 // Control executes a pause, resume or cancel.
-func Control(d *steps.Decision, op *statefile.OperationState, spec schema.OperationSpec) {
+func Control(d *steps.Decision, op *clusterstate.OperationState, spec schema.OperationSpec) {
 	if spec.Pause != nil {
 		awaitPause(d, op, spec)
 		return
@@ -133,20 +133,20 @@ func Control(d *steps.Decision, op *statefile.OperationState, spec schema.Operat
 	other := namedOperation(d.Next, spec)
 	if spec.Cancel != nil && other.Marked {
 		other.Cancelling = true
-		if other.Phase == statefile.OperationPaused {
+		if other.Phase == clusterstate.OperationPaused {
 			GoesOn(other, operationTime(d))
 		}
 		other.SetMessage(diag.Newf("being cancelled by %s", op.Name))
-		finish(d, op, statefile.OperationCompleted, diag.Newf("%s is being cancelled; its status shows the progress", other.Name))
+		finish(d, op, clusterstate.OperationCompleted, diag.Newf("%s is being cancelled; its status shows the progress", other.Name))
 		return
 	}
 	if spec.Cancel != nil {
-		finish(d, other, statefile.OperationCancelled, diag.Newf("cancelled by %s", op.Name))
+		finish(d, other, clusterstate.OperationCancelled, diag.Newf("cancelled by %s", op.Name))
 		if drain.CordonPending(other.Evacuation) { // A foreground run waits only for the cordons in this list.
-			d.Next.Cordons = append(d.Next.Cordons, statefile.LeftCordon{Machine: other.Target, Evacuation: *other.Evacuation})
+			d.Next.Cordons = append(d.Next.Cordons, clusterstate.LeftCordon{Machine: other.Target, Evacuation: *other.Evacuation})
 			other.Evacuation = nil
 		}
-		finish(d, op, statefile.OperationCompleted, diag.Newf("cancelled %s", other.Name))
+		finish(d, op, clusterstate.OperationCompleted, diag.Newf("cancelled %s", other.Name))
 		return
 	}
 	if why := cmp.Or(cannotVerify(d), controlWaits(d, spec)); why != diag.None {
@@ -163,12 +163,12 @@ func Control(d *steps.Decision, op *statefile.OperationState, spec schema.Operat
 	}
 	GoesOn(other, operationTime(d))
 	other.SetMessage(diag.Newf("resumed by %s after pause %d", op.Name, other.Pause))
-	finish(d, op, statefile.OperationCompleted, diag.Newf("resumed %s after pause %d", other.Name, other.Pause))
+	finish(d, op, clusterstate.OperationCompleted, diag.Newf("resumed %s after pause %d", other.Name, other.Pause))
 }
 
 // GoesOn resumes a paused operation. Its drain and drain timeout restart, as pods may be back.
-func GoesOn(op *statefile.OperationState, now time.Time) {
-	op.Phase = statefile.OperationRunning
+func GoesOn(op *clusterstate.OperationState, now time.Time) {
+	op.Phase = clusterstate.OperationRunning
 	op.SetFailure(diag.None)
 	op.StepSince = now
 	op.Unchanged = false

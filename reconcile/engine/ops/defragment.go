@@ -7,7 +7,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 const stepDefragment = "defragment"
@@ -76,7 +76,7 @@ func (s Situation) alarmNote() diag.Message {
 	return diag.Newf("; %s", s.Etcd.DescribeAlarms()).With(core.SeeStatus)
 }
 
-func resolveDefragment(s Situation, intent statefile.Intent) steps.Outcome {
+func resolveDefragment(s Situation, intent clusterstate.Intent) steps.Outcome {
 	return converge.ResolveDefragment(s.In, intent, remedy.Resume.When("to retry"))
 }
 

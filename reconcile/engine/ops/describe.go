@@ -15,7 +15,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // OperationPlan describes to a user what an operation would do.
@@ -64,11 +64,11 @@ func (p *OperationPlan) Render(renderer remedy.Renderer) {
 
 // DescribeOperation returns an operation's steps and the problems known in advance. state is nil if
 // it was not read. objections are the repository validation findings for the operation.
-func DescribeOperation(cluster core.Cluster, state *statefile.State, op *schema.TalosOperation, objections ...string) OperationPlan {
+func DescribeOperation(cluster core.Cluster, state *clusterstate.State, op *schema.TalosOperation, objections ...string) OperationPlan {
 	return describe(cluster, state, op, nil, objections...)
 }
 
-func describe(cluster core.Cluster, state *statefile.State, op *schema.TalosOperation, known *RestoreKnown, objections ...string) OperationPlan {
+func describe(cluster core.Cluster, state *clusterstate.State, op *schema.TalosOperation, known *RestoreKnown, objections ...string) OperationPlan {
 	d := &description{cluster: cluster, state: state, spec: op.Spec, known: known, plan: OperationPlan{Steps: []string{}, Warnings: []string{}, Blockers: []string{}}}
 	d.named = d.operationNamed()
 	_, d.plan.Confirm = op.Spec.Confirmation()
@@ -106,10 +106,10 @@ func describe(cluster core.Cluster, state *statefile.State, op *schema.TalosOper
 // description builds an OperationPlan.
 type description struct {
 	cluster core.Cluster
-	state   *statefile.State
+	state   *clusterstate.State
 	spec    schema.OperationSpec
 	// named is the operation that a resume or cancel names.
-	named *statefile.OperationState
+	named *clusterstate.OperationState
 	// known is optional information for a restore.
 	known *RestoreKnown
 	plan  OperationPlan
@@ -181,23 +181,23 @@ func (d *description) others() {
 		}
 		break
 	}
-	if len(d.plan.Blockers) == 0 && d.state.ShutdownStage() == statefile.ShutdownOff {
+	if len(d.plan.Blockers) == 0 && d.state.ShutdownStage() == clusterstate.ShutdownOff {
 		d.whileOff(core.ShuttingDown(d.state))
 	}
 	for _, other := range d.state.Operations {
-		if other.Phase == statefile.OperationPending && work.NeedsLock() && activity.Disruptive(other) {
+		if other.Phase == clusterstate.OperationPending && work.NeedsLock() && activity.Disruptive(other) {
 			d.warn("operation %s is queued and runs first", other.Name)
 		}
 	}
 }
 
-func (d *description) blockedBy(other *statefile.OperationState) {
+func (d *description) blockedBy(other *clusterstate.OperationState) {
 	switch other.Phase {
-	case statefile.OperationPaused:
+	case clusterstate.OperationPaused:
 		d.refuse(diag.Newf("operation %s is paused (%s)", other.Name, cmp.Or(other.Failure().Cause(), "no reason given")).
 			With(core.Resume(other).As("resume it"), core.Cancel(other).As("cancel it")))
-	case statefile.OperationShutDown:
-		if other.Step == statefile.ShutdownReturning {
+	case clusterstate.OperationShutDown:
+		if other.Step == clusterstate.ShutdownReturning {
 			d.refuse(diag.Newf("operation %s waits up to %s for every machine to be Ready again", other.Name, duration.Format(core.DefaultTiming().Return)).
 				With(core.Cancel(other).As("first cancel it").When("to repair one")))
 		} else {
@@ -205,7 +205,7 @@ func (d *description) blockedBy(other *statefile.OperationState) {
 				With(remedy.Do("power it on"), core.Cancel(other).As("cancel that operation")))
 		}
 	default:
-		d.refuse(diag.Newf("operation %s is running (%s)", other.Name, cmp.Or(statefile.StepName(other.Step), "starting")).
+		d.refuse(diag.Newf("operation %s is running (%s)", other.Name, cmp.Or(clusterstate.StepName(other.Step), "starting")).
 			With(remedy.Do("wait for it to finish"), remedy.Apply.When("if there is no agent")))
 	}
 }
@@ -214,8 +214,8 @@ func (d *description) blockedBy(other *statefile.OperationState) {
 func (d *description) target(ref schema.MachineRef) *schema.TalosMachine {
 	if d.state != nil {
 		memory := d.state.Machines[ref.Name]
-		removing := slices.ContainsFunc(d.state.Operations, func(o *statefile.OperationState) bool {
-			if o.Phase == statefile.OperationPending && (d.spec.Type().ControlPlane || d.failing(ref.Name) && d.spec.Type().Action == schema.ActionReboot) {
+		removing := slices.ContainsFunc(d.state.Operations, func(o *clusterstate.OperationState) bool {
+			if o.Phase == clusterstate.OperationPending && (d.spec.Type().ControlPlane || d.failing(ref.Name) && d.spec.Type().Action == schema.ActionReboot) {
 				return false // It may be waiting for this repair.
 			}
 			if o.Action != schema.ActionRemove || o.Target != ref.Name || o.Phase.Over() || o.Unchanged {
@@ -223,7 +223,7 @@ func (d *description) target(ref schema.MachineRef) *schema.TalosMachine {
 			}
 			// A removal that needs the machine does not stand in the way of one that declares it gone.
 			other, refusal := SpecOf(o)
-			return refusal != nil || other.Node.Gone || d.spec.Node == nil || !d.spec.Node.Gone || o.Phase == statefile.OperationRunning
+			return refusal != nil || other.Node.Gone || d.spec.Node == nil || !d.spec.Node.Gone || o.Phase == clusterstate.OperationRunning
 		})
 		switch {
 		case memory != nil && memory.Removed:

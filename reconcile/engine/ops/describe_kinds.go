@@ -9,7 +9,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/activity"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // onNode adds the checks that all node actions share to a description. The machine is nil if Git
@@ -33,7 +33,7 @@ func (d *description) lastSeen(name string) string {
 }
 
 // operationNamed returns the operation that a pause, resume or cancel names, or nil.
-func (d *description) operationNamed() *statefile.OperationState {
+func (d *description) operationNamed() *clusterstate.OperationState {
 	_, digest := d.spec.Controlled()
 	if d.state == nil || digest == "" {
 		return nil
@@ -49,7 +49,7 @@ func (d *description) resume(resume schema.ResumeOperation) {
 	case op == nil || op.Name != resume.Operation:
 		d.refuse(diag.Newf("the state has no accepted operation %s with that digest", resume.Operation).
 			With(remedy.Run("ichor operation list")))
-	case op.Phase != statefile.OperationPaused:
+	case op.Phase != clusterstate.OperationPaused:
 		d.block("%s is %s; only a paused operation can be resumed", op.Name, op.Phase)
 	case core.IsClusterShutdown(op) && !sentCalls(op) && hasExpired(op, d.spec.CreatedAt):
 		d.refuse(diag.Newf("%s cannot be resumed: %s", op.Name, expiredShutdown(op)).With(core.Cancel(op)))
@@ -70,7 +70,9 @@ func (d *description) cancel(cancel schema.CancelOperation) {
 	switch {
 	case d.state == nil:
 		d.step("%s is cancelled", cancel.Operation)
-	case core.FindOperation(d.state, func(o *statefile.OperationState) bool { return o.Digest == cancel.Digest || o.Name == cancel.Operation }) == nil:
+	case core.FindOperation(d.state, func(o *clusterstate.OperationState) bool {
+		return o.Digest == cancel.Digest || o.Name == cancel.Operation
+	}) == nil:
 		d.step("%s is cancelled before it starts", cancel.Operation) // It has not been admitted yet.
 	case op == nil || op.Name != cancel.Operation:
 		d.refuse(diag.Newf("the state has no accepted operation %s with that digest", cancel.Operation).
@@ -91,13 +93,13 @@ func (d *description) cancel(cancel schema.CancelOperation) {
 }
 
 // about returns a summary such as "node reboot w-1".
-func about(op *statefile.OperationState) string {
+func about(op *clusterstate.OperationState) string {
 	return strings.Join(strings.Fields(op.Kind+" "+op.Action+" "+op.Target), " ")
 }
 
-func stepOf(op *statefile.OperationState) string {
+func stepOf(op *clusterstate.OperationState) string {
 	if op.Step == "" {
 		return "the start"
 	}
-	return "step " + statefile.StepName(op.Step)
+	return "step " + clusterstate.StepName(op.Step)
 }

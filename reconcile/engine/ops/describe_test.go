@@ -14,7 +14,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/ops"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 var update = flag.Bool("update", false, "rewrite testdata/plans.txt")
@@ -25,7 +25,7 @@ type planned struct {
 	// control planes and workers that Git has, all approved; count is that of the control planes unless given.
 	controlPlanes, workers, count int
 	spec                          schema.OperationSpec
-	state                         *statefile.State
+	state                         *clusterstate.State
 	change                        func(*core.Cluster)
 	objections                    []string
 }
@@ -64,20 +64,20 @@ func nodeSpec(action, machine string, change ...func(*schema.NodeOperation)) sch
 }
 
 // alarmed is a state of three members with an alarm, in which cp-2 has the conditions.
-func alarmed(reason string, conditions ...string) *statefile.State {
+func alarmed(reason string, conditions ...string) *clusterstate.State {
 	s := remembered("cp-1", "cp-2", "cp-3")
-	s.Ready = statefile.Condition{Reason: reason, Message: "the alarm and its remedy"}
+	s.Ready = clusterstate.Condition{Reason: reason, Message: "the alarm and its remedy"}
 	for _, kind := range conditions {
-		s.Machines["cp-2"].Conditions = append(s.Machines["cp-2"].Conditions, statefile.Condition{Type: kind})
+		s.Machines["cp-2"].Conditions = append(s.Machines["cp-2"].Conditions, clusterstate.Condition{Type: kind})
 	}
 	return s
 }
 
 // remembered is a state in which machines are managed, and control planes members.
-func remembered(names ...string) *statefile.State {
-	s := &statefile.State{Machines: map[string]*statefile.MachineState{}}
+func remembered(names ...string) *clusterstate.State {
+	s := &clusterstate.State{Machines: map[string]*clusterstate.MachineState{}}
 	for _, name := range names {
-		m := &statefile.MachineState{Managed: true, Role: "worker"}
+		m := &clusterstate.MachineState{Managed: true, Role: "worker"}
 		if strings.HasPrefix(name, "cp-") {
 			m.Role, m.MemberID = "controlplane", "id-"+name
 		}
@@ -86,29 +86,29 @@ func remembered(names ...string) *statefile.State {
 	return s
 }
 
-func (p planned) with(change func(*statefile.State)) planned {
+func (p planned) with(change func(*clusterstate.State)) planned {
 	change(p.state)
 	return p
 }
 
-func withOperation(op statefile.OperationState) func(*statefile.State) {
-	return func(s *statefile.State) {
+func withOperation(op clusterstate.OperationState) func(*clusterstate.State) {
+	return func(s *clusterstate.State) {
 		op.AcceptedAt = time.Date(2026, 11, 29, 10, 0, 0, 0, time.UTC)
 		s.Operations = append(s.Operations, &op)
-		if op.Phase == statefile.OperationRunning {
-			s.Lock = &statefile.Lock{Holder: core.OperationLock(op.Digest), Reason: op.Name}
+		if op.Phase == clusterstate.OperationRunning {
+			s.Lock = &clusterstate.Lock{Holder: core.OperationLock(op.Digest), Reason: op.Name}
 		}
 	}
 }
 
 func plans() []planned {
-	named := statefile.OperationState{Name: "20261129-remove-w-1", Digest: "d1", Kind: "node", Action: "remove", Target: "w-1", Override: true}
-	at := func(phase statefile.OperationPhase, pause int) statefile.OperationState {
+	named := clusterstate.OperationState{Name: "20261129-remove-w-1", Digest: "d1", Kind: "node", Action: "remove", Target: "w-1", Override: true}
+	at := func(phase clusterstate.OperationPhase, pause int) clusterstate.OperationState {
 		op := named
 		op.Phase, op.Pause, op.Step, op.FailureReason = phase, pause, "evacuate", "shop/cart can't be evicted: the budget shop/cart allows 0 disruptions"
 		return op
 	}
-	marked := func(phase statefile.OperationPhase, undo string) statefile.OperationState {
+	marked := func(phase clusterstate.OperationPhase, undo string) clusterstate.OperationState {
 		op := at(phase, 1)
 		op.Kind, op.Action, op.Target, op.Step, op.Marked, op.Undo = "etcd-restore", "", "hourly", "joining", true, undo
 		return op
@@ -132,23 +132,23 @@ func plans() []planned {
 		{story: "a worker is rebooted", controlPlanes: 3, workers: 2, spec: nodeSpec("reboot", "w-1"), state: remembered(three...)},
 		{story: "a control plane of three is rebooted, and nobody said where the state is", controlPlanes: 3, spec: nodeSpec("reboot", "cp-1")},
 		planned{story: "another control plane and the machine itself were last seen to be unwell", controlPlanes: 3, spec: nodeSpec("reboot", "cp-1"), state: remembered(three...)}.
-			with(func(s *statefile.State) {
+			with(func(s *clusterstate.State) {
 				s.Machines["cp-1"].Ready.Reason, s.Machines["cp-3"].Ready.Reason = "NotReady", "Unreachable"
 			}),
 		planned{story: "the machine that the agent runs on is rebooted", controlPlanes: 3, workers: 2, spec: nodeSpec("reboot", "w-1"), state: remembered(three...)}.
-			with(func(s *statefile.State) { s.AgentOn = "w-1" }),
+			with(func(s *clusterstate.State) { s.AgentOn = "w-1" }),
 		{story: "a machine that is managed already is adopted", controlPlanes: 3, spec: adopt, state: remembered(three...)},
 		planned{story: "a machine that another Ichor took over is adopted", controlPlanes: 3, spec: adopt, state: remembered(three...)}.
-			with(func(s *statefile.State) { s.Machines["cp-1"].Ready.Reason = "ManagedElsewhere" }),
+			with(func(s *clusterstate.State) { s.Machines["cp-1"].Ready.Reason = "ManagedElsewhere" }),
 		planned{story: "a machine whose default boot entry is unknown is upgraded", controlPlanes: 3, workers: 2, state: remembered(three...),
 			spec: nodeSpec("upgrade", "w-1", func(n *schema.NodeOperation) { n.Image = "example.com/installer:v1.13.7" })}.
-			with(func(s *statefile.State) {
-				s.Machines["w-1"].Conditions = []statefile.Condition{{Type: "BootEntryUnknown", Message: "check the boot entry"}}
+			with(func(s *clusterstate.State) {
+				s.Machines["w-1"].Conditions = []clusterstate.Condition{{Type: "BootEntryUnknown", Message: "check the boot entry"}}
 			}),
 		{story: "the only control plane is rebooted", controlPlanes: 1, spec: nodeSpec("reboot", "cp-1"), state: remembered("cp-1")},
 		{story: "one of two members is rebooted while the cluster grows to three", controlPlanes: 3, spec: nodeSpec("reboot", "cp-1"), state: remembered("cp-1", "cp-2")},
 		planned{story: "the failing one of two members is rebooted", controlPlanes: 3, spec: nodeSpec("reboot", "cp-1"), state: remembered("cp-1", "cp-2")}.
-			with(func(s *statefile.State) { s.Machines["cp-1"].Ready = statefile.Condition{Reason: "NotReady"} }),
+			with(func(s *clusterstate.State) { s.Machines["cp-1"].Ready = clusterstate.Condition{Reason: "NotReady"} }),
 		{story: "a control plane is rebooted while a fourth one replaces another", controlPlanes: 4, count: 3, spec: nodeSpec("reboot", "cp-1"),
 			state: remembered("cp-1", "cp-2", "cp-3", "cp-4")},
 		{story: "pods without a controller may go", controlPlanes: 1, workers: 2, spec: nodeSpec("reboot", "w-1"), state: remembered("cp-1", "w-1"),
@@ -158,14 +158,14 @@ func plans() []planned {
 		{story: "a machine that isn't Ichor's is rebooted", controlPlanes: 1, workers: 2, spec: nodeSpec("reboot", "w-2"), state: remembered("cp-1", "w-1"),
 			objections: []string{"can't act on w-2: it is not approved (target-approved)"}},
 		planned{story: "another operation runs", controlPlanes: 3, workers: 2, spec: nodeSpec("reboot", "w-1"), state: remembered(three...)}.
-			with(withOperation(statefile.OperationState{Name: "20261129-reboot-cp-2", Phase: "Running", Step: "reboot"})),
+			with(withOperation(clusterstate.OperationState{Name: "20261129-reboot-cp-2", Phase: "Running", Step: "reboot"})),
 		planned{story: "a shutdown rests, and another operation waits for its turn", controlPlanes: 3, workers: 2, spec: nodeSpec("reboot", "w-1"), state: remembered(three...)}.
-			with(withOperation(statefile.OperationState{Name: "20261129-shutdown-w-2", Phase: "ShutDown"})).
-			with(withOperation(statefile.OperationState{Name: "20261129-reboot-cp-2", Kind: "node", Action: "reboot", Phase: "Pending"})),
+			with(withOperation(clusterstate.OperationState{Name: "20261129-shutdown-w-2", Phase: "ShutDown"})).
+			with(withOperation(clusterstate.OperationState{Name: "20261129-reboot-cp-2", Kind: "node", Action: "reboot", Phase: "Pending"})),
 		planned{story: "the machine is being removed by a paused operation", controlPlanes: 3, workers: 2, spec: nodeSpec("reboot", "w-1"), state: remembered(three...)}.
 			with(withOperation(at("Paused", 1))),
 		planned{story: "the machine was removed", controlPlanes: 3, workers: 2, spec: nodeSpec("reboot", "w-1"), state: remembered(three...)}.
-			with(func(s *statefile.State) { s.Machines["w-1"].Removed = true }),
+			with(func(s *clusterstate.State) { s.Machines["w-1"].Removed = true }),
 		{story: "a worker is shut down", controlPlanes: 3, workers: 2, spec: nodeSpec("shutdown", "w-1"), state: remembered(three...)},
 		{story: "a control plane of three is shut down", controlPlanes: 3, spec: nodeSpec("shutdown", "cp-2"), state: remembered(three...)},
 		{story: "one of two control planes is shut down", controlPlanes: 2, count: 3, spec: nodeSpec("shutdown", "cp-2")},
@@ -201,17 +201,17 @@ func plans() []planned {
 		planned{story: "a snapshot is taken while an operation is paused", controlPlanes: 1, spec: backup, state: remembered("cp-1"), change: withBackup(false)}.
 			with(withOperation(at("Paused", 1))),
 		{story: "a snapshot is asked of a suspended backup", controlPlanes: 1, spec: backup, state: remembered("cp-1"), change: withBackup(true)},
-		planned{story: "a control plane is adopted, for which a paused operation waits", controlPlanes: 1, spec: adopt, state: &statefile.State{}}.
-			with(withOperation(statefile.OperationState{Name: "20261129-reboot-cp-1", Phase: "Paused", FailureReason: "cp-1 is not managed by this Ichor instance; adopt it first"})),
-		{story: "etcd begins anew where nothing is known of it", controlPlanes: 3, spec: bootstrap, state: &statefile.State{}},
-		planned{story: "etcd was bootstrapped", controlPlanes: 3, spec: bootstrap, state: &statefile.State{}}.
-			with(func(s *statefile.State) {
+		planned{story: "a control plane is adopted, for which a paused operation waits", controlPlanes: 1, spec: adopt, state: &clusterstate.State{}}.
+			with(withOperation(clusterstate.OperationState{Name: "20261129-reboot-cp-1", Phase: "Paused", FailureReason: "cp-1 is not managed by this Ichor instance; adopt it first"})),
+		{story: "etcd begins anew where nothing is known of it", controlPlanes: 3, spec: bootstrap, state: &clusterstate.State{}},
+		planned{story: "etcd was bootstrapped", controlPlanes: 3, spec: bootstrap, state: &clusterstate.State{}}.
+			with(func(s *clusterstate.State) {
 				at := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
-				s.Bootstrap = &statefile.BootstrapRecord{Machine: "cp-2", At: at, Done: at}
+				s.Bootstrap = &clusterstate.BootstrapRecord{Machine: "cp-2", At: at, Done: at}
 			}),
 		planned{story: "etcd still runs", controlPlanes: 3, spec: bootstrap, state: remembered(three...)}.
-			with(func(s *statefile.State) {
-				s.Bootstrap = &statefile.BootstrapRecord{Machine: "cp-2", Done: time.Unix(1, 0)}
+			with(func(s *clusterstate.State) {
+				s.Bootstrap = &clusterstate.BootstrapRecord{Machine: "cp-2", Done: time.Unix(1, 0)}
 			}),
 		planned{story: "a paused removal goes on", controlPlanes: 3, spec: resume, state: remembered(three...)}.with(withOperation(at("Paused", 2))),
 		planned{story: "a resume was signed for an earlier pause", controlPlanes: 3, spec: resume, state: remembered(three...)}.with(withOperation(at("Paused", 3))),
@@ -268,7 +268,7 @@ func TestPlans(t *testing.T) {
 
 // TestADrainSaysThatItTakesTheAgentItself: of the machine that the agent runs on and of no other, and of no call that leaves its pod where it is.
 func TestADrainSaysThatItTakesTheAgentItself(t *testing.T) {
-	s := &statefile.State{AgentOn: "w-1"}
+	s := &clusterstate.State{AgentOn: "w-1"}
 	for _, kind := range []core.ActionKind{core.ActCordon, core.ActEvict} {
 		require.Contains(t, steps.AgentNodeNote(s, core.Action{Kind: kind, Machine: "w-1", Node: "node-1"}), "kubectl uncordon node-1")
 		require.Empty(t, steps.AgentNodeNote(s, core.Action{Kind: kind, Machine: "w-2", Node: "node-2"}))

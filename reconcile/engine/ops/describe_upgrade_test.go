@@ -8,13 +8,13 @@ import (
 
 	"ichor.maesh.dev/reconcile/engine/ops"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 func TestDescribeUpgrade_WarnsOfAReinstall(t *testing.T) {
 	for running, warns := range map[string]bool{"v1.13.7": true, "v1.13.6": false} {
 		state := remembered("cp-1")
-		state.Machines["w-1"] = &statefile.MachineState{Managed: true, TalosVersion: running}
+		state.Machines["w-1"] = &clusterstate.MachineState{Managed: true, TalosVersion: running}
 		spec := nodeSpec("upgrade", "w-1", func(n *schema.NodeOperation) { n.Image = "example.com/installer:v1.13.7" })
 		plan := ops.DescribeOperation(plannedCluster(planned{controlPlanes: 1, workers: 2}), state, &schema.TalosOperation{Spec: spec})
 		require.Equal(t, warns, strings.Contains(strings.Join(plan.Warnings, "\n"), "w-1 already runs Talos v1.13.7"), running)

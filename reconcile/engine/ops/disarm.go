@@ -9,7 +9,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 const stepDisarm = "disarm"
@@ -67,7 +67,7 @@ func alarmRemains(s Situation) diag.Message {
 
 // resolveDisarm waits for a status without alarms. A call is not repeated without a resume, because
 // an alarm that came back has a cause.
-func resolveDisarm(s Situation, intent statefile.Intent) steps.Outcome {
+func resolveDisarm(s Situation, intent clusterstate.Intent) steps.Outcome {
 	seen, _ := s.In.Observed(intent.Machine)
 	switch {
 	case noAlarms(seen):

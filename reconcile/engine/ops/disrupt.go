@@ -10,7 +10,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // Stored names of the steps that node operations share.
@@ -72,8 +72,8 @@ func (s Situation) awaitWrites(m *schema.TalosMachine) diag.Message {
 // recoversFromAlarm reports whether a control plane is still unhealthy shortly after a disarm. An API
 // server that started under the alarm runs only after its next restart.
 func (s Situation) recoversFromAlarm() bool {
-	disarmed := slices.ContainsFunc(s.Next.Operations, func(op *statefile.OperationState) bool {
-		return op.Action == schema.ActionEtcdDisarm && op.Phase == statefile.OperationCompleted &&
+	disarmed := slices.ContainsFunc(s.Next.Operations, func(op *clusterstate.OperationState) bool {
+		return op.Action == schema.ActionEtcdDisarm && op.Phase == clusterstate.OperationCompleted &&
 			operationTime(s.Decision).Sub(op.FinishedAt) < s.In.Timing.ComeBack
 	})
 	return disarmed && slices.ContainsFunc(s.Wanted, func(name string) bool { return core.Unhealthy(s.In, s.Next, name) != "" })

@@ -6,14 +6,14 @@ import (
 
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/contract"
 	"ichor.maesh.dev/validate/reuse"
 )
 
 // Disruptions returns the most that an operation may do to the machines. Its signature fixes that,
 // so the result does not depend on what is observed later.
-func Disruptions(c core.Cluster, s *statefile.State, op *statefile.OperationState, spec schema.OperationSpec) (list []contract.Disruption) {
+func Disruptions(c core.Cluster, s *clusterstate.State, op *clusterstate.OperationState, spec schema.OperationSpec) (list []contract.Disruption) {
 	add := func(kind contract.Kind, machines ...string) {
 		for _, name := range machines {
 			list = append(list, contract.Disruption{Kind: kind, Machine: name, Operation: op.Digest})
@@ -44,15 +44,15 @@ func Disruptions(c core.Cluster, s *statefile.State, op *statefile.OperationStat
 }
 
 // Modelled reports whether a forecast can follow an operation's calls. It assumes that others succeed.
-func Modelled(op *statefile.OperationState) bool {
+func Modelled(op *clusterstate.OperationState) bool {
 	kind := schema.OperationKind(op.Kind)
 	return IsControl(kind) || slices.Contains([]string{schema.ActionReboot, schema.ActionUpgrade, schema.ActionRetry}, op.Action) ||
 		slices.Contains([]schema.OperationKind{schema.OperationAdopt, schema.OperationAdoptCluster, schema.OperationBootstrap}, kind)
 }
 
 // AssumeCompleted changes a forecast's state as if a running operation had succeeded.
-func AssumeCompleted(s *statefile.State, op *statefile.OperationState) {
-	op.Phase, op.FinishedAt, op.Evacuation, op.Shutdown = statefile.OperationCompleted, op.StartedAt, nil, nil
+func AssumeCompleted(s *clusterstate.State, op *clusterstate.OperationState) {
+	op.Phase, op.FinishedAt, op.Evacuation, op.Shutdown = clusterstate.OperationCompleted, op.StartedAt, nil, nil
 	core.ReleaseLock(s, core.OperationLock(op.Digest))
 	if s.Intent != nil && s.Intent.Operation == op.Digest {
 		s.Intent = nil

@@ -9,6 +9,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // largestOperation bounds what is kept of a file that does not decode. Its digest covers all of it.
@@ -81,8 +82,8 @@ func fileKey(s core.Submitted) string {
 }
 
 // recordOfFile returns the state's record of a file, or nil.
-func recordOfFile(s *statefile.State, f core.Submitted) *statefile.OperationState {
-	return core.FindOperation(s, func(op *statefile.OperationState) bool {
+func recordOfFile(s *clusterstate.State, f core.Submitted) *clusterstate.OperationState {
+	return core.FindOperation(s, func(op *clusterstate.OperationState) bool {
 		return op.Digest == f.Digest && baseOf(op.File) == fileBase(f)
 	})
 }

@@ -9,7 +9,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 const stepForfeit = "forfeit"
@@ -42,7 +42,7 @@ func nextForfeit(s Situation) move {
 	return move{Step: stepForfeit, act: converge.ForfeitAction(name, seen, "for operation "+s.Op.Name)}
 }
 
-func resolveForfeit(s Situation, intent statefile.Intent) steps.Outcome {
+func resolveForfeit(s Situation, intent clusterstate.Intent) steps.Outcome {
 	return converge.ResolveForfeit(s.In, intent, remedy.Do("check the machine, and wait until it responds").Then(remedy.Resume))
 }
 

@@ -6,15 +6,15 @@ import (
 	"ichor.maesh.dev/reconcile/engine/trial"
 	"ichor.maesh.dev/reconcile/healthgate"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // stepGates is the wait for the health gates. In it, an operation does not hold the cluster lock,
 // so it holds up nothing and can be cancelled.
 const stepGates = "gates"
 
-func atGates(op *statefile.OperationState) bool {
-	return op.Phase == statefile.OperationRunning && op.Step == stepGates
+func atGates(op *clusterstate.OperationState) bool {
+	return op.Phase == clusterstate.OperationRunning && op.Step == stepGates
 }
 
 // gateRequest describes a node operation to the health gates.

@@ -6,7 +6,7 @@ import (
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 const refusedObserveMode operation.Reason = "ObserveMode"
@@ -22,7 +22,7 @@ func changesNothing(kind schema.OperationKind) bool {
 // signature when the mode ends.
 func PauseChanges(d *steps.Decision) {
 	for _, op := range d.Next.Operations {
-		if op.Phase == statefile.OperationRunning && !changesNothing(schema.OperationKind(op.Kind)) {
+		if op.Phase == clusterstate.OperationRunning && !changesNothing(schema.OperationKind(op.Kind)) {
 			Pause(d, op, diag.New(observeMode).With(remedy.Edit("remove spec.mode").Then(remedy.Resume)))
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // A signed pause stays Running until the operation that it names has stopped. That operation
@@ -23,11 +23,11 @@ const (
 )
 
 // mayNotPause returns why an unfinished operation cannot be paused, or nil.
-func mayNotPause(op *statefile.OperationState) *operation.Refusal {
+func mayNotPause(op *clusterstate.OperationState) *operation.Refusal {
 	switch {
-	case op.Phase == statefile.OperationPending:
+	case op.Phase == clusterstate.OperationPending:
 		return &operation.Refusal{Reason: refusedNotRunning, Message: op.Name + " has not started; cancel it instead"}
-	case op.Phase != statefile.OperationRunning:
+	case op.Phase != clusterstate.OperationRunning:
 		return &operation.Refusal{Reason: refusedNotRunning, Message: fmt.Sprintf("%s is %s, and only a running operation can be paused", op.Name, op.Phase)}
 	case pastMarker(op):
 		return &operation.Refusal{Reason: refusedPastMarker, Message: fmt.Sprintf("the restore %s has written its marker, and stopping it halfway could leave "+
@@ -38,17 +38,17 @@ func mayNotPause(op *statefile.OperationState) *operation.Refusal {
 
 // pastMarker reports whether a restore may have written its marker. The state counts that write
 // before it happens, and sets Marked only afterwards.
-func pastMarker(op *statefile.OperationState) bool { return op.Marked || op.Sent[SentRestore] > 0 }
+func pastMarker(op *clusterstate.OperationState) bool { return op.Marked || op.Sent[SentRestore] > 0 }
 
 func always(Situation) bool { return true }
 
 // pauseRequest returns the accepted pause that names a running operation, or nil.
-func pauseRequest(d *steps.Decision, op *statefile.OperationState) *statefile.OperationState {
+func pauseRequest(d *steps.Decision, op *clusterstate.OperationState) *clusterstate.OperationState {
 	if mayNotPause(op) != nil {
 		return nil
 	}
 	for _, request := range d.Next.Operations {
-		if request.Kind != string(schema.OperationPause) || request.Phase != statefile.OperationPending && request.Phase != statefile.OperationRunning {
+		if request.Kind != string(schema.OperationPause) || request.Phase != clusterstate.OperationPending && request.Phase != clusterstate.OperationRunning {
 			continue
 		}
 		if spec, refusal := SpecOf(request); refusal == nil && namedOperation(d.Next, spec) == op {
@@ -84,14 +84,14 @@ func (s Situation) nextUnlessPaused(proc Procedure) move {
 }
 
 // awaitPause completes a pause once the operation that it names has stopped.
-func awaitPause(d *steps.Decision, op *statefile.OperationState, spec schema.OperationSpec) {
+func awaitPause(d *steps.Decision, op *clusterstate.OperationState, spec schema.OperationSpec) {
 	other := namedOperation(d.Next, spec)
-	if other != nil && other.Phase == statefile.OperationPaused {
-		finish(d, op, statefile.OperationCompleted, diag.Newf("%s is paused at %s", other.Name, stepOf(other)))
+	if other != nil && other.Phase == clusterstate.OperationPaused {
+		finish(d, op, clusterstate.OperationCompleted, diag.Newf("%s is paused at %s", other.Name, stepOf(other)))
 	} else if refusal := checkControl(d, spec); refusal != nil {
 		refuseAccepted(d, op, refusal.Reason, diag.New(refusal.Message))
 	} else {
-		op.SetMessage(diag.Newf("waiting for %s to reach a safe step (%s)", other.Name, cmp.Or(statefile.StepName(other.Step), "starting")))
+		op.SetMessage(diag.Newf("waiting for %s to reach a safe step (%s)", other.Name, cmp.Or(clusterstate.StepName(other.Step), "starting")))
 	}
 }
 

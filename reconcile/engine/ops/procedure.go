@@ -5,14 +5,14 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // Situation is a procedure's input: the decision in progress and the operation.
 type Situation struct {
 	*steps.Decision
 	// Op is the record in the next state. Changes to it are stored before the action starts.
-	Op   *statefile.OperationState
+	Op   *clusterstate.OperationState
 	Spec schema.OperationSpec
 }
 
@@ -62,7 +62,7 @@ type Procedure struct {
 	pausable func(Situation) bool
 	// cancellable, if set, describes what a cancel does or why it is refused. If it returns neither,
 	// the default in control.go applies.
-	cancellable func(*statefile.State, *statefile.OperationState) (effect, refusal string)
+	cancellable func(*clusterstate.State, *clusterstate.OperationState) (effect, refusal string)
 	// exclusive replaces the rest of the decision while the activity table admits nothing else.
-	exclusive func(*steps.Decision, *statefile.OperationState)
+	exclusive func(*steps.Decision, *clusterstate.OperationState)
 }

@@ -14,7 +14,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/reclaim"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 )
@@ -206,7 +206,7 @@ func lateReclaim(s Situation) diag.Message {
 }
 
 // resolveWipeDisks waits until the pinned data is gone. afterDiskWipe reports a timeout.
-func resolveWipeDisks(s Situation, intent statefile.Intent) steps.Outcome {
+func resolveWipeDisks(s Situation, intent clusterstate.Intent) steps.Outcome {
 	spec, refusal := SpecOf(s.Op)
 	if refusal != nil || spec.Node == nil || spec.Node.Reclaim == nil {
 		return steps.Outcome{Result: steps.ResolveTimedOut, Message: diag.New("its operation is not a reclaim"), Failure: diag.New("the operation in the state is damaged").With(remedy.Cancel)}

@@ -9,7 +9,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // correctable lists the refusals that a new signature or file name can clear, and that do not
@@ -43,7 +43,7 @@ func noteUnlisted(d *steps.Decision, f core.Submitted, refusal *operation.Refusa
 		return
 	}
 	if d.Next.UnlistedRefusals == nil {
-		d.Next.UnlistedRefusals = &statefile.UnlistedRefusals{Signers: d.In.Operations.Signers.Digest()}
+		d.Next.UnlistedRefusals = &clusterstate.UnlistedRefusals{Signers: d.In.Operations.Signers.Digest()}
 	}
 	if u, created := d.Next.UnlistedRefusals, core.Stamp(f.CreatedAt); created.After(u.Newest) {
 		u.Newest = created

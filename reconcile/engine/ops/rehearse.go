@@ -9,7 +9,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 )
 
@@ -32,7 +32,7 @@ func (d *description) rehearse(m *schema.TalosMachine) {
 	}
 	decision := steps.NewDecision(d.recordedInput())
 	decision.Next.Machines[name].DefaultEntry = nil // The state lacks the boot entries, so bootEntries reports that doubt.
-	refuse, wait := checkRecorded(Situation{Decision: decision, Op: &statefile.OperationState{}, Spec: d.spec})
+	refuse, wait := checkRecorded(Situation{Decision: decision, Op: &clusterstate.OperationState{}, Spec: d.spec})
 	switch {
 	case refuse != diag.None && d.state.Lock == nil && d.state.Intent == nil:
 		d.refuse(refuse)
@@ -45,7 +45,7 @@ func (d *description) rehearse(m *schema.TalosMachine) {
 
 // Refuses reports whether the plan of a node action would be blocked once no other operation is in
 // its way.
-func Refuses(cluster core.Cluster, state *statefile.State, now time.Time, node schema.NodeOperation) bool {
+func Refuses(cluster core.Cluster, state *clusterstate.State, now time.Time, node schema.NodeOperation) bool {
 	spec := schema.OperationSpec{Kind: schema.OperationNode, CreatedAt: now, Node: &node}
 	d := &description{cluster: cluster, state: state, spec: spec}
 	describers[subjectOf(spec.Type())](d)

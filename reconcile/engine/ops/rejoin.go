@@ -11,7 +11,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 const stepRejoin = "rejoin"
@@ -81,7 +81,7 @@ func (s Situation) rejoined(name string) diag.Message {
 }
 
 // resolveRejoin uses the evidence of the automatic repair, and pauses where that would wait.
-func resolveRejoin(s Situation, intent statefile.Intent) steps.Outcome {
+func resolveRejoin(s Situation, intent clusterstate.Intent) steps.Outcome {
 	outcome := converge.ResolveRepair(s.Decision, intent)
 	if seen, _ := s.In.Observed(intent.Machine); outcome.Result != steps.ResolveWait && outcome.Result != steps.ResolveDone && seen.Etcd.Data != fact.No {
 		outcome.Failure = diag.Newf("the wipe of %s is not confirmed: %s; this operation does not wipe it again; "+

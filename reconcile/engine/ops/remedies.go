@@ -5,13 +5,13 @@ import (
 
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/problem/remedy"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // An operation's checks name what removes the cause. What else that takes depends on its phase.
 
 // withControls completes the remedies of a paused operation, which holds other work until it is resumed or cancelled.
-func withControls(s *statefile.State, op *statefile.OperationState, why diag.Message) diag.Message {
+func withControls(s *clusterstate.State, op *clusterstate.OperationState, why diag.Message) diag.Message {
 	_, cancellable := Controls(s, op)
 	if len(why.Remedies()) == 0 {
 		why = why.With(remedy.Do("fix the cause"))
@@ -34,7 +34,7 @@ func withControls(s *statefile.State, op *statefile.OperationState, why diag.Mes
 }
 
 // named puts the names of an operation and its cluster into the remedies.
-func named(s *statefile.State, op *statefile.OperationState, why diag.Message) diag.Message {
+func named(s *clusterstate.State, op *clusterstate.OperationState, why diag.Message) diag.Message {
 	return why.Map(func(r remedy.Remedy) remedy.Remedy {
 		return r.Bind(remedy.Operation, op.Name).Bind(remedy.Cluster, s.Cluster.Name)
 	})

@@ -14,7 +14,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/exclusion"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
@@ -183,8 +183,8 @@ func (s Situation) awaitReplacement(name string, left int) diag.Message {
 // beforeEtcd reports whether the cluster is new and no bootstrap was attempted.
 func (s Situation) beforeEtcd() bool { return beforeBootstrap(s.Next) }
 
-func beforeBootstrap(s *statefile.State) bool {
-	return s.Origin == statefile.OriginNew && s.Bootstrap == nil && s.Intent == nil
+func beforeBootstrap(s *clusterstate.State) bool {
+	return s.Origin == clusterstate.OriginNew && s.Bootstrap == nil && s.Intent == nil
 }
 
 // mayLoseMember returns why etcd cannot spare the machine's member, or diag.None.

@@ -10,12 +10,12 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 )
 
 // resolveLeave waits for a linearizable list without the member. Retries are safe: IDs are unique.
-func resolveLeave(s Situation, intent statefile.Intent) steps.Outcome {
+func resolveLeave(s Situation, intent clusterstate.Intent) steps.Outcome {
 	id, _ := core.MemberKey(intent.Member)
 	switch {
 	case s.Etcd.Known && !s.Etcd.Has(id):
@@ -33,7 +33,7 @@ func resolveLeave(s Situation, intent statefile.Intent) steps.Outcome {
 }
 
 // resolveWipe waits until the machine is in maintenance mode, or is off.
-func resolveWipe(s Situation, intent statefile.Intent) steps.Outcome {
+func resolveWipe(s Situation, intent clusterstate.Intent) steps.Outcome {
 	name := intent.Machine
 	seen, ok := s.In.Observed(name)
 	switch {
@@ -63,7 +63,7 @@ func resolveWipe(s Situation, intent statefile.Intent) steps.Outcome {
 }
 
 // resolveDeleteNode waits until the Node is deleted or replaced.
-func resolveDeleteNode(s Situation, intent statefile.Intent) steps.Outcome {
+func resolveDeleteNode(s Situation, intent clusterstate.Intent) steps.Outcome {
 	if s.In.Kubernetes == nil {
 		s.In.RequestKubernetes()
 		return steps.Waiting(diag.New("waiting for the Node of " + intent.Machine + " to be deleted"))

@@ -9,7 +9,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/ops"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/test/support/decidetest"
 )
@@ -28,7 +28,7 @@ func TestOnlyAWipeOfItsOwnIsCalledOne(t *testing.T) {
 		s := decidetest.Restorable()
 		s.Op.Left, s.Op.Sent = true, map[string]int{string(core.ActResetMachine): test.wiped}
 		s.Spec = schema.OperationSpec{Node: &schema.NodeOperation{MachineRef: schema.MachineRef{Name: "cp-3", UUID: "uuid-cp-3"}, Action: schema.ActionRemove, Confirm: "cp-3", Then: "reboot"}}
-		s.In.Kubernetes, s.Next.Machines["cp-3"] = &core.KubernetesView{Nodes: map[string]kube.Node{}}, &statefile.MachineState{Managed: true}
+		s.In.Kubernetes, s.Next.Machines["cp-3"] = &core.KubernetesView{Nodes: map[string]kube.Node{}}, &clusterstate.MachineState{Managed: true}
 		decidetest.ChangeSeen(s, "cp-1", func(seen *core.Seen) { seen.Etcd.Members = seen.Etcd.Members[:2] })
 		decidetest.ChangeSeen(s, "cp-2", func(seen *core.Seen) { seen.Etcd.Members = seen.Etcd.Members[:2] })
 		decidetest.ChangeSeen(s, "cp-3", func(seen *core.Seen) {

@@ -4,15 +4,15 @@ import (
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // ResolveOperation determines the outcome of a signed operation's call.
-func ResolveOperation(d *steps.Decision, intent statefile.Intent) steps.Outcome {
+func ResolveOperation(d *steps.Decision, intent clusterstate.Intent) steps.Outcome {
 	op := core.OperationOf(d.Next, intent.Operation)
 	var e steps.Outcome
 	switch resolver := SignedResolvers[core.ActionKind(intent.Action)]; {
-	case intent.Outcome == statefile.OutcomeRefused:
+	case intent.Outcome == clusterstate.OutcomeRefused:
 		e = steps.RefusedByMachine(intent)
 	case op == nil:
 		e = steps.Waiting(diag.New("the operation that requested it is not in the state"))
@@ -29,7 +29,7 @@ func ResolveOperation(d *steps.Decision, intent statefile.Intent) steps.Outcome 
 	switch {
 	case e.Result == steps.ResolveWait:
 		op.SetMessage(e.Message)
-	case e.Result == steps.ResolveNoEffect && intent.Outcome == statefile.OutcomeRefused && op.Sent[intent.Action] > 0:
+	case e.Result == steps.ResolveNoEffect && intent.Outcome == clusterstate.OutcomeRefused && op.Sent[intent.Action] > 0:
 		op.Sent[intent.Action]-- // The call never started.
 	}
 	if e.Failure != diag.None {
@@ -43,11 +43,11 @@ func ResolveOperation(d *steps.Decision, intent statefile.Intent) steps.Outcome 
 
 // restartStep keeps the absence of an agent out of a step's timeout. The step may have begun long
 // before its call was sent, or was found not to have been.
-func restartStep(d *steps.Decision, op *statefile.OperationState, intent statefile.Intent) {
+func restartStep(d *steps.Decision, op *clusterstate.OperationState, intent clusterstate.Intent) {
 	switch core.ActionKind(intent.Action) {
 	case core.ActReboot, core.ActShutdown, core.ActRestartService, core.ActReset:
 		inherited := intent.Withdrawn() && intent.Writer.Epoch != d.Next.Writer.Epoch
-		if inherited || intent.Outcome != statefile.OutcomeRefused && intent.At.Sub(op.StepSince) > d.In.Timing.Patience {
+		if inherited || intent.Outcome != clusterstate.OutcomeRefused && intent.At.Sub(op.StepSince) > d.In.Timing.Patience {
 			op.StepSince = operationTime(d)
 		}
 	}

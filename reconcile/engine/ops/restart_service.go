@@ -11,7 +11,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 )
 
@@ -77,7 +77,7 @@ func (s Situation) readyAgain(name, id string) move {
 }
 
 // resolveRestartService waits until the service has started again and is healthy.
-func resolveRestartService(s Situation, intent statefile.Intent) steps.Outcome {
+func resolveRestartService(s Situation, intent clusterstate.Intent) steps.Outcome {
 	id, name := intent.Facts["service"], intent.Machine
 	seen, ok := s.In.Observed(name)
 	service, _ := talos.ServiceNamed(seen.Services, id)
@@ -88,7 +88,7 @@ func resolveRestartService(s Situation, intent statefile.Intent) steps.Outcome {
 		return steps.Done(diag.New(id + " restarted"))
 	case slices.Contains([]string{"Stopping", "Starting", "Waiting", "Preparing"}, service.State) && age < s.In.Timing.ComeBack:
 		// The restart can outlast its call.
-	case !again && intent.Outcome == statefile.OutcomeUnknown && intent.Message != "" && age >= s.In.Timing.ServiceQuiet:
+	case !again && intent.Outcome == clusterstate.OutcomeUnknown && intent.Message != "" && age >= s.In.Timing.ServiceQuiet:
 		return steps.Outcome{Result: steps.ResolveTimedOut, Message: diag.New("it did not restart"), Failure: diag.Newf("%s did not restart %s: %s", name, id, intent.Message)}
 	case age >= s.In.Timing.Patience && !again:
 		return steps.Outcome{Result: steps.ResolveTimedOut, Message: diag.New("no restart was observed"),

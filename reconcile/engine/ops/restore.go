@@ -20,7 +20,7 @@ import (
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/recovery/restorecheck"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 )
 
@@ -44,10 +44,10 @@ type way struct {
 }
 
 // runRestore advances a restore. No other reconciliation runs meanwhile.
-func runRestore(d *steps.Decision, op *statefile.OperationState) {
+func runRestore(d *steps.Decision, op *clusterstate.OperationState) {
 	recordDowngradedConfigs(d, op)
 	Run(d)
-	if op.Phase == statefile.OperationPaused && op.Marked {
+	if op.Phase == clusterstate.OperationPaused && op.Marked {
 		endIfFinishedByHand(d, op)
 	}
 	recordExclusions(d, op)
@@ -57,7 +57,7 @@ func runRestore(d *steps.Decision, op *statefile.OperationState) {
 		return
 	}
 	d.Cluster = core.Verdictf("Restoring", "%s is restoring etcd (%s): %s; all other changes are suspended", op.Name, cmp.Or(op.Step, "starting"), op.Diagnose())
-	if op.Phase == statefile.OperationPaused {
+	if op.Phase == clusterstate.OperationPaused {
 		d.Cluster = core.Verdictf("OperationPaused", "restore %s is paused and holds the cluster lock: %s", op.Name, op.Failure())
 	}
 }

@@ -16,14 +16,14 @@ import (
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/exclusion"
 	"ichor.maesh.dev/talos"
 )
 
 // recordExclusions marks the control planes that a restore leaves out, from the moment at which
 // the restored etcd runs. Until then, a cancel could keep the old one.
-func recordExclusions(d *steps.Decision, op *statefile.OperationState) {
+func recordExclusions(d *steps.Decision, op *clusterstate.OperationState) {
 	view := d.In.Restore
 	if view == nil || view.Digest != op.Digest || len(view.RestoredOn) == 0 {
 		return

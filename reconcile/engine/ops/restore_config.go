@@ -7,7 +7,7 @@ import (
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/engine/core"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // A machine whose config stops its boot could not start etcd after its wipe, and the restore would
@@ -66,7 +66,7 @@ func (s Situation) pauseForBoot() move {
 	if why := s.brokenByConfig(); why != diag.None {
 		return move{Step: StepPreparing, Pause: why}
 	}
-	asked := slices.ContainsFunc(s.Op.Steps, func(step statefile.OperationStep) bool { return step.Name == stepStoppedBoot })
+	asked := slices.ContainsFunc(s.Op.Steps, func(step clusterstate.OperationStep) bool { return step.Name == stepStoppedBoot })
 	question := s.doubtAboutBoot()
 	if question == diag.None || asked {
 		return move{}

@@ -19,7 +19,7 @@ import (
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/recovery/restorecheck"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 )
 
@@ -55,11 +55,11 @@ type RestoreKnown struct {
 	// RecoverFlags are the extra flags that 'ichor restore --recover-cluster' needs.
 	RecoverFlags string
 	// Authorities are the CAs of the secrets bundle in Git, if it was opened.
-	Authorities statefile.Authorities
+	Authorities clusterstate.Authorities
 }
 
 // DescribeRestore is [DescribeOperation] with additional information about a restore.
-func DescribeRestore(cluster core.Cluster, state *statefile.State, op *schema.TalosOperation, known RestoreKnown, objections ...string) OperationPlan {
+func DescribeRestore(cluster core.Cluster, state *clusterstate.State, op *schema.TalosOperation, known RestoreKnown, objections ...string) OperationPlan {
 	return describe(cluster, state, op, &known, objections...)
 }
 
@@ -122,7 +122,7 @@ func (d *description) checkRotation(restore schema.RestoreOperation) {
 }
 
 func (d *description) restoreInput() core.Input {
-	in := core.Input{Cluster: d.cluster, State: cmp.Or(d.state, &statefile.State{}), Timing: core.DefaultTiming()}
+	in := core.Input{Cluster: d.cluster, State: cmp.Or(d.state, &clusterstate.State{}), Timing: core.DefaultTiming()}
 	if d.known != nil {
 		in.Now, in.Seen, in.Mark, in.RecoverFlags = d.known.Now, d.known.Seen, d.known.Mark, d.known.RecoverFlags
 	}
@@ -137,9 +137,9 @@ func (d *description) forecastRestore(restore schema.RestoreOperation) *restoreF
 	}
 	in := d.restoreInput()
 	if d.state == nil { // Assume the machines are managed. The agent checks at the start.
-		in.State = &statefile.State{Machines: map[string]*statefile.MachineState{}}
+		in.State = &clusterstate.State{Machines: map[string]*clusterstate.MachineState{}}
 		for _, m := range d.cluster.Machines {
-			in.State.Machines[m.Metadata.Name] = &statefile.MachineState{Managed: true, TakenFrom: in.Seen[m.Metadata.Name].Config.Owner}
+			in.State.Machines[m.Metadata.Name] = &clusterstate.MachineState{Managed: true, TakenFrom: in.Seen[m.Metadata.Name].Config.Owner}
 		}
 	}
 	forecast := ForecastRestore(in, restore, d.known.Previous)

@@ -12,7 +12,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/ops"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/test/support/decidetest"
 )
@@ -219,15 +219,15 @@ func TestDescribeRestore_EarlierCAs(t *testing.T) {
 	s := decidetest.Restorable()
 	op := &schema.TalosOperation{Spec: s.Spec}
 	op.Spec.Kind, op.Spec.ClusterRef.Name = schema.OperationEtcdRestore, "prod"
-	known := ops.RestoreKnown{Snapshot: &backup.Snapshot{Name: "listed", CAs: statefile.SnapshotCAs{Talos: "a"}}}
+	known := ops.RestoreKnown{Snapshot: &backup.Snapshot{Name: "listed", CAs: clusterstate.SnapshotCAs{Talos: "a"}}}
 	const rotation = "before a rotation of the Talos CA"
-	blockers := func(state *statefile.State) string {
+	blockers := func(state *clusterstate.State) string {
 		return strings.Join(ops.DescribeRestore(s.In.Cluster, state, op, known).Blockers, "\n")
 	}
 
-	known.Authorities = statefile.Authorities{"os": {SHA256: "b"}}
+	known.Authorities = clusterstate.Authorities{"os": {SHA256: "b"}}
 	require.Contains(t, blockers(nil), rotation)
-	s.Next.Authorities = statefile.Authorities{"os": {SHA256: "a"}}
+	s.Next.Authorities = clusterstate.Authorities{"os": {SHA256: "a"}}
 	require.NotContains(t, blockers(s.Next), rotation, "the state has the CAs in use")
 
 	op.Spec.EtcdRestore.AcceptOlder = true
@@ -237,7 +237,7 @@ func TestDescribeRestore_EarlierCAs(t *testing.T) {
 
 func TestRestorePlan_AvoidsLastTarget(t *testing.T) {
 	s := decidetest.Restorable()
-	s.Next.LastRestore = &statefile.RestoreRecord{Target: "cp-1"}
+	s.Next.LastRestore = &clusterstate.RestoreRecord{Target: "cp-1"}
 	plan := ops.DescribeRestore(s.In.Cluster, s.Next, &schema.TalosOperation{Spec: s.Spec}, ops.RestoreKnown{Seen: s.In.Seen})
 	steps := strings.Join(plan.Steps, "\n")
 	require.Contains(t, steps, "cp-3 recovers etcd from the snapshot")

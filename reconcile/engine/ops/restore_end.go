@@ -15,7 +15,7 @@ import (
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/recovery/restorecheck"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/secretbundle"
 )
 
@@ -23,10 +23,10 @@ import (
 func (s Situation) finishRestore(view *core.RestoreView) move {
 	s.Op.Undo = ""
 	if view.Restored != nil {
-		s.Next.LastRestore, s.Next.Manifests = view.Restored, &statefile.ManifestSync{Requested: s.In.Timestamp()}
+		s.Next.LastRestore, s.Next.Manifests = view.Restored, &clusterstate.ManifestSync{Requested: s.In.Timestamp()}
 	}
 	for _, name := range slices.Sorted(maps.Keys(view.Cordons)) {
-		s.Next.Cordons = append(s.Next.Cordons, statefile.LeftCordon{Machine: name, Evacuation: view.Cordons[name]})
+		s.Next.Cordons = append(s.Next.Cordons, clusterstate.LeftCordon{Machine: name, Evacuation: view.Cordons[name]})
 	}
 	return move{Step: view.Step, Done: diag.New(view.Say + s.copyNote()), cancelled: view.Cancelled}
 }
@@ -91,7 +91,7 @@ func (s Situation) snapshotAfter(view *core.RestoreView) (note diag.Message, pen
 
 // endIfFinishedByHand ends a paused restore once its marker shows that 'restore --recover-cluster'
 // has finished it. That needs no signature, because nothing is sent to any machine.
-func endIfFinishedByHand(d *steps.Decision, op *statefile.OperationState) {
+func endIfFinishedByHand(d *steps.Decision, op *clusterstate.OperationState) {
 	spec, refusal := SpecOf(op)
 	if refusal != nil || spec.EtcdRestore == nil {
 		return
@@ -104,11 +104,11 @@ func endIfFinishedByHand(d *steps.Decision, op *statefile.OperationState) {
 }
 
 // cancelRestore applies once the marker is written.
-func cancelRestore(_ *statefile.State, op *statefile.OperationState) (effect, refusal string) {
+func cancelRestore(_ *clusterstate.State, op *clusterstate.OperationState) (effect, refusal string) {
 	switch {
 	case !op.Marked:
 		return "", ""
-	case op.Cancelling && op.Phase == statefile.OperationPaused:
+	case op.Cancelling && op.Phase == clusterstate.OperationPaused:
 		return "", fmt.Sprintf("%s paused while it was being cancelled; resume it to finish the cancellation", op.Name)
 	case op.Cancelling:
 		return "", op.Name + " is already being cancelled"

@@ -7,7 +7,7 @@ import (
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // RestoreLife is how long the plan of a restore counts as current.
@@ -27,14 +27,14 @@ func (s Situation) stalledPastExpiry() diag.Message {
 }
 
 // withRestoreAgain adds the remedy to the refusal of a restore that has expired.
-func withRestoreAgain(op *statefile.OperationState, reason operation.Reason, why diag.Message) diag.Message {
+func withRestoreAgain(op *clusterstate.OperationState, reason operation.Reason, why diag.Message) diag.Message {
 	if reason != operation.Expired || op.Kind != string(schema.OperationEtcdRestore) {
 		return why
 	}
 	return why.With(restoreAgain(op))
 }
 
-func restoreAgain(op *statefile.OperationState) remedy.Remedy {
+func restoreAgain(op *clusterstate.OperationState) remedy.Remedy {
 	command := remedy.Run("ichor restore --live --cluster CLUSTER --backup %s --snapshot %s", op.Target, op.Snapshot)
 	return command.As("read a current plan and sign it")
 }

@@ -9,7 +9,7 @@ import (
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/recovery/restorecheck"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/render"
 )
@@ -33,7 +33,7 @@ type restoreForecast struct {
 func ForecastRestore(in core.Input, spec schema.RestoreOperation, previous *recovery.Marker) restoreForecast {
 	spec.Confirm, spec.LocalDataLoss = in.Cluster.Name(), localDataLossAccepted
 	d := steps.NewDecision(&in)
-	s := Situation{Decision: d, Op: &statefile.OperationState{}, Spec: schema.OperationSpec{EtcdRestore: &spec}}
+	s := Situation{Decision: d, Op: &clusterstate.OperationState{}, Spec: schema.OperationSpec{EtcdRestore: &spec}}
 	refusal := s.RefuseRestore()
 	forecast := restoreForecast{Refuse: refusal.WithCause(strings.TrimPrefix(refusal.Cause(), NothingChanged))}
 	if !d.Etcd.Known {

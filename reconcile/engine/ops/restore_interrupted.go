@@ -6,14 +6,14 @@ import (
 	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/problem/remedy"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // stepOtherState records that the operator has been asked whose data an interrupted restore would erase.
 const stepOtherState = "checking for another state"
 
-func hasEntered(op *statefile.OperationState, step string) bool {
-	return slices.ContainsFunc(op.Steps, func(s statefile.OperationStep) bool { return s.Name == step })
+func hasEntered(op *clusterstate.OperationState, step string) bool {
+	return slices.ContainsFunc(op.Steps, func(s clusterstate.OperationStep) bool { return s.Name == step })
 }
 
 // pauseIfOvertaken pauses an interrupted restore once if a control plane with data carries another

@@ -12,7 +12,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // snapshotOfNow stores the data that the restore replaces, so that it can be undone: a snapshot if
@@ -119,7 +119,7 @@ func withoutCopy(spec *schema.RestoreOperation) remedy.Remedy {
 }
 
 // preRestoreRequest returns the restore's request to its backup, or nil.
-func (s Situation) preRestoreRequest() *statefile.BackupRequest {
+func (s Situation) preRestoreRequest() *clusterstate.BackupRequest {
 	memory := s.In.State.Backups[s.Spec.EtcdRestore.BackupRef.Name]
 	if memory == nil || memory.Request == nil || memory.Request.Digest != s.Op.Digest {
 		return nil

@@ -7,7 +7,7 @@ import (
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/recovery"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // stepRestoredSince records that the operator has been asked whether to restore a second time.
@@ -16,11 +16,11 @@ const stepRestoredSince = "checking for a later restore"
 // RestoredSince returns a restore that ended after the order was signed, or nil. The signer cannot
 // have meant to discard what was written since. The marker knows only of restores from its
 // destination, and the record only of those that reached the state. Either may be nil.
-func RestoredSince(order core.RestoreOrder, marker *recovery.Marker, record *statefile.RestoreRecord) *statefile.RestoreRecord {
+func RestoredSince(order core.RestoreOrder, marker *recovery.Marker, record *clusterstate.RestoreRecord) *clusterstate.RestoreRecord {
 	if order.RepeatAccepted {
 		return nil
 	}
-	known := []*statefile.RestoreRecord{record}
+	known := []*clusterstate.RestoreRecord{record}
 	if marker != nil {
 		known = append(known, marker.Restored())
 	}
@@ -32,7 +32,7 @@ func RestoredSince(order core.RestoreOrder, marker *recovery.Marker, record *sta
 	return nil
 }
 
-func pauseForRestoreSince(other *statefile.RestoreRecord) move {
+func pauseForRestoreSince(other *clusterstate.RestoreRecord) move {
 	why := diag.Newf("etcd was restored from %s at %s, after this restore was signed, and another restore would discard what was written since",
 		other.Snapshot, other.At.UTC().Format(time.RFC3339))
 	return move{Step: stepRestoredSince, Pause: unchanged(why.With(

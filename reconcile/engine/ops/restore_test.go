@@ -12,7 +12,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/ops"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/test/support/decidetest"
 )
@@ -80,8 +80,8 @@ func storeRequested(s ops.Situation) {
 	}
 	defer ops.NextRestore(s)
 	order := s.Plan.Backups[0]
-	request := &statefile.BackupRequest{Digest: order.Digest, Survivors: order.Survivors, Done: s.In.Now, Outcome: statefile.StoredOutcome("a snapshot")}
-	s.In.State.Backups = map[string]*statefile.BackupState{order.Backup: {Request: request}}
+	request := &clusterstate.BackupRequest{Digest: order.Digest, Survivors: order.Survivors, Done: s.In.Now, Outcome: clusterstate.StoredOutcome("a snapshot")}
+	s.In.State.Backups = map[string]*clusterstate.BackupState{order.Backup: {Request: request}}
 }
 
 // configured adds a control plane that is not approved any more, got its config, and holds no data.
@@ -90,9 +90,9 @@ func configured(s ops.Situation, name string) {
 	m.Spec.Role, m.Spec.UUID, m.Spec.Endpoint = schema.RoleControlPlane, "uuid-"+name, "10.0.0.14"
 	s.In.Cluster.Machines = append(s.In.Cluster.Machines, m)
 	if s.In.State.Machines == nil {
-		s.In.State.Machines = map[string]*statefile.MachineState{}
+		s.In.State.Machines = map[string]*clusterstate.MachineState{}
 	}
-	s.In.State.Machines[name] = &statefile.MachineState{Managed: true}
+	s.In.State.Machines[name] = &clusterstate.MachineState{Managed: true}
 	seen := s.In.Seen["cp-3"]
 	seen.UUID, seen.Hostname, seen.Stage, seen.Etcd = m.Spec.UUID, name, "running", talos.EtcdObservation{Data: fact.No}
 	s.In.Seen[name] = seen
@@ -236,7 +236,7 @@ func TestARestoreSaysHowItStandsAndKeepsItsLockPastItsMarker(t *testing.T) {
 			require.Equal(t, test.ordered, s.Plan.Restore != nil)
 			require.Equal(t, test.marked, s.Op.Marked)
 			if m.Pause != diag.None {
-				s.Next.Lock = &statefile.Lock{Holder: core.OperationLock(s.Op.Digest)}
+				s.Next.Lock = &clusterstate.Lock{Holder: core.OperationLock(s.Op.Digest)}
 				ops.Pause(s.Decision, s.Op, m.Pause)
 				require.Equal(t, test.marked, s.Next.Lock != nil)
 			}
@@ -267,7 +267,7 @@ func TestWhatAnAgentThatDiedMayHaveMarkedIsLookedForBeforeARestoreIsRefused(t *t
 func TestTheMachineThatTheAgentRunsOnIsFoundByWhatItsNodeIsCalled(t *testing.T) {
 	m := &schema.TalosMachine{Metadata: schema.ObjectMeta{Name: "cp-1"}}
 	m.Spec.Hostname, m.Spec.Endpoint, m.Spec.UUID = "node-1", "10.0.0.11:50000", "uuid-cp-1"
-	in := &core.Input{Cluster: core.Cluster{Machines: []*schema.TalosMachine{m}}, State: &statefile.State{Machines: map[string]*statefile.MachineState{"cp-1": {Hostname: "before-1"}}},
+	in := &core.Input{Cluster: core.Cluster{Machines: []*schema.TalosMachine{m}}, State: &clusterstate.State{Machines: map[string]*clusterstate.MachineState{"cp-1": {Hostname: "before-1"}}},
 		Seen: map[string]core.Seen{"cp-1": {Observation: talos.Observation{UUID: "uuid-cp-1", Hostname: "talos-abc"}}}}
 	for _, name := range []string{"cp-1", "node-1", "Node-1", "talos-abc", "before-1", "10.0.0.11"} {
 		in.NodeName = name
@@ -292,10 +292,10 @@ func shrunk() ops.Situation {
 		seen.UUID, seen.Hostname = m.Spec.UUID, name
 		s.In.Seen[name] = seen
 	}
-	s.In.State.Machines = map[string]*statefile.MachineState{}
+	s.In.State.Machines = map[string]*clusterstate.MachineState{}
 	for _, m := range s.In.Cluster.Machines {
 		name := m.Metadata.Name
-		s.In.State.Machines[name] = &statefile.MachineState{Managed: true, MemberID: "00000000000000a" + name[3:]}
+		s.In.State.Machines[name] = &clusterstate.MachineState{Managed: true, MemberID: "00000000000000a" + name[3:]}
 		s.Next.Machines[name] = s.In.State.Machines[name]
 		decidetest.ChangeSeen(s, name, func(seen *core.Seen) { seen.Etcd = talos.EtcdObservation{Data: fact.Yes, Service: "Running"} })
 	}
@@ -359,7 +359,7 @@ func TestARestoreLeavesNoControlPlaneBehindWithTheOldEtcdsData(t *testing.T) {
 		}, "cp-5 has etcd data, and the restore does not include it, so the old etcd could keep running there; approve it until etcd is restored, or wipe it", 0, false},
 		"one that Git has no more was a member, and gives no answer": {func(s ops.Situation, _ *schema.RestoreOperation) {
 			s.In.Cluster.Object.Spec.ControlPlane.Count = 5
-			s.In.State.Machines["old"] = &statefile.MachineState{Managed: true, Role: "controlplane", UUID: "uuid-old", Address: "10.0.0.19", MemberID: "a9"}
+			s.In.State.Machines["old"] = &clusterstate.MachineState{Managed: true, Role: "controlplane", UUID: "uuid-old", Address: "10.0.0.19", MemberID: "a9"}
 		}, "old is unreachable and was last seen as etcd member a9, and old (10.0.0.19, UUID uuid-old) is no longer in Git, so the old etcd could keep running there; " +
 			"wipe it with 'talosctl -n 10.0.0.19 -e 10.0.0.19 reset --graceful=false --wipe-mode system-disk', or add its YAML back", 0, false},
 		"one that Git has no more holds data": {func(s ops.Situation, spec *schema.RestoreOperation) {
@@ -370,7 +370,7 @@ func TestARestoreLeavesNoControlPlaneBehindWithTheOldEtcdsData(t *testing.T) {
 		}, "cp-5 has etcd data, and cp-5 (, UUID uuid-cp-5) is no longer in Git", 0, false},
 		"one that Git has no more was wiped": {func(s ops.Situation, _ *schema.RestoreOperation) {
 			s.In.Cluster.Object.Spec.ControlPlane.Count = 5
-			s.In.State.Machines["old"] = &statefile.MachineState{Managed: true, Role: "controlplane", UUID: "uuid-old", Address: "10.0.0.19", MemberID: "a9"}
+			s.In.State.Machines["old"] = &clusterstate.MachineState{Managed: true, Role: "controlplane", UUID: "uuid-old", Address: "10.0.0.19", MemberID: "a9"}
 			s.In.Seen["old"] = core.Seen{Observation: talos.Observation{Mode: talos.ModeMaintenance, UUID: "uuid-old"}}
 		}, "", 5, false},
 		"discovery knows one that nobody else knows": {func(s ops.Situation, _ *schema.RestoreOperation) {
@@ -390,11 +390,11 @@ func TestARestoreLeavesNoControlPlaneBehindWithTheOldEtcdsData(t *testing.T) {
 			})
 		}, "", 4, false},
 		"a removal that is not over has data left": {func(s ops.Situation, _ *schema.RestoreOperation) {
-			s.In.State.Operations = []*statefile.OperationState{{Name: "out", Target: "cp-5", Action: schema.ActionRemove, Left: true, Phase: statefile.OperationPaused}}
+			s.In.State.Operations = []*clusterstate.OperationState{{Name: "out", Target: "cp-5", Action: schema.ActionRemove, Left: true, Phase: clusterstate.OperationPaused}}
 			decidetest.LookAgain(s)
 		}, "finish or cancel its removal (out)", 0, false},
 		"a removal that is not over has nothing left": {func(s ops.Situation, _ *schema.RestoreOperation) {
-			s.In.State.Operations = []*statefile.OperationState{{Name: "out", Target: "cp-5", Action: schema.ActionRemove, Left: true, Phase: statefile.OperationPaused}}
+			s.In.State.Operations = []*clusterstate.OperationState{{Name: "out", Target: "cp-5", Action: schema.ActionRemove, Left: true, Phase: clusterstate.OperationPaused}}
 			decidetest.ChangeSeen(s, "cp-5", func(seen *core.Seen) { seen.Etcd.Data = fact.No })
 		}, "out is removing cp-5, which this operation names; let it finish or cancel it, then cancel this operation, then sign a new operation", 0, true},
 	} {
@@ -504,46 +504,46 @@ func TestRestore_SignedTargetIsNeverReplaced(t *testing.T) {
 
 func TestWhenARestoreCanBeCancelled(t *testing.T) {
 	for name, test := range map[string]struct {
-		op    statefile.OperationState
+		op    clusterstate.OperationState
 		says  string
 		turns bool
 	}{
-		"while others leave":                  {op: statefile.OperationState{Phase: statefile.OperationRunning, Marked: true, Undo: "rejoin"}, turns: true},
-		"paused while others leave":           {op: statefile.OperationState{Phase: statefile.OperationPaused, Pause: 1, Marked: true, Undo: "rejoin"}, turns: true},
-		"after etcd has recovered":            {op: statefile.OperationState{Phase: statefile.OperationRunning, Marked: true, Undo: "end"}, turns: true},
-		"once the first wipe was begun":       {op: statefile.OperationState{Phase: statefile.OperationRunning, Marked: true}, says: "etcd has not recovered yet; let it continue"},
-		"paused, the first wipe being begun":  {op: statefile.OperationState{Phase: statefile.OperationPaused, Marked: true}, says: "etcd has not recovered yet; let it continue"},
-		"it is cancelled already":             {op: statefile.OperationState{Phase: statefile.OperationRunning, Marked: true, Undo: "rejoin", Cancelling: true}, says: "is already being cancelled"},
-		"it is cancelled already, and paused": {op: statefile.OperationState{Phase: statefile.OperationPaused, Marked: true, Undo: "rejoin", Cancelling: true}, says: "resume it to finish the cancellation"},
-		"it may have written its marker":      {op: statefile.OperationState{Phase: statefile.OperationRunning, Sent: map[string]int{ops.SentRestore: 1}}, says: "can no longer be cancelled"},
+		"while others leave":                  {op: clusterstate.OperationState{Phase: clusterstate.OperationRunning, Marked: true, Undo: "rejoin"}, turns: true},
+		"paused while others leave":           {op: clusterstate.OperationState{Phase: clusterstate.OperationPaused, Pause: 1, Marked: true, Undo: "rejoin"}, turns: true},
+		"after etcd has recovered":            {op: clusterstate.OperationState{Phase: clusterstate.OperationRunning, Marked: true, Undo: "end"}, turns: true},
+		"once the first wipe was begun":       {op: clusterstate.OperationState{Phase: clusterstate.OperationRunning, Marked: true}, says: "etcd has not recovered yet; let it continue"},
+		"paused, the first wipe being begun":  {op: clusterstate.OperationState{Phase: clusterstate.OperationPaused, Marked: true}, says: "etcd has not recovered yet; let it continue"},
+		"it is cancelled already":             {op: clusterstate.OperationState{Phase: clusterstate.OperationRunning, Marked: true, Undo: "rejoin", Cancelling: true}, says: "is already being cancelled"},
+		"it is cancelled already, and paused": {op: clusterstate.OperationState{Phase: clusterstate.OperationPaused, Marked: true, Undo: "rejoin", Cancelling: true}, says: "resume it to finish the cancellation"},
+		"it may have written its marker":      {op: clusterstate.OperationState{Phase: clusterstate.OperationRunning, Sent: map[string]int{ops.SentRestore: 1}}, says: "can no longer be cancelled"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := decidetest.Restorable()
 			s.In.Operations = &core.Operations{}
 			op := test.op
 			op.Name, op.Digest, op.Kind, op.AcceptedAt = "restore", "d1", string(schema.OperationEtcdRestore), time.Unix(1, 0)
-			control := &statefile.OperationState{Name: "stop-it", Digest: "d2", Phase: statefile.OperationRunning}
-			s.Next.Operations = []*statefile.OperationState{&op, control}
-			s.Next.Lock = &statefile.Lock{Holder: core.OperationLock("d1")}
+			control := &clusterstate.OperationState{Name: "stop-it", Digest: "d2", Phase: clusterstate.OperationRunning}
+			s.Next.Operations = []*clusterstate.OperationState{&op, control}
+			s.Next.Lock = &clusterstate.Lock{Holder: core.OperationLock("d1")}
 			ops.Control(s.Decision, control, schema.OperationSpec{Kind: schema.OperationCancel, Cancel: &schema.CancelOperation{Operation: "restore", Digest: "d1"}})
 			require.Equal(t, core.OperationLock("d1"), s.Next.Lock.Holder, "the lock stays with the restore")
 			if !test.turns {
-				require.Equal(t, statefile.OperationRefused, control.Phase)
+				require.Equal(t, clusterstate.OperationRefused, control.Phase)
 				require.Contains(t, control.Message, test.says)
 				require.Equal(t, test.op.Cancelling, op.Cancelling)
 				return
 			}
-			require.Equal(t, statefile.OperationCompleted, control.Phase, control.Message)
+			require.Equal(t, clusterstate.OperationCompleted, control.Phase, control.Message)
 			require.True(t, op.Cancelling)
-			require.Equal(t, statefile.OperationRunning, op.Phase)
+			require.Equal(t, clusterstate.OperationRunning, op.Phase)
 
 			// What the restore's next steps find.
 			s.Op, op.Step = &op, "leaving"
 			s.In.Restore = &core.RestoreView{Digest: "d1", Pause: op.Pause, Marked: true, Done: true, Cancelled: true, Say: "every control plane is a member of the old etcd",
-				Cordons: map[string]statefile.Evacuation{"cp-1": {NodeUID: "uid", Owner: "recover:1", Cordoned: true}}}
+				Cordons: map[string]clusterstate.Evacuation{"cp-1": {NodeUID: "uid", Owner: "recover:1", Cordoned: true}}}
 			m := ops.NextRestore(s)
 			ops.ApplyMove(s.Decision, &op, ops.Procedure{}, m)
-			require.Equal(t, statefile.OperationCancelled, op.Phase)
+			require.Equal(t, clusterstate.OperationCancelled, op.Phase)
 			require.Nil(t, s.Next.Lock)
 			require.Equal(t, "cp-1", s.Next.Cordons[0].Machine)
 			require.Nil(t, s.Next.LastRestore)

@@ -10,13 +10,13 @@ import (
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/recovery/restorecheck"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 )
 
 // Downgrade returns the Kubernetes version that a restore of the snapshot is signed for, or "" if
 // it changes no version. state may be nil.
-func (k *RestoreKnown) Downgrade(cluster core.Cluster, state *statefile.State) string {
+func (k *RestoreKnown) Downgrade(cluster core.Cluster, state *clusterstate.State) string {
 	return k.controlPlanes(cluster, state).Downgrade(k.versions(), cluster.Object.Spec.KubernetesVersion)
 }
 
@@ -30,7 +30,7 @@ func (k *RestoreKnown) versions() restorecheck.Snapshot {
 }
 
 // controlPlanes returns their Kubernetes versions. The state stands in for a machine that the signer cannot reach.
-func (k *RestoreKnown) controlPlanes(cluster core.Cluster, state *statefile.State) restorecheck.Nodes {
+func (k *RestoreKnown) controlPlanes(cluster core.Cluster, state *clusterstate.State) restorecheck.Nodes {
 	nodes := restorecheck.Nodes{}
 	for _, m := range cluster.Machines {
 		name := m.Metadata.Name
@@ -53,7 +53,7 @@ func (d *description) describeKubernetes(restore schema.RestoreOperation) string
 
 // recordDowngradedConfigs notes the configs that a downgrade edits as Ichor's own. They would otherwise be
 // reported as manual changes if Git has a further change.
-func recordDowngradedConfigs(d *steps.Decision, op *statefile.OperationState) {
+func recordDowngradedConfigs(d *steps.Decision, op *clusterstate.OperationState) {
 	spec, refusal := SpecOf(op)
 	if refusal != nil || !op.Marked || spec.EtcdRestore == nil || spec.EtcdRestore.KubernetesVersion == "" {
 		return

@@ -5,7 +5,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/converge"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // A retry sends no call. It changes the record of the stopped work in the write that completes the
@@ -14,7 +14,7 @@ import (
 const stepRetry = "retry"
 
 // awaitsDrainPermit reports whether a rollout or an upgrade has stopped at a machine's drain.
-func awaitsDrainPermit(s *statefile.State, name string) bool {
+func awaitsDrainPermit(s *clusterstate.State, name string) bool {
 	flight := core.FlightOf(s, name)
 	if !core.DrainFailed(flight.Rollout) && !core.UpgradeDrainFailed(flight.Node) {
 		return false
@@ -24,7 +24,7 @@ func awaitsDrainPermit(s *statefile.State, name string) bool {
 }
 
 // nothingToRetry returns why the state has no work on a machine that a retry could continue, or diag.None.
-func nothingToRetry(s *statefile.State, name string) diag.Message {
+func nothingToRetry(s *clusterstate.State, name string) diag.Message {
 	flight := core.FlightOf(s, name)
 	if flight.Rollback != nil || flight.Rollout != nil && flight.Rollout.Stopped != "" {
 		return diag.None

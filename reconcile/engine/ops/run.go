@@ -16,7 +16,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // maxSteps limits an operation's step history in the state.
@@ -24,41 +24,43 @@ const maxSteps = 32
 
 // Run advances started operations, then pending ones, oldest first. Any call due is in d.Signed.
 func Run(d *steps.Decision) {
-	runMatching(d, func(*statefile.OperationState) bool { return true })
+	runMatching(d, func(*clusterstate.OperationState) bool { return true })
 }
 
-func runMatching(d *steps.Decision, matches func(*statefile.OperationState) bool) {
+func runMatching(d *steps.Decision, matches func(*clusterstate.OperationState) bool) {
 	if d.In.Operations == nil || d.Next.Origin == "" {
 		return
 	}
 	operations := xslices.Filter(d.Next.Operations, matches)
 	for _, op := range operations {
 		switch op.Phase {
-		case statefile.OperationRunning, statefile.OperationShutDown:
+		case clusterstate.OperationRunning, clusterstate.OperationShutDown:
 			advance(d, op)
-		case statefile.OperationPaused:
+		case clusterstate.OperationPaused:
 			completeLate(d, op)
 		}
 	}
 	for _, op := range operations {
-		if op.Phase == statefile.OperationPending {
+		if op.Phase == clusterstate.OperationPending {
 			start(d, op)
 		}
 	}
 	for _, op := range operations {
-		if op.Phase == statefile.OperationPending || op.Phase == statefile.OperationRunning {
+		if op.Phase == clusterstate.OperationPending || op.Phase == clusterstate.OperationRunning {
 			d.Plan.Busy = true
 		}
 	}
 }
 
 // RunExclusive advances an operation during which no other reconciliation runs.
-func RunExclusive(d *steps.Decision, op *statefile.OperationState) { procedureOf(op).exclusive(d, op) }
+func RunExclusive(d *steps.Decision, op *clusterstate.OperationState) {
+	procedureOf(op).exclusive(d, op)
+}
 
 // completeLate ends a paused operation whose result has appeared meanwhile, or can no longer appear.
-func completeLate(d *steps.Decision, op *statefile.OperationState) {
+func completeLate(d *steps.Decision, op *clusterstate.OperationState) {
 	// A resume or cancel that is under way would be refused if its operation ended first.
-	control := func(other *statefile.OperationState) bool {
+	control := func(other *clusterstate.OperationState) bool {
 		return !other.Phase.Over() && IsControl(schema.OperationKind(other.Kind))
 	}
 	if len(op.Sent) == 0 || procedureOf(op).late == nil || slices.ContainsFunc(d.Next.Operations, control) {
@@ -71,7 +73,7 @@ func completeLate(d *steps.Decision, op *statefile.OperationState) {
 	}
 	if proc.obsolete != nil {
 		if why := proc.obsolete(newSituation(d, op, spec)); why != diag.None {
-			finish(d, op, statefile.OperationCancelled, why)
+			finish(d, op, clusterstate.OperationCancelled, why)
 			return
 		}
 	}
@@ -80,12 +82,12 @@ func completeLate(d *steps.Decision, op *statefile.OperationState) {
 		return
 	}
 	if _, refusal := verify(d, op, op.JudgedAt); refusal == nil {
-		finish(d, op, statefile.OperationCompleted, done)
+		finish(d, op, clusterstate.OperationCompleted, done)
 	}
 }
 
 // start begins an operation if its turn has come.
-func start(d *steps.Decision, op *statefile.OperationState) {
+func start(d *steps.Decision, op *clusterstate.OperationState) {
 	if why := cannotVerify(d); why != diag.None {
 		op.SetMessage(named(d.Next, op, why))
 		return
@@ -120,7 +122,7 @@ func start(d *steps.Decision, op *statefile.OperationState) {
 }
 
 // verifyToStart checks the signature, times and target of a pending operation.
-func verifyToStart(d *steps.Decision, op *statefile.OperationState) (schema.OperationSpec, *operation.Refusal) {
+func verifyToStart(d *steps.Decision, op *clusterstate.OperationState) (schema.OperationSpec, *operation.Refusal) {
 	spec, refusal := verify(d, op, operationTime(d))
 	if refusal == nil {
 		refusal = operation.CheckTimes(spec, op.Override, operationTime(d))
@@ -143,8 +145,8 @@ func cannotVerify(d *steps.Decision) diag.Message {
 }
 
 // begin marks an operation as running and assigns its nonce.
-func begin(d *steps.Decision, op *statefile.OperationState) {
-	op.Phase = statefile.OperationRunning
+func begin(d *steps.Decision, op *clusterstate.OperationState) {
+	op.Phase = clusterstate.OperationRunning
 	op.StartedAt = operationTime(d)
 	op.SetMessage(diag.New("starting"))
 	if op.OnceNonce == "" {
@@ -153,7 +155,7 @@ func begin(d *steps.Decision, op *statefile.OperationState) {
 }
 
 // mayNotStart returns what a pending operation is waiting for, or diag.None.
-func mayNotStart(d *steps.Decision, op *statefile.OperationState, spec schema.OperationSpec) diag.Message {
+func mayNotStart(d *steps.Decision, op *clusterstate.OperationState, spec schema.OperationSpec) diag.Message {
 	if IsControl(spec.Kind) {
 		return controlWaits(d, spec)
 	}
@@ -178,7 +180,7 @@ func mayNotStart(d *steps.Decision, op *statefile.OperationState, spec schema.Op
 }
 
 // queue gives an operation the next turn. It does not wait for the drain of a machine that it would stop without one.
-func queue(d *steps.Decision, op *statefile.OperationState, spec schema.OperationSpec) {
+func queue(d *steps.Decision, op *clusterstate.OperationState, spec schema.OperationSpec) {
 	d.In.QueueOperation(op.Name)
 	if spec.Node != nil && spec.Node.SkipDrain {
 		d.SkipsDrain = append(d.SkipsDrain, op.Target)
@@ -190,7 +192,7 @@ func queue(d *steps.Decision, op *statefile.OperationState, spec schema.Operatio
 
 // waitsFor describes the activity that an operation must wait for, or returns "". queued is set if
 // it only awaits its turn.
-func waitsFor(s *statefile.State, op *statefile.OperationState) (why diag.Message, queued bool) {
+func waitsFor(s *clusterstate.State, op *clusterstate.OperationState) (why diag.Message, queued bool) {
 	if core.LockOwner(s) == op { // A restore with a marker keeps the lock while paused.
 		return diag.None, false
 	}
@@ -202,12 +204,12 @@ func waitsFor(s *statefile.State, op *statefile.OperationState) (why diag.Messag
 	return why, why != diag.None
 }
 
-func newSituation(d *steps.Decision, op *statefile.OperationState, spec schema.OperationSpec) Situation {
+func newSituation(d *steps.Decision, op *clusterstate.OperationState, spec schema.OperationSpec) Situation {
 	return Situation{Decision: d, Op: op, Spec: spec}
 }
 
 // advance runs the next step of a started operation.
-func advance(d *steps.Decision, op *statefile.OperationState) {
+func advance(d *steps.Decision, op *clusterstate.OperationState) {
 	spec, goes := verifyAgain(d, op)
 	if !goes {
 		return
@@ -229,8 +231,8 @@ func advance(d *steps.Decision, op *statefile.OperationState) {
 	}
 	if refusal := CheckTarget(d, op, spec); refusal != nil {
 		leftGit := refusal.Reason == refusedTargetUnknown || refusal.Reason == refusedTargetDiffers
-		if op.Phase == statefile.OperationShutDown && leftGit {
-			finish(d, op, statefile.OperationCompleted, diag.New(op.Target+" was shut down and is no longer in Git"))
+		if op.Phase == clusterstate.OperationShutDown && leftGit {
+			finish(d, op, clusterstate.OperationCompleted, diag.New(op.Target+" was shut down and is no longer in Git"))
 			return
 		}
 		Pause(d, op, diag.New(refusal.Message).With(signAgain))
@@ -238,7 +240,7 @@ func advance(d *steps.Decision, op *statefile.OperationState) {
 	}
 	proc, _ := procedureFor(spec)
 	pausing := atGates(op) && pauseRequest(d, op) != nil // That must not wait for the lock.
-	if proc.lock && op.Phase == statefile.OperationRunning && !pausing && !takeLock(d, op) {
+	if proc.lock && op.Phase == clusterstate.OperationRunning && !pausing && !takeLock(d, op) {
 		if atGates(op) {
 			d.In.QueueOperation(op.Name)
 		}
@@ -249,7 +251,7 @@ func advance(d *steps.Decision, op *statefile.OperationState) {
 
 // verifyAgain verifies an operation unless this process already has, and reports whether it may
 // continue. The state's record is not enough: anyone with the state's key could forge it.
-func verifyAgain(d *steps.Decision, op *statefile.OperationState) (schema.OperationSpec, bool) {
+func verifyAgain(d *steps.Decision, op *clusterstate.OperationState) (schema.OperationSpec, bool) {
 	judged := d.In.Operations.Judged[op.Digest] || slices.Contains(d.Plan.Judged, op.Digest)
 	if judged && op.JudgedEpoch == d.Next.Writer.Epoch && operation.Digest([]byte(op.Data)) == op.Digest {
 		spec, refusal := SpecOf(op)
@@ -287,7 +289,7 @@ func verifyAgain(d *steps.Decision, op *statefile.OperationState) (schema.Operat
 }
 
 // beginOnce claims the operation before its first effect, and reports whether the claim is held.
-func beginOnce(d *steps.Decision, op *statefile.OperationState, spec schema.OperationSpec) bool {
+func beginOnce(d *steps.Decision, op *clusterstate.OperationState, spec schema.OperationSpec) bool {
 	ops := d.In.Operations
 	switch {
 	case op.OnceNonce != "" && ops.Begun[op.Digest] == op.OnceNonce:
@@ -329,7 +331,7 @@ func beginOnce(d *steps.Decision, op *statefile.OperationState, spec schema.Oper
 
 // readsAgain reports whether an operation has only just started, and a read has failed in this pass.
 // Its check is then repeated, as [Situation.held] does for the later ones.
-func readsAgain(d *steps.Decision, op *statefile.OperationState) bool {
+func readsAgain(d *steps.Decision, op *clusterstate.OperationState) bool {
 	if d.In.Timestamp().Sub(op.JudgedAt).Abs() >= d.In.Timing.Retry { // The clock may have been set back.
 		return false
 	}
@@ -342,7 +344,7 @@ func readsAgain(d *steps.Decision, op *statefile.OperationState) bool {
 }
 
 // takeLock tries to take the cluster lock, and reports whether the operation holds it.
-func takeLock(d *steps.Decision, op *statefile.OperationState) bool {
+func takeLock(d *steps.Decision, op *clusterstate.OperationState) bool {
 	holder := core.OperationLock(op.Digest)
 	if l := d.Next.Lock; l != nil && l.Holder == holder {
 		return true
@@ -351,7 +353,7 @@ func takeLock(d *steps.Decision, op *statefile.OperationState) bool {
 		op.SetMessage(named(d.Next, op, why))
 		return false
 	}
-	d.Next.Lock = &statefile.Lock{Holder: holder, Reason: fmt.Sprintf("%s: %s of %s", op.Name, cmp.Or(op.Action, op.Kind), cmp.Or(op.Target, d.In.Cluster.Name())), Since: d.In.Timestamp()}
+	d.Next.Lock = &clusterstate.Lock{Holder: holder, Reason: fmt.Sprintf("%s: %s of %s", op.Name, cmp.Or(op.Action, op.Kind), cmp.Or(op.Target, d.In.Cluster.Name())), Since: d.In.Timestamp()}
 	return true
 }
 
@@ -365,7 +367,7 @@ func isOverdue(d *steps.Decision, a *core.Action, since time.Duration) bool {
 }
 
 // ApplyMove applies a procedure's move to the operation and the plan.
-func ApplyMove(d *steps.Decision, op *statefile.OperationState, proc Procedure, m move) {
+func ApplyMove(d *steps.Decision, op *clusterstate.OperationState, proc Procedure, m move) {
 	d.Plan.NeedKubernetes = d.Plan.NeedKubernetes || m.needKubernetes && d.In.Kubernetes == nil
 	since := d.In.Elapsed(op.StepSince)
 	if op.Step == m.Step && isOverdue(d, m.act, since) {
@@ -381,7 +383,7 @@ func ApplyMove(d *steps.Decision, op *statefile.OperationState, proc Procedure, 
 	case m.act != nil:
 		act := *m.act
 		act.Operation, act.Lock = op.Digest, ""
-		if proc.lock && op.Phase == statefile.OperationRunning {
+		if proc.lock && op.Phase == clusterstate.OperationRunning {
 			act.Lock = core.OperationLock(op.Digest)
 		}
 		if op.Shutdown == nil { // Its calls go to different machines.
@@ -392,15 +394,15 @@ func ApplyMove(d *steps.Decision, op *statefile.OperationState, proc Procedure, 
 			d.Signed = steps.Result{Action: &act, More: m.more}
 		}
 	case m.Done != diag.None:
-		phase := statefile.OperationCompleted
+		phase := clusterstate.OperationCompleted
 		if m.cancelled {
-			phase = statefile.OperationCancelled
+			phase = clusterstate.OperationCancelled
 		}
 		finish(d, op, phase, m.Done)
 	case m.Pause != diag.None:
 		Pause(d, op, m.Pause)
 	case m.rest != diag.None:
-		op.Phase = statefile.OperationShutDown
+		op.Phase = clusterstate.OperationShutDown
 		op.SetMessage(named(d.Next, op, m.rest))
 		core.ReleaseLock(d.Next, core.OperationLock(op.Digest))
 	case m.later != diag.None:
@@ -412,31 +414,31 @@ func ApplyMove(d *steps.Decision, op *statefile.OperationState, proc Procedure, 
 
 // requeue returns an operation that has done nothing to Pending and releases its lock, so that
 // others can run and it can be cancelled.
-func requeue(d *steps.Decision, op *statefile.OperationState, why diag.Message) {
-	op.Phase = statefile.OperationPending
+func requeue(d *steps.Decision, op *clusterstate.OperationState, why diag.Message) {
+	op.Phase = clusterstate.OperationPending
 	op.SetMessage(named(d.Next, op, why))
 	op.Step, op.StepSince, op.Steps = "", time.Time{}, nil
 	core.ReleaseLock(d.Next, core.OperationLock(op.Digest))
 }
 
-func enterStep(d *steps.Decision, op *statefile.OperationState, name string) {
+func enterStep(d *steps.Decision, op *clusterstate.OperationState, name string) {
 	recordStep(op, name, operationTime(d))
 }
 
-func recordStep(op *statefile.OperationState, name string, at time.Time) {
+func recordStep(op *clusterstate.OperationState, name string, at time.Time) {
 	if name == "" || op.Step == name {
 		return
 	}
 	op.Step, op.StepSince = name, at
-	op.Steps = append(op.Steps, statefile.OperationStep{Name: name, At: op.StepSince})
+	op.Steps = append(op.Steps, clusterstate.OperationStep{Name: name, At: op.StepSince})
 	if len(op.Steps) > maxSteps {
 		op.Steps = op.Steps[len(op.Steps)-maxSteps:]
 	}
 }
 
 // Pause stops an operation until a signed resume or cancel. Only a marked restore keeps the lock.
-func Pause(d *steps.Decision, op *statefile.OperationState, why diag.Message) {
-	op.Phase = statefile.OperationPaused
+func Pause(d *steps.Decision, op *clusterstate.OperationState, why diag.Message) {
+	op.Phase = clusterstate.OperationPaused
 	op.Pause++
 	op.Unchanged = changedNothing(op)
 	why = withControls(d.Next, op, why)
@@ -448,7 +450,7 @@ func Pause(d *steps.Decision, op *statefile.OperationState, why diag.Message) {
 }
 
 // finish ends an operation and drops its signed data.
-func finish(d *steps.Decision, op *statefile.OperationState, phase statefile.OperationPhase, say diag.Message) {
+func finish(d *steps.Decision, op *clusterstate.OperationState, phase clusterstate.OperationPhase, say diag.Message) {
 	op.Phase = phase
 	op.SetMessage(named(d.Next, op, withoutControls(say)))
 	op.FinishedAt = operationTime(d)
@@ -463,15 +465,15 @@ func finish(d *steps.Decision, op *statefile.OperationState, phase statefile.Ope
 }
 
 // refuseAccepted refuses a previously accepted operation. Its name cannot be reused.
-func refuseAccepted(d *steps.Decision, op *statefile.OperationState, reason operation.Reason, why diag.Message) {
-	finish(d, op, statefile.OperationRefused, refusalMessage(reason, withRestoreAgain(op, reason, why)))
+func refuseAccepted(d *steps.Decision, op *clusterstate.OperationState, reason operation.Reason, why diag.Message) {
+	finish(d, op, clusterstate.OperationRefused, refusalMessage(reason, withRestoreAgain(op, reason, why)))
 	op.Refusal = string(reason)
 }
 
 // PausedOperations describes each paused operation and its cause.
-func PausedOperations(s *statefile.State) (paused diag.Message) {
+func PausedOperations(s *clusterstate.State) (paused diag.Message) {
 	for _, op := range s.Operations {
-		if op.Phase == statefile.OperationPaused {
+		if op.Phase == clusterstate.OperationPaused {
 			paused = diag.Join(paused, diag.Newf("operation %s is paused (%s)", op.Name, op.Failure()))
 		}
 	}

@@ -5,13 +5,13 @@ import (
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // Select returns the files that a limited run reads: the wanted ones, and those that stop work.
 // A pause or cancel of a file that is left for a later run is left with it. It would be refused
 // now, and that run would then start the operation.
-func Select(files []core.Submitted, s *statefile.State, wanted func(digest string) bool) []core.Submitted {
+func Select(files []core.Submitted, s *clusterstate.State, wanted func(digest string) bool) []core.Submitted {
 	left := map[string]bool{}
 	for _, f := range files {
 		if !wanted(f.Digest) && recordOfFile(s, f) == nil {

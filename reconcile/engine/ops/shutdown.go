@@ -10,7 +10,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 )
 
@@ -106,7 +106,7 @@ func (s Situation) resting(name string) move {
 		return move{Step: stepShutdown, Done: diag.Newf("%s was shut down and %s (boot %s)%s", name, said, core.Short(seen.BootID), steps.DrainNote(s.Op.Evacuation))}
 	}
 	seen, ok := s.In.Observed(name)
-	if ok && seen.BootID == s.Op.BootID && s.Op.Phase != statefile.OperationShutDown {
+	if ok && seen.BootID == s.Op.BootID && s.Op.Phase != clusterstate.OperationShutDown {
 		if s.timedOut(s.In.Timing.Return) {
 			return s.fail(name, diag.Newf("%s did not shut down", name).
 				With(remedy.Cancel.Then(remedy.Run("ichor node shutdown %s", name).As("sign a new one"))))
@@ -128,9 +128,9 @@ func (s Situation) resting(name string) move {
 
 // PoweredOff returns the status of a silent machine that a node shutdown has stopped, or the zero Verdict.
 // It serves the decisions that advance no operations, such as those of a paused cluster.
-func PoweredOff(s *statefile.State, name string) core.Verdict {
-	op := core.FindOperation(s, func(op *statefile.OperationState) bool {
-		return op.Phase == statefile.OperationShutDown && op.Action == schema.ActionShutdown && op.Target == name
+func PoweredOff(s *clusterstate.State, name string) core.Verdict {
+	op := core.FindOperation(s, func(op *clusterstate.OperationState) bool {
+		return op.Phase == clusterstate.OperationShutDown && op.Action == schema.ActionShutdown && op.Target == name
 	})
 	if op == nil || bootedSince(op, s.Machines[name]) {
 		return core.Verdict{}
@@ -138,22 +138,22 @@ func PoweredOff(s *statefile.State, name string) core.Verdict {
 	return core.Verdict{Reason: "ShutDown", Message: nodeOffMessage(op)}
 }
 
-func bootedSince(op *statefile.OperationState, m *statefile.MachineState) bool {
+func bootedSince(op *clusterstate.OperationState, m *clusterstate.MachineState) bool {
 	return op.BootID != "" && m.BootID != op.BootID
 }
 
-func nodeOffMessage(op *statefile.OperationState) diag.Message {
+func nodeOffMessage(op *clusterstate.OperationState) diag.Message {
 	return diag.Newf("%s was shut down and does not respond; the operation completes when it is back%s", op.Target, steps.DrainNote(op.Evacuation))
 }
 
 // resolveShutdown waits until the machine is off. Silence alone may be a network failure.
-func resolveShutdown(s Situation, intent statefile.Intent) steps.Outcome {
+func resolveShutdown(s Situation, intent clusterstate.Intent) steps.Outcome {
 	name := intent.Machine
 	seen, ok := s.In.Observed(name)
 	late := s.In.AwaitCall(intent, s.In.Timing.Return).Expired()
 	configured := ok && seen.Mode == talos.ModeConfigured
 	rebooted := configured && seen.BootID != "" && seen.BootID != intent.BootID
-	acknowledged := intent.Outcome == statefile.OutcomeOK
+	acknowledged := intent.Outcome == clusterstate.OutcomeOK
 	switch {
 	case rebooted && !acknowledged:
 		s.Op.SilentSince = time.Time{} // Any reboot is silent for a while.
@@ -186,7 +186,7 @@ func resolveShutdown(s Situation, intent statefile.Intent) steps.Outcome {
 
 // GoneSilent reports whether a silent machine is off: Kubernetes has had no heartbeat from it
 // for as long or, for a sole control plane, is down too.
-func GoneSilent(in *core.Input, op *statefile.OperationState, name string, long time.Duration) (off bool, say diag.Message) {
+func GoneSilent(in *core.Input, op *clusterstate.OperationState, name string, long time.Duration) (off bool, say diag.Message) {
 	if in.Seen[name].Unwitnessed {
 		op.SilentSince = time.Time{}
 		return false, unwitnessedSilence

@@ -9,7 +9,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // A shutdown is signed for the boots that run at that time. If the machines have booted since, the
@@ -21,22 +21,22 @@ const restartedByIchor = "restart:"
 
 // awaitsFirstCall reports whether an operation is a shutdown that has sent nothing. A cluster
 // shutdown that has recorded its machines' boots follows those instead.
-func awaitsFirstCall(op *statefile.OperationState) bool {
+func awaitsFirstCall(op *clusterstate.OperationState) bool {
 	isShutdown := core.IsClusterShutdown(op) || op.Action == schema.ActionShutdown
 	return isShutdown && !op.Phase.Over() && op.Sent[string(core.ActShutdown)] == 0 && !hasRecordedBoots(op)
 }
 
-func hasRecordedBoots(op *statefile.OperationState) bool {
-	return op.Shutdown != nil && slices.ContainsFunc(op.Shutdown.Machines, func(m statefile.ShutdownMachine) bool { return m.BootID != "" })
+func hasRecordedBoots(op *clusterstate.OperationState) bool {
+	return op.Shutdown != nil && slices.ContainsFunc(op.Shutdown.Machines, func(m clusterstate.ShutdownMachine) bool { return m.BootID != "" })
 }
 
 // shutsDown reports whether a shutdown is for the named machine.
-func shutsDown(op *statefile.OperationState, name string) bool {
+func shutsDown(op *clusterstate.OperationState, name string) bool {
 	return core.IsClusterShutdown(op) || op.Target == name
 }
 
 // trackQueuedBoots records the boots that a shutdown finds, and the machines that other work restarts meanwhile.
-func trackQueuedBoots(in *core.Input, s *statefile.State, op *statefile.OperationState) {
+func trackQueuedBoots(in *core.Input, s *clusterstate.State, op *clusterstate.OperationState) {
 	if !awaitsFirstCall(op) {
 		op.QueuedBoots = nil
 		return
@@ -64,13 +64,13 @@ var restartingCalls = []core.ActionKind{core.ActReboot, core.ActReset, core.ActR
 
 // awaitsRestart reports whether Ichor has asked a machine to restart, and has not seen the result. Other
 // work on the machine does not explain a new boot, because the power may have failed during it.
-func awaitsRestart(s *statefile.State, name string) bool {
+func awaitsRestart(s *clusterstate.State, name string) bool {
 	intent := core.FlightOf(s, name).Intent
 	return intent != nil && slices.Contains(restartingCalls, core.ActionKind(intent.Action))
 }
 
 // followedRestart reports whether other work saw a machine restart after a shutdown was signed, but before it arrived.
-func followedRestart(in *core.Input, s *statefile.State, op *statefile.OperationState, name string) bool {
+func followedRestart(in *core.Input, s *clusterstate.State, op *clusterstate.OperationState, name string) bool {
 	seen, _ := in.Observed(name)
 	knownBoot := seen.BootID == in.Record(name).BootID
 	return knownBoot && seen.BootedAt.After(signedBy(op)) && core.LockOwner(s) != op && steps.BeingChanged(s, name)
@@ -78,7 +78,7 @@ func followedRestart(in *core.Input, s *statefile.State, op *statefile.Operation
 
 // restartedSinceSigned returns why a shutdown ends before its first call, or diag.None. It ends if each
 // of its machines that responds has booted since it was signed, and there is one.
-func restartedSinceSigned(in *core.Input, s *statefile.State, op *statefile.OperationState) diag.Message {
+func restartedSinceSigned(in *core.Input, s *clusterstate.State, op *clusterstate.OperationState) diag.Message {
 	if !awaitsFirstCall(op) || s.Intent != nil && s.Intent.Operation == op.Digest {
 		return diag.None
 	}
@@ -109,7 +109,7 @@ func restartedSinceSigned(in *core.Input, s *statefile.State, op *statefile.Oper
 }
 
 // signedBy returns the latest time at which an operation can have been signed.
-func signedBy(op *statefile.OperationState) time.Time {
+func signedBy(op *clusterstate.OperationState) time.Time {
 	at := op.AcceptedAt // The signer's clock may be ahead.
 	if spec, refusal := SpecOf(op); refusal == nil && spec.CreatedAt.Before(at) {
 		at = spec.CreatedAt

@@ -10,14 +10,14 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // sent counts the operation's calls of a kind, excluding those that were refused.
 func (s Situation) sent(kind core.ActionKind) int { return s.Op.Sent[string(kind)] }
 
 // endedBoot reports whether an operation has sent the call that its drain prepared.
-func endedBoot(op *statefile.OperationState) bool {
+func endedBoot(op *clusterstate.OperationState) bool {
 	return slices.ContainsFunc(core.EndsBoot, func(kind core.ActionKind) bool { return op.Sent[string(kind)] > 0 })
 }
 
@@ -121,7 +121,7 @@ func (s Situation) failing(machine string) move {
 }
 
 // cordonOwner returns the annotation value that marks an operation's cordon.
-func cordonOwner(op *statefile.OperationState) string { return "operation/" + op.Name }
+func cordonOwner(op *clusterstate.OperationState) string { return "operation/" + op.Name }
 
 // waitWithDeadline is the result of a check for something that may never happen. The wait becomes a
 // refusal once the operation is Timing.Return old. That only pauses it, so the wall clock is enough.

@@ -9,7 +9,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // Git gives an operation to every state, but only the state that ran it has a record of that. An
@@ -111,7 +111,7 @@ func TrackOwnership(d *steps.Decision) {
 func skipNewFiles(d *steps.Decision) {
 	room := MaxRefused
 	for _, op := range d.Next.Operations {
-		if op.Phase == statefile.OperationSkipped {
+		if op.Phase == clusterstate.OperationSkipped {
 			room--
 		}
 	}
@@ -123,7 +123,7 @@ func skipNewFiles(d *steps.Decision) {
 			continue
 		}
 		if why := leftToAnotherState(d, *f.Spec, f.Digest); why != diag.None {
-			finish(d, recordFile(d, f), statefile.OperationSkipped, why)
+			finish(d, recordFile(d, f), clusterstate.OperationSkipped, why)
 			room--
 		}
 	}
@@ -141,7 +141,7 @@ func skipUnstarted(d *steps.Decision) {
 			continue // Its start refuses it.
 		}
 		if why := leftToAnotherState(d, spec, op.Digest); why != diag.None {
-			finish(d, op, statefile.OperationSkipped, why)
+			finish(d, op, clusterstate.OperationSkipped, why)
 		}
 	}
 }
@@ -158,7 +158,7 @@ func skipExisting(d *steps.Decision) bool {
 		if ops.RunExisting[name] || !isNewFile(d, f) {
 			continue
 		}
-		finish(d, recordFile(d, f), statefile.OperationSkipped, diag.Newf("skipped because it existed before the state was created and may have run already; "+
+		finish(d, recordFile(d, f), clusterstate.OperationSkipped, diag.Newf("skipped because it existed before the state was created and may have run already; "+
 			"create a new operation, or start the agent with --run-existing-operations %s before the state is created", name))
 	}
 	return true

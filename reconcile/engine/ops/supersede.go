@@ -8,7 +8,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // Work that waits for a broken machine holds the cluster lock, which the machine's repair needs.
@@ -21,12 +21,12 @@ var (
 )
 
 // PendingRepair returns an operation on a broken machine that could start but for other work, or nil.
-func PendingRepair(d *steps.Decision) *statefile.OperationState {
+func PendingRepair(d *steps.Decision) *clusterstate.OperationState {
 	if d.In.Operations == nil {
 		return nil
 	}
 	for _, op := range d.Next.Operations {
-		if op.Phase != statefile.OperationPending || !slices.Contains(repairActions, op.Action) || !signedForFailure(d, op) {
+		if op.Phase != clusterstate.OperationPending || !slices.Contains(repairActions, op.Action) || !signedForFailure(d, op) {
 			continue
 		}
 		held := activity.Check(d.Next, activity.Holds, activity.Of(op.Kind, op.Action), op)
@@ -49,7 +49,7 @@ func PendingRepair(d *steps.Decision) *statefile.OperationState {
 
 // signedForFailure reports whether an operation's machine is broken. One that responds must have
 // failed before the operation arrived, so that a queued reboot cannot cut a slow boot short.
-func signedForFailure(d *steps.Decision, op *statefile.OperationState) bool {
+func signedForFailure(d *steps.Decision, op *clusterstate.OperationState) bool {
 	if !core.RecordedDown(d.Next, op.Target) {
 		return false
 	}
@@ -59,12 +59,12 @@ func signedForFailure(d *steps.Decision, op *statefile.OperationState) bool {
 
 // superseded reports whether a repair replaces an operation. That includes the reboot of another
 // machine that is back and still failing: it may need this machine to recover.
-func superseded(s *statefile.State, op, repair *statefile.OperationState) bool {
+func superseded(s *clusterstate.State, op, repair *clusterstate.OperationState) bool {
 	switch {
-	case op == nil || op.Phase != statefile.OperationRunning && op.Phase != statefile.OperationPaused || op.Override && !repair.Override:
+	case op == nil || op.Phase != clusterstate.OperationRunning && op.Phase != clusterstate.OperationPaused || op.Override && !repair.Override:
 		return false
 	case op.Action == schema.ActionRemove: // Its machine may have died before it was wiped.
-		return repair.Action == schema.ActionRemove && op.Target == repair.Target && op.Phase == statefile.OperationPaused
+		return repair.Action == schema.ActionRemove && op.Target == repair.Target && op.Phase == clusterstate.OperationPaused
 	case !slices.Contains(supersededActions, op.Action):
 		return false
 	case op.Target == repair.Target:
@@ -75,17 +75,17 @@ func superseded(s *statefile.State, op, repair *statefile.OperationState) bool {
 }
 
 // Supersede cancels the operations that a repair replaces. The agent removes their cordons later.
-func Supersede(d *steps.Decision, repair *statefile.OperationState) {
+func Supersede(d *steps.Decision, repair *clusterstate.OperationState) {
 	for _, op := range d.Next.Operations {
 		if superseded(d.Next, op, repair) && (op.Target == repair.Target || core.NeedsRepair(d.In, d.Next, op.Target)) {
-			finish(d, op, statefile.OperationCancelled, diag.Newf("superseded by %s at %s; %s was not Ready", repair.Name, stepOf(op), op.Target))
+			finish(d, op, clusterstate.OperationCancelled, diag.Newf("superseded by %s at %s; %s was not Ready", repair.Name, stepOf(op), op.Target))
 		}
 	}
 }
 
 // EndsIntent reports whether a repair ends the wait for the pending call. A machine that responds
 // may still be acting on the call, so only an unreachable one qualifies.
-func EndsIntent(d *steps.Decision, repair *statefile.OperationState, intent statefile.Intent) bool {
+func EndsIntent(d *steps.Decision, repair *clusterstate.OperationState, intent clusterstate.Intent) bool {
 	if _, responds := d.In.Observed(intent.Machine); responds || intent.Machine != repair.Target || intent.Carrier != "" ||
 		intent.Action == string(core.ActBootstrap) || !steps.Elapsed(d.In, d.Next, intent, d.In.Timing.WriterQuiet) {
 		return false
@@ -105,7 +105,7 @@ func (d *description) supersedes() bool {
 		c = activity.Check(d.state, activity.Queues, work, nil)
 	}
 	switch f := core.FlightOf(d.state, name); {
-	case superseded(d.state, c.Operation, &statefile.OperationState{Action: node.Action, Target: name, Override: d.spec.NeedsOverride()}):
+	case superseded(d.state, c.Operation, &clusterstate.OperationState{Action: node.Action, Target: name, Override: d.spec.NeedsOverride()}):
 		d.step("operation %s, which waits for %s, is cancelled", c.Operation.Name, c.Operation.Target)
 	case c.Why == diag.None || c.Operation != nil || d.state.Rotation != nil:
 		return false

@@ -5,7 +5,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // operationKey identifies a procedure. Only node operations have an action.
@@ -27,7 +27,7 @@ func procedureFor(spec schema.OperationSpec) (Procedure, bool) {
 }
 
 // procedureOf returns the procedure of a recorded operation, or the zero Procedure.
-func procedureOf(op *statefile.OperationState) Procedure {
+func procedureOf(op *clusterstate.OperationState) Procedure {
 	return procedures()[operationKey{schema.OperationKind(op.Kind), op.Action}]
 }
 
@@ -58,11 +58,11 @@ func procedures() map[operationKey]Procedure {
 }
 
 // SignedResolvers find the outcome of the calls that operations make.
-var SignedResolvers = map[core.ActionKind]func(Situation, statefile.Intent) steps.Outcome{
+var SignedResolvers = map[core.ActionKind]func(Situation, clusterstate.Intent) steps.Outcome{
 	core.ActRemoveMember:   resolveLeave,
 	core.ActResetMachine:   resolveWipe,
 	core.ActWipeDisks:      resolveWipeDisks,
-	core.ActReboot:         func(s Situation, intent statefile.Intent) steps.Outcome { return steps.ResolveReboot(s.In, intent) },
+	core.ActReboot:         func(s Situation, intent clusterstate.Intent) steps.Outcome { return steps.ResolveReboot(s.In, intent) },
 	core.ActShutdown:       resolveShutdown,
 	core.ActRestartService: resolveRestartService,
 	core.ActDefragment:     resolveDefragment,

@@ -11,7 +11,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/validate/reuse"
 )
 
@@ -32,7 +32,7 @@ func targetPaused(d *steps.Decision, spec schema.OperationSpec) diag.Message {
 
 // awaitPausedTarget holds an operation whose machine is paused. That wait has no limit, so the
 // operation gives up the cluster lock for a cluster shutdown.
-func awaitPausedTarget(d *steps.Decision, op *statefile.OperationState, why diag.Message) {
+func awaitPausedTarget(d *steps.Decision, op *clusterstate.OperationState, why diag.Message) {
 	shutdown := core.QueuedShutdown(d.Next)
 	if shutdown == nil || core.LockOwner(d.Next) != op {
 		op.SetMessage(named(d.Next, op, why))
@@ -42,7 +42,7 @@ func awaitPausedTarget(d *steps.Decision, op *statefile.OperationState, why diag
 }
 
 // CheckTarget checks that the machine in the applied revision is the one that the signer saw.
-func CheckTarget(d *steps.Decision, op *statefile.OperationState, spec schema.OperationSpec) *operation.Refusal {
+func CheckTarget(d *steps.Decision, op *clusterstate.OperationState, spec schema.OperationSpec) *operation.Refusal {
 	ref := spec.Machine()
 	if ref == nil {
 		return checkBackup(d, op, spec)
@@ -77,7 +77,7 @@ func CheckTarget(d *steps.Decision, op *statefile.OperationState, spec schema.Op
 	case !m.Spec.Approved:
 		return &operation.Refusal{Reason: refusedTargetNotApproved,
 			Message: fmt.Sprintf("%s is not approved", ref.Name)}
-	case spec.Node != nil && op.Phase == statefile.OperationPending && (memory == nil || !memory.Managed):
+	case spec.Node != nil && op.Phase == clusterstate.OperationPending && (memory == nil || !memory.Managed):
 		return &operation.Refusal{Reason: RefusedTargetNotManaged,
 			Message: fmt.Sprintf("%s is not managed by this Ichor instance (%s)",
 				ref.Name, cmp.Or(d.In.Record(ref.Name).Ready.Reason, "it was configured elsewhere"))}
@@ -86,7 +86,7 @@ func CheckTarget(d *steps.Decision, op *statefile.OperationState, spec schema.Op
 }
 
 // wipesLaterInstallation reports whether an operation would start to wipe data that is newer than its signature.
-func wipesLaterInstallation(d *steps.Decision, op *statefile.OperationState, spec schema.OperationSpec, m *schema.TalosMachine) bool {
+func wipesLaterInstallation(d *steps.Decision, op *clusterstate.OperationState, spec schema.OperationSpec, m *schema.TalosMachine) bool {
 	if spec.Node == nil || sentCalls(op) {
 		return false
 	}
@@ -97,8 +97,8 @@ func wipesLaterInstallation(d *steps.Decision, op *statefile.OperationState, spe
 }
 
 // checkBackup requires the backup of a pending snapshot operation to exist.
-func checkBackup(d *steps.Decision, op *statefile.OperationState, spec schema.OperationSpec) *operation.Refusal {
-	if spec.EtcdBackup == nil || op.Phase != statefile.OperationPending || newSituation(d, op, spec).backup() != nil {
+func checkBackup(d *steps.Decision, op *clusterstate.OperationState, spec schema.OperationSpec) *operation.Refusal {
+	if spec.EtcdBackup == nil || op.Phase != clusterstate.OperationPending || newSituation(d, op, spec).backup() != nil {
 		return nil
 	}
 	return &operation.Refusal{Reason: refusedTargetUnknown,

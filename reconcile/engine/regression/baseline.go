@@ -5,14 +5,16 @@ import (
 	"time"
 
 	"ichor.maesh.dev/kube/workload"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // RefOf returns the owner that a baseline describes.
-func RefOf(b statefile.OwnerBaseline) workload.Ref { return workload.Ref{Kind: b.Kind, Name: b.Name} }
+func RefOf(b clusterstate.OwnerBaseline) workload.Ref {
+	return workload.Ref{Kind: b.Kind, Name: b.Name}
+}
 
 // OwnerBaseline describes an owner as it is now.
-func (s Scene) OwnerBaseline(ref workload.Ref) statefile.OwnerBaseline {
+func (s Scene) OwnerBaseline(ref workload.Ref) clusterstate.OwnerBaseline {
 	owner := s.Owners[ref]
 	excused := 0
 	crashing := 0
@@ -25,7 +27,7 @@ func (s Scene) OwnerBaseline(ref workload.Ref) statefile.OwnerBaseline {
 			crashing++
 		}
 	}
-	b := statefile.OwnerBaseline{Kind: ref.Kind, Name: ref.Name, Template: owner.Template, Ready: s.working(owner)}
+	b := clusterstate.OwnerBaseline{Kind: ref.Kind, Name: ref.Name, Template: owner.Template, Ready: s.working(owner)}
 	b.Failing = max(owner.Desired-b.Ready-excused, 0)
 	b.Crashing = min(crashing, b.Failing)
 	return b
@@ -36,7 +38,7 @@ const loopOver = 2 * time.Minute
 
 // provenReady counts the working pods that may raise a baseline. The replacement of a pod in a crash
 // loop looks healthy throughout its first run.
-func (s Scene) provenReady(b statefile.OwnerBaseline) int {
+func (s Scene) provenReady(b clusterstate.OwnerBaseline) int {
 	working := s.working(s.Owners[RefOf(b)])
 	if b.Crashing == 0 {
 		return working
@@ -52,7 +54,7 @@ func (s Scene) provenReady(b statefile.OwnerBaseline) int {
 
 // Replaced reports whether a user has deleted or updated an owner, so that its baseline says nothing
 // about its pods. An update does not excuse a failure that was already reported.
-func (s Scene) Replaced(b statefile.OwnerBaseline) bool {
+func (s Scene) Replaced(b clusterstate.OwnerBaseline) bool {
 	owner, exists := s.Owners[RefOf(b)]
 	if !exists {
 		return !RefOf(b).OfOperator() // An operator may be about to create the next pod.
@@ -64,7 +66,7 @@ func (s Scene) Replaced(b statefile.OwnerBaseline) bool {
 }
 
 // Improve raises a baseline once pods that failed in it have recovered, so that they excuse no later failure.
-func (s Scene) Improve(b statefile.OwnerBaseline) statefile.OwnerBaseline {
+func (s Scene) Improve(b clusterstate.OwnerBaseline) clusterstate.OwnerBaseline {
 	owner := s.Owners[RefOf(b)]
 	working := s.provenReady(b)
 	if working > b.Ready && owner.Desired-working < b.Failing {
@@ -77,7 +79,7 @@ func (s Scene) Improve(b statefile.OwnerBaseline) statefile.OwnerBaseline {
 }
 
 // WriteOff lowers a baseline for the pods that fail on Nodes which have yet to change. It also follows a scale-up.
-func (s Scene) WriteOff(b statefile.OwnerBaseline, nodes []string) statefile.OwnerBaseline {
+func (s Scene) WriteOff(b clusterstate.OwnerBaseline, nodes []string) clusterstate.OwnerBaseline {
 	ref := RefOf(b)
 	displacedAt, displaced := s.Displaced[ref]
 	failing := 0
@@ -103,7 +105,7 @@ func (s Scene) WriteOff(b statefile.OwnerBaseline, nodes []string) statefile.Own
 
 // Excused describes, by machine, the failing pods of an owner that has fewer working ones than before the change.
 // It leaves out the machines that are down or accepted, which have their own status.
-func (s Scene) Excused(b statefile.OwnerBaseline) map[string]string {
+func (s Scene) Excused(b clusterstate.OwnerBaseline) map[string]string {
 	owner := s.Owners[RefOf(b)]
 	working := s.working(owner)
 	fewerWork := working < b.Ready+b.WrittenOff

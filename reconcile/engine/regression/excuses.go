@@ -2,7 +2,7 @@ package regression
 
 import (
 	"ichor.maesh.dev/kube/workload"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // failingPod is a pod that does not work.
@@ -84,7 +84,7 @@ func (s Scene) inOldCrashLoop(pod failingPod) bool {
 }
 
 // unrelated is the excuse of all the pods of an owner that are not on a changed machine.
-func (s Scene) unrelated(b statefile.OwnerBaseline, f failures) bool {
+func (s Scene) unrelated(b clusterstate.OwnerBaseline, f failures) bool {
 	ref := RefOf(b)
 	if !s.Recent && !s.Worse[ref] {
 		return true // They began to fail after the workloads had settled.

@@ -6,37 +6,37 @@ import (
 
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/kube/workload"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // A probe pod resolves no name, needs one free place, and uses the default runtime and the leading scheduler.
 // This file compares what other new pods need. The scene must answer Query.NewPods.
 
 // NewPodBaseline returns what a Node and its machine offer to new pods.
-func (s Scene) NewPodBaseline(name string) (offered []statefile.Workload) {
+func (s Scene) NewPodBaseline(name string) (offered []clusterstate.Workload) {
 	node, place := s.Nodes[name], s.Places[name]
 	if s.wrongDNS(place) == "" {
-		offered = append(offered, statefile.Workload{Kind: workload.Check, Name: workload.ClusterDNS})
+		offered = append(offered, clusterstate.Workload{Kind: workload.Check, Name: workload.ClusterDNS})
 	}
 	if node.PodLimit > 0 {
 		// A full Node may keep its limit.
-		offered = append(offered, statefile.Workload{Kind: workload.Check, Name: workload.PodLimit, Count: min(node.PodCount, node.PodLimit-1)})
+		offered = append(offered, clusterstate.Workload{Kind: workload.Check, Name: workload.PodLimit, Count: min(node.PodCount, node.PodLimit-1)})
 	}
 	for _, handler := range node.Runtimes {
 		if s.Runtimes[handler] {
-			offered = append(offered, statefile.Workload{Kind: workload.Runtime, Name: handler})
+			offered = append(offered, clusterstate.Workload{Kind: workload.Runtime, Name: handler})
 		}
 	}
 	for _, scheduler := range Schedulers(place.Config) {
 		if s.Schedulers[scheduler] {
-			offered = append(offered, statefile.Workload{Kind: workload.Scheduler, Name: scheduler})
+			offered = append(offered, clusterstate.Workload{Kind: workload.Scheduler, Name: scheduler})
 		}
 	}
-	return xslices.Filter(offered, func(w statefile.Workload) bool { return !s.Ignores(w.Name) })
+	return xslices.Filter(offered, func(w clusterstate.Workload) bool { return !s.Ignores(w.Name) })
 }
 
 // lostForNewPods describes the loss of an entry of NewPodBaseline, or returns "".
-func (s Scene) lostForNewPods(place Place, w statefile.Workload) string {
+func (s Scene) lostForNewPods(place Place, w clusterstate.Workload) string {
 	node := s.Nodes[place.Name]
 	switch {
 	case w.Kind == workload.Runtime:

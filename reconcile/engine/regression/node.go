@@ -7,19 +7,19 @@ import (
 
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/kube/workload"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // NodeBaseline returns the devices, drivers and owners that work on a Node.
-func (s Scene) NodeBaseline(name string) (working []statefile.Workload) {
+func (s Scene) NodeBaseline(name string) (working []clusterstate.Workload) {
 	node := s.Nodes[name]
 	for _, device := range slices.Sorted(maps.Keys(node.Devices)) {
 		if count := node.Devices[device]; count > 0 {
-			working = append(working, statefile.Workload{Kind: workload.Device, Name: device, Count: count})
+			working = append(working, clusterstate.Workload{Kind: workload.Device, Name: device, Count: count})
 		}
 	}
 	for _, driver := range node.Drivers {
-		working = append(working, statefile.Workload{Kind: workload.CSIDriver, Name: driver})
+		working = append(working, clusterstate.Workload{Kind: workload.CSIDriver, Name: driver})
 	}
 	listed := map[workload.Ref]bool{}
 	for _, pod := range node.Pods {
@@ -31,23 +31,23 @@ func (s Scene) NodeBaseline(name string) (working []statefile.Workload) {
 			continue
 		}
 		listed[pod.Owner] = true
-		w := statefile.Workload{Kind: pod.Owner.Kind, Name: pod.Owner.Name, Count: int64(len(ended(node, pod.Owner)))}
+		w := clusterstate.Workload{Kind: pod.Owner.Kind, Name: pod.Owner.Name, Count: int64(len(ended(node, pod.Owner)))}
 		if w.Kind == workload.DaemonSet {
 			w.Containers = pod.Containers
 			w.Count = int64(owner.Desired)
 		}
 		working = append(working, w)
 	}
-	return xslices.Filter(working, func(w statefile.Workload) bool { return !s.Ignores(w.Name) })
+	return xslices.Filter(working, func(w clusterstate.Workload) bool { return !s.Ignores(w.Name) })
 }
 
 // Arriving returns the owner of each pod that is starting on a Node for the first time, and that a drain would move.
-func (s Scene) Arriving(name string) (owners []statefile.Workload) {
+func (s Scene) Arriving(name string) (owners []clusterstate.Workload) {
 	node := s.Nodes[name]
 	for _, pod := range node.Pods {
 		starting := !pod.Ready && !pod.Leaving && pod.Restarts == 0
 		if starting && pod.Owner.Kind != workload.DaemonSet && s.Owners[pod.Owner].Desired > 0 {
-			owners = append(owners, statefile.Workload{Kind: pod.Owner.Kind, Name: pod.Owner.Name, Count: int64(len(ended(node, pod.Owner)))})
+			owners = append(owners, clusterstate.Workload{Kind: pod.Owner.Kind, Name: pod.Owner.Name, Count: int64(len(ended(node, pod.Owner)))})
 		}
 	}
 	return owners
@@ -55,7 +55,7 @@ func (s Scene) Arriving(name string) (owners []statefile.Workload) {
 
 // CompareNode returns what no owner's status shows: lost devices and drivers, what new pods need, and
 // pods that are missing, stale or killed.
-func (s Scene) CompareNode(place Place, m *statefile.TrialMachine) (found []statefile.Finding) {
+func (s Scene) CompareNode(place Place, m *clusterstate.TrialMachine) (found []clusterstate.Finding) {
 	for _, w := range m.Before {
 		if s.Ignores(w.Name) {
 			continue
@@ -73,17 +73,17 @@ func (s Scene) CompareNode(place Place, m *statefile.TrialMachine) (found []stat
 			message = s.killedPod(place, m, w)
 		}
 		if message != "" {
-			found = append(found, statefile.Finding{Machine: place.Machine, Kind: w.Kind, Name: w.Name, Symptom: statefile.SymptomFails, Message: message})
+			found = append(found, clusterstate.Finding{Machine: place.Machine, Kind: w.Kind, Name: w.Name, Symptom: clusterstate.SymptomFails, Message: message})
 		}
 	}
 	return found
 }
 
-func refOf(w statefile.Workload) workload.Ref { return workload.Ref{Kind: w.Kind, Name: w.Name} }
+func refOf(w clusterstate.Workload) workload.Ref { return workload.Ref{Kind: w.Kind, Name: w.Name} }
 
-func (s Scene) lostPlugin(place Place, m *statefile.TrialMachine, w statefile.Workload) string {
+func (s Scene) lostPlugin(place Place, m *clusterstate.TrialMachine, w clusterstate.Workload) string {
 	// Nothing says which DaemonSet registers a device or a driver, so it may be the one that has left.
-	if !s.Reported[refOf(w)] && slices.ContainsFunc(m.Before, func(daemon statefile.Workload) bool { return s.leftWithLabel(place, daemon) }) {
+	if !s.Reported[refOf(w)] && slices.ContainsFunc(m.Before, func(daemon clusterstate.Workload) bool { return s.leftWithLabel(place, daemon) }) {
 		return ""
 	}
 	node := s.Nodes[place.Name]
@@ -97,7 +97,7 @@ func (s Scene) lostPlugin(place Place, m *statefile.TrialMachine, w statefile.Wo
 }
 
 // leftWithLabel reports whether the labels or taints in Git have taken a DaemonSet off the Node.
-func (s Scene) leftWithLabel(place Place, w statefile.Workload) bool {
+func (s Scene) leftWithLabel(place Place, w clusterstate.Workload) bool {
 	if w.Kind != workload.DaemonSet || !place.Relabeled {
 		return false
 	}
@@ -105,7 +105,7 @@ func (s Scene) leftWithLabel(place Place, w statefile.Workload) bool {
 	return !runs && s.Owners[refOf(w)].Missing == 0
 }
 
-func (s Scene) lostDaemon(place Place, m *statefile.TrialMachine, w statefile.Workload) string {
+func (s Scene) lostDaemon(place Place, m *clusterstate.TrialMachine, w clusterstate.Workload) string {
 	owner, exists := s.Owners[refOf(w)]
 	if !exists {
 		return ""
@@ -135,7 +135,7 @@ func (s Scene) lostDaemon(place Place, m *statefile.TrialMachine, w statefile.Wo
 
 // killedPod describes a pod that the kubelet has ended since the baseline. Its replacement may be ready
 // on another machine, but only until that one gets the change too.
-func (s Scene) killedPod(place Place, m *statefile.TrialMachine, w statefile.Workload) string {
+func (s Scene) killedPod(place Place, m *clusterstate.TrialMachine, w clusterstate.Workload) string {
 	if place.Relabeled {
 		return "" // Moving the pods is intended, and CompareOwner requires that they are ready elsewhere.
 	}
@@ -163,9 +163,9 @@ func ended(node workload.Node, owner workload.Ref) []workload.Pod {
 }
 
 // Plugins returns the devices and drivers of a baseline that the Node still has. Comparing them needs no pods.
-func (s Scene) Plugins(name string, before []statefile.Workload) []statefile.Workload {
+func (s Scene) Plugins(name string, before []clusterstate.Workload) []clusterstate.Workload {
 	node := s.Nodes[name]
-	return xslices.Filter(before, func(w statefile.Workload) bool {
+	return xslices.Filter(before, func(w clusterstate.Workload) bool {
 		switch w.Kind {
 		case workload.Device:
 			return node.Devices[w.Name] >= w.Count

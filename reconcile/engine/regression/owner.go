@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/kube/workload"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // working counts the pods that are Ready, and not just between two crashes.
@@ -42,7 +42,7 @@ func (f failures) count() int {
 }
 
 // desired returns the number of pods that an owner should have.
-func (s Scene) desired(b statefile.OwnerBaseline) int {
+func (s Scene) desired(b clusterstate.OwnerBaseline) int {
 	owner := s.Owners[RefOf(b)]
 	if b.Drained {
 		return max(owner.Desired, b.Ready) // An operator's object shows only the pods that exist.
@@ -50,7 +50,7 @@ func (s Scene) desired(b statefile.OwnerBaseline) int {
 	return owner.Desired
 }
 
-func (s Scene) failuresOf(b statefile.OwnerBaseline) (f failures) {
+func (s Scene) failuresOf(b clusterstate.OwnerBaseline) (f failures) {
 	ref := RefOf(b)
 	owner := s.Owners[ref]
 	existing := s.working(owner)
@@ -88,7 +88,7 @@ func (s Scene) failuresOf(b statefile.OwnerBaseline) (f failures) {
 }
 
 // tolerated returns how many of an owner's pods may fail, because as many did before.
-func tolerated(b statefile.OwnerBaseline, desired int) int {
+func tolerated(b clusterstate.OwnerBaseline, desired int) int {
 	if b.Kind == workload.StatefulSet {
 		return b.Failing // A scale-down removes its highest ordinal, which may have worked.
 	}
@@ -97,7 +97,7 @@ func tolerated(b statefile.OwnerBaseline, desired int) int {
 
 // CompareOwner compares an owner with its baseline. If it is Worse, there is a finding for each machine on which its
 // pods fail, and one for those without a Node. Only a finding on a changed machine has Machine set.
-func (s Scene) CompareOwner(b statefile.OwnerBaseline) (Result, []statefile.Finding) {
+func (s Scene) CompareOwner(b clusterstate.OwnerBaseline) (Result, []clusterstate.Finding) {
 	ref := RefOf(b)
 	if b.Ready == 0 || s.Ignores(b.Name) {
 		return Better, nil
@@ -127,13 +127,13 @@ func (s Scene) CompareOwner(b statefile.OwnerBaseline) (Result, []statefile.Find
 }
 
 // onChanged returns a finding for each pod. Those with a warning come first, because each machine keeps only one.
-func (s Scene) onChanged(b statefile.OwnerBaseline, pods []workload.Pod) []statefile.Finding {
-	var failing, starting []statefile.Finding
+func (s Scene) onChanged(b clusterstate.OwnerBaseline, pods []workload.Pod) []clusterstate.Finding {
+	var failing, starting []clusterstate.Finding
 	for _, pod := range pods {
-		f := statefile.Finding{Machine: s.Places[pod.Node].Machine, Kind: b.Kind, Name: b.Name, Symptom: statefile.SymptomFails, Message: describe(pod)}
+		f := clusterstate.Finding{Machine: s.Places[pod.Node].Machine, Kind: b.Kind, Name: b.Name, Symptom: clusterstate.SymptomFails, Message: describe(pod)}
 		f.Pods = namesOn(pods, pod.Node)
 		if !pod.Started {
-			f.Symptom = statefile.SymptomNotStarted
+			f.Symptom = clusterstate.SymptomNotStarted
 			f.Starting = !pod.Warned
 		}
 		if f.Starting {
@@ -167,7 +167,7 @@ func (s Scene) Recovered(node string, owner workload.Ref, name string) bool {
 
 // rejections finds the machines that passed while they were empty, and now reject the owner's pods. One
 // rejection can be a race with the scheduler.
-func (s Scene) rejections(ref workload.Ref) (found []statefile.Finding) {
+func (s Scene) rejections(ref workload.Ref) (found []clusterstate.Finding) {
 	rejected := s.Owners[ref].Rejected
 	for _, node := range slices.Sorted(maps.Keys(rejected)) {
 		place, pods := s.Places[node], rejected[node]
@@ -182,18 +182,18 @@ func (s Scene) rejections(ref workload.Ref) (found []statefile.Finding) {
 		})
 		if !accepts {
 			message := fmt.Sprintf("the kubelet of %s rejects the pods of %s %s: %s", place.Machine, ref.Kind, ref.Name, pods[1].Cause)
-			found = append(found, statefile.Finding{Machine: place.Machine, Kind: ref.Kind, Name: ref.Name, Symptom: statefile.SymptomNotStarted, Message: message})
+			found = append(found, clusterstate.Finding{Machine: place.Machine, Kind: ref.Kind, Name: ref.Name, Symptom: clusterstate.SymptomNotStarted, Message: message})
 		}
 	}
 	return found
 }
 
 // elsewhere returns the findings for the pods that are not on a changed machine.
-func (s Scene) elsewhere(b statefile.OwnerBaseline, f failures) (found []statefile.Finding) {
+func (s Scene) elsewhere(b clusterstate.OwnerBaseline, f failures) (found []clusterstate.Finding) {
 	if s.unrelated(b, f) {
 		return nil
 	}
-	finding := statefile.Finding{Kind: b.Kind, Name: b.Name, Symptom: statefile.SymptomElsewhere}
+	finding := clusterstate.Finding{Kind: b.Kind, Name: b.Name, Symptom: clusterstate.SymptomElsewhere}
 	for _, pod := range slices.Concat(f.replacements, f.bystanders) {
 		finding.Message = describe(pod)
 		finding.On = nil

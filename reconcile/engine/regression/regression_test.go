@@ -10,7 +10,7 @@ import (
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/kube/workload"
 	"ichor.maesh.dev/reconcile/engine/regression"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 var (
@@ -101,7 +101,7 @@ func TestCompareNode(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := healthy()
-			machine := &statefile.TrialMachine{BootID: "1", Taken: began, Before: w.scene().NodeBaseline("w-1")}
+			machine := &clusterstate.TrialMachine{BootID: "1", Taken: began, Before: w.scene().NodeBaseline("w-1")}
 			test.events.happen(w)
 			got := ""
 			for _, f := range w.scene().CompareNode(w.place, machine) {

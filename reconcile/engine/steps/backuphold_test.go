@@ -8,17 +8,17 @@ import (
 
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 func TestBackupsStandStillWhereTheyAreNotOurs(t *testing.T) {
 	done := time.Date(2026, 11, 29, 10, 0, 0, 0, time.UTC)
 	cluster := core.Cluster{Object: &schema.TalosCluster{Metadata: schema.ObjectMeta{Name: "prod"}}}
-	state := func(reason string) *statefile.State {
-		return &statefile.State{Bootstrap: &statefile.BootstrapRecord{Done: done}, Machines: map[string]*statefile.MachineState{
-			"cp-1": {Ready: statefile.Condition{Status: true, Reason: "Ready"}}, "cp-2": {Ready: statefile.Condition{Reason: reason}}}}
+	state := func(reason string) *clusterstate.State {
+		return &clusterstate.State{Bootstrap: &clusterstate.BootstrapRecord{Done: done}, Machines: map[string]*clusterstate.MachineState{
+			"cp-1": {Ready: clusterstate.Condition{Status: true, Reason: "Ready"}}, "cp-2": {Ready: clusterstate.Condition{Reason: reason}}}}
 	}
-	in := core.Input{Cluster: cluster, Now: done.Add(FirstBackupPatience), State: &statefile.State{}}
+	in := core.Input{Cluster: cluster, Now: done.Add(FirstBackupPatience), State: &clusterstate.State{}}
 	held := BackupHold(state("ManagedElsewhere"), in)
 	require.Equal(t, "ManagedElsewhere", held.Reason)
 	require.Contains(t, held.Message, "cp-2 is managed by another Ichor instance")

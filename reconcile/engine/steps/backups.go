@@ -10,7 +10,7 @@ import (
 	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/reconcile/engine/core"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/exclusion"
 )
 
@@ -23,13 +23,13 @@ const EmptyEtcdLimit = 256 << 10
 
 // awaitsFirstWrites reports whether nothing has shown that a new etcd has data. A snapshot of it
 // would pass its drill, and become the default.
-func awaitsFirstWrites(state *statefile.State, in core.Input) bool {
+func awaitsFirstWrites(state *clusterstate.State, in core.Input) bool {
 	hasData := slices.ContainsFunc(core.ControlPlaneNames(&in), func(name string) bool { return in.Seen[name].Etcd.DBSizeInUse > EmptyEtcdLimit })
 	return state.Bootstrap.AwaitsKubernetes && !hasData
 }
 
 // attempted reports whether any backup of the present cluster was attempted.
-func attempted(state *statefile.State) bool {
+func attempted(state *clusterstate.State) bool {
 	for _, b := range state.Backups {
 		if b.LastAttempt.After(state.RebuiltAt()) {
 			return true
@@ -39,7 +39,7 @@ func attempted(state *statefile.State) bool {
 }
 
 // Elsewhere returns a machine of the cluster that another Ichor manages, or "".
-func Elsewhere(state *statefile.State) string {
+func Elsewhere(state *clusterstate.State) string {
 	for _, name := range slices.Sorted(maps.Keys(state.Machines)) {
 		memory := state.Machines[name]
 		if core.WasManagedElsewhere(memory) && !exclusion.Recorded(memory) {
@@ -55,7 +55,7 @@ func hasLeader(in core.Input) bool {
 
 // etcdIsShutDown reports whether a cluster shutdown is stopping etcd, or has stopped it. It observes etcd,
 // because the operation also waits for machines that a snapshot does not need.
-func etcdIsShutDown(state *statefile.State, in core.Input) bool {
+func etcdIsShutDown(state *clusterstate.State, in core.Input) bool {
 	if state.ShutdownStage() == "" {
 		return false
 	}
@@ -86,7 +86,7 @@ func withEtcdData(d *Decision) []string {
 }
 
 // copyRequested reports whether an operation waits for a copy of a survivor's database.
-func copyRequested(state *statefile.State) bool {
+func copyRequested(state *clusterstate.State) bool {
 	for _, b := range state.Backups {
 		if r := b.Request; r != nil && r.Survivors != "" && r.Done.IsZero() {
 			return true
@@ -99,7 +99,7 @@ func copyRequested(state *statefile.State) bool {
 var AwaitsBootstrap = keeper.Verdict{Reason: "WaitingForBootstrap", Message: "the first snapshot is taken once etcd is bootstrapped"}
 
 // BackupHold returns why a cluster's backups are suspended, or the zero Verdict.
-func BackupHold(state *statefile.State, in core.Input) keeper.Verdict {
+func BackupHold(state *clusterstate.State, in core.Input) keeper.Verdict {
 	etcd := core.ViewEtcd(&in)
 	switch {
 	case etcdIsShutDown(state, in):

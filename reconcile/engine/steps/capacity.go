@@ -7,7 +7,7 @@ import (
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // podsCanMove reports whether another node can take a machine's pods. It needs in.Kubernetes, and
@@ -53,7 +53,7 @@ func keepsPodsIfAlone(in *core.Input, name string) bool {
 
 // PodsCanMoveAsDeclared is podsCanMove for a cluster whose machines are all Ready. State may be
 // nil.
-func PodsCanMoveAsDeclared(c core.Cluster, state *statefile.State, machine string) bool {
+func PodsCanMoveAsDeclared(c core.Cluster, state *clusterstate.State, machine string) bool {
 	from := c.Machine(machine)
 	return from == nil || slices.ContainsFunc(c.Machines, func(m *schema.TalosMachine) bool {
 		name := m.Metadata.Name

@@ -3,12 +3,12 @@ package steps
 import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/render"
 )
 
 // BeingChanged reports whether work advances on a machine.
-func BeingChanged(s *statefile.State, name string) bool {
+func BeingChanged(s *clusterstate.State, name string) bool {
 	if op := core.LockOwner(s); op != nil && op.Target == name {
 		return true
 	}

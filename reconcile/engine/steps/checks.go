@@ -8,7 +8,7 @@ import (
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/exclusion"
 	"ichor.maesh.dev/talos"
 )
@@ -93,7 +93,7 @@ func (d *Decision) mayBeExcluded(m *schema.TalosMachine) bool {
 	memory := d.Next.Machines[name]
 	unlisted := core.IsControlPlane(m) && d.Etcd.Known && !d.Etcd.Holds(name)
 	installing := memory.ConfigSentTo != "" && memory.LastReconciled.IsZero()
-	sharedPast := d.Next.StateID != "" || d.Next.Origin == statefile.OriginLost
+	sharedPast := d.Next.StateID != "" || d.Next.Origin == clusterstate.OriginLost
 	return unlisted && sharedPast && !installing
 }
 

@@ -8,7 +8,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/activity"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // NewDecision copies the state and derives the views that all steps share.
@@ -25,7 +25,7 @@ func NewDecision(in *core.Input) *Decision {
 // Decision is the work in progress of one Decide.
 type Decision struct {
 	In             *core.Input
-	Next           *statefile.State
+	Next           *clusterstate.State
 	Etcd           core.EtcdView
 	Held           map[string]diag.Message
 	Wanted         []string
@@ -45,7 +45,7 @@ type Decision struct {
 	// NextReturn is a machine whose return to its previous config waits for nothing but its turn, or "".
 	NextReturn string
 	// awaited holds the waits for health gates that this decision has continued.
-	awaited []*statefile.GateWait
+	awaited []*clusterstate.GateWait
 	// Comparison is nil until this decision needs the workloads.
 	Comparison *Comparison
 	// Upgrade is the cluster's status while an upgrade is due.
@@ -56,12 +56,12 @@ type Decision struct {
 // prepare creates records for the machines in Git and drops obsolete ones.
 func (d *Decision) prepare() {
 	if d.Next.Machines == nil {
-		d.Next.Machines = map[string]*statefile.MachineState{}
+		d.Next.Machines = map[string]*clusterstate.MachineState{}
 	}
 	d.nameMachines()
 	for _, m := range d.In.Cluster.Machines {
 		if d.Next.Machines[m.Metadata.Name] == nil {
-			d.Next.Machines[m.Metadata.Name] = &statefile.MachineState{}
+			d.Next.Machines[m.Metadata.Name] = &clusterstate.MachineState{}
 		}
 		memory := d.Next.Machines[m.Metadata.Name]
 		memory.UUID = m.Spec.UUID

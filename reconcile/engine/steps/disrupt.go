@@ -10,7 +10,7 @@ import (
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/health"
 )
@@ -30,21 +30,21 @@ const (
 )
 
 // DrainFunc decides how a machine is drained. Drain is the usual one.
-type DrainFunc func(in *core.Input, machine, owner string, record **statefile.Evacuation) Progress
+type DrainFunc func(in *core.Input, machine, owner string, record **clusterstate.Evacuation) Progress
 
 // WithoutDrain returns a DrainFunc that only records why the machine keeps its pods.
 func WithoutDrain(why string) DrainFunc {
-	return func(in *core.Input, machine, owner string, record **statefile.Evacuation) Progress {
+	return func(in *core.Input, machine, owner string, record **clusterstate.Evacuation) Progress {
 		return SkipDrain(in, machine, owner, record, why)
 	}
 }
 
 // DrainIfPossible returns a DrainFunc for a failing machine, whose failure may prevent the drain.
 func DrainIfPossible(m *schema.TalosMachine, seen core.Seen) DrainFunc {
-	return func(in *core.Input, machine, owner string, record **statefile.Evacuation) Progress {
+	return func(in *core.Input, machine, owner string, record **clusterstate.Evacuation) Progress {
 		if why := cannotDrain(in, m, seen); why != "" {
 			if *record == nil {
-				*record = &statefile.Evacuation{Owner: owner, Since: in.Timestamp()}
+				*record = &clusterstate.Evacuation{Owner: owner, Since: in.Timestamp()}
 			}
 			(*record).Undrained = why
 		}
@@ -68,16 +68,16 @@ func cannotDrain(in *core.Input, m *schema.TalosMachine, seen core.Seen) string 
 }
 
 // ReleaseCordon leaves a cordon that is still in place to be removed later.
-func ReleaseCordon(s *statefile.State, machine string, e *statefile.Evacuation) {
+func ReleaseCordon(s *clusterstate.State, machine string, e *clusterstate.Evacuation) {
 	if drain.CordonPending(e) {
-		s.Cordons = append(s.Cordons, statefile.LeftCordon{Machine: machine, Evacuation: *e})
+		s.Cordons = append(s.Cordons, clusterstate.LeftCordon{Machine: machine, Evacuation: *e})
 	}
 }
 
 // ReclaimCordon cancels the removal of a released cordon that a new drain relies on.
-func ReclaimCordon(s *statefile.State, e *statefile.Evacuation) {
+func ReclaimCordon(s *clusterstate.State, e *clusterstate.Evacuation) {
 	if e != nil && e.Cordoned {
-		s.Cordons = slices.DeleteFunc(s.Cordons, func(left statefile.LeftCordon) bool { return left.NodeUID == e.NodeUID })
+		s.Cordons = slices.DeleteFunc(s.Cordons, func(left clusterstate.LeftCordon) bool { return left.NodeUID == e.NodeUID })
 	}
 }
 
@@ -87,7 +87,7 @@ type Disruption struct {
 	Machine string
 	// Owner identifies the cordon, and Record points to the drain's place in the next state.
 	Owner  string
-	Record **statefile.Evacuation
+	Record **clusterstate.Evacuation
 	// Check is repeated until the call is sent. A refusal becomes Step.Stuck.
 	Check func() (refuse, wait diag.Message)
 	// Gates are checked until the drain starts. The zero value is a reboot without an operation.
@@ -160,7 +160,7 @@ func Disrupt(d *Decision, x Disruption, from Stage) Step {
 // drain continues the drain. One that would begin without a permit is stuck on the last failure
 // instead. A drain that is skipped needs none, and an operation is its own.
 func (x Disruption) drain(d *Decision) Progress {
-	var before *statefile.Evacuation
+	var before *clusterstate.Evacuation
 	if *x.Record != nil {
 		before = new(**x.Record)
 	}

@@ -10,7 +10,7 @@ import (
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/engine/core"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // Progress is what a drain or an uncordon needs next. The zero value means that it is done.
@@ -29,9 +29,9 @@ func (e Progress) Done() bool { return e == Progress{} }
 // Drain drains a machine that will come back, unless no other node can take its pods: evicting
 // them would only lengthen their outage. A drain that has started is finished. While etcd has an
 // alarm no drain can succeed, so a control plane goes down without one, except for an upgrade.
-func Drain(in *core.Input, machine, owner string, kept **statefile.Evacuation) Progress {
+func Drain(in *core.Input, machine, owner string, kept **clusterstate.Evacuation) Progress {
 	if m := in.Cluster.Machine(machine); m != nil && core.IsControlPlane(m) && owner != core.LockUpgrade && !drain.Over(*kept) && core.ViewEtcd(in).ReadOnly() {
-		*kept = cmp.Or(*kept, &statefile.Evacuation{Owner: owner, Since: in.Timestamp(), Lifted: true})
+		*kept = cmp.Or(*kept, &clusterstate.Evacuation{Owner: owner, Since: in.Timestamp(), Lifted: true})
 		(*kept).Undrained = machine + " was not drained, because Kubernetes accepts no writes while etcd has an alarm"
 	}
 	if e := *kept; (e == nil || e.NodeUID == "") && in.Kubernetes != nil && keepsPodsIfAlone(in, machine) && !podsCanMove(in, machine) {
@@ -47,14 +47,14 @@ func Drain(in *core.Input, machine, owner string, kept **statefile.Evacuation) P
 }
 
 // SkipDrain records that a machine goes down with its pods on it.
-func SkipDrain(in *core.Input, machine, owner string, kept **statefile.Evacuation, why string) Progress {
+func SkipDrain(in *core.Input, machine, owner string, kept **clusterstate.Evacuation, why string) Progress {
 	if drain.Over(*kept) {
 		return Progress{}
 	}
 	if in.Kubernetes == nil {
 		return Progress{NeedKubernetes: true}
 	}
-	e := &statefile.Evacuation{Owner: owner, Since: in.Timestamp(), Lifted: true}
+	e := &clusterstate.Evacuation{Owner: owner, Since: in.Timestamp(), Lifted: true}
 	message := fmt.Sprintf("%s was not drained: %s", machine, why)
 	if _, known := in.Kubernetes.Nodes[machine]; known {
 		e.Skipped = message
@@ -66,7 +66,7 @@ func SkipDrain(in *core.Input, machine, owner string, kept **statefile.Evacuatio
 }
 
 // DrainNote returns the suffix for a result message if the machine was not drained.
-func DrainNote(e *statefile.Evacuation) string {
+func DrainNote(e *clusterstate.Evacuation) string {
 	if e == nil || e.Undrained == "" && e.Skipped == "" {
 		return ""
 	}
@@ -75,7 +75,7 @@ func DrainNote(e *statefile.Evacuation) string {
 
 // DrainNode cordons a machine for owner and evicts its pods until none is left and its volumes are
 // detached, for at most spec.rollout.drain.timeout. kept points to its record in the next state.
-func DrainNode(in *core.Input, machine, owner string, kept **statefile.Evacuation) Progress {
+func DrainNode(in *core.Input, machine, owner string, kept **clusterstate.Evacuation) Progress {
 	if drain.Over(*kept) {
 		return Progress{}
 	}
@@ -83,7 +83,7 @@ func DrainNode(in *core.Input, machine, owner string, kept **statefile.Evacuatio
 		return Progress{NeedKubernetes: true}
 	}
 	if *kept == nil {
-		*kept = &statefile.Evacuation{Owner: owner, Since: in.Timestamp()}
+		*kept = &clusterstate.Evacuation{Owner: owner, Since: in.Timestamp()}
 	}
 	e, view := *kept, in.Kubernetes
 	limit := in.Cluster.Object.Spec.Rollout.Drain.Limit()
@@ -141,7 +141,7 @@ func DrainNode(in *core.Input, machine, owner string, kept **statefile.Evacuatio
 }
 
 // Uncordon removes the cordon that a drain set.
-func Uncordon(in *core.Input, machine string, e *statefile.Evacuation) Progress {
+func Uncordon(in *core.Input, machine string, e *clusterstate.Evacuation) Progress {
 	if !drain.CordonPending(e) {
 		return Progress{}
 	}

@@ -10,7 +10,7 @@ import (
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // After a drain has failed, every further one needs a permit, which lasts for one attempt. An agent
@@ -27,10 +27,10 @@ func DrainSettings(in *core.Input) string {
 }
 
 // RecordFailedDrain ends an attempt, and uses up its permit. e is nil if the drain has not begun.
-func RecordFailedDrain(d *Decision, machine string, e *statefile.Evacuation, why diag.Message) {
+func RecordFailedDrain(d *Decision, machine string, e *clusterstate.Evacuation, why diag.Message) {
 	memory := d.Next.Machines[machine]
 	if memory.FailedDrain == nil {
-		memory.FailedDrain = &statefile.FailedDrain{}
+		memory.FailedDrain = &clusterstate.FailedDrain{}
 	}
 	failed := memory.FailedDrain
 	if reachedNode(e) {
@@ -44,7 +44,7 @@ func RecordFailedDrain(d *Decision, machine string, e *statefile.Evacuation, why
 
 // RecordInterruptedDrain counts a drain that a commit ends before it has finished. Frequent
 // commits would otherwise repeat it forever, because it would never reach its timeout.
-func RecordInterruptedDrain(d *Decision, machine string, e *statefile.Evacuation) {
+func RecordInterruptedDrain(d *Decision, machine string, e *clusterstate.Evacuation) {
 	if !reachedNode(e) || drain.Over(e) {
 		return
 	}
@@ -61,9 +61,9 @@ func RecordInterruptedDrain(d *Decision, machine string, e *statefile.Evacuation
 }
 
 // reachedNode reports whether a drain has got as far as its cordon.
-func reachedNode(e *statefile.Evacuation) bool { return e != nil && e.NodeUID != "" }
+func reachedNode(e *clusterstate.Evacuation) bool { return e != nil && e.NodeUID != "" }
 
-func exhausted(failed *statefile.FailedDrain) bool { return failed.Attempts >= maxDrainAttempts }
+func exhausted(failed *clusterstate.FailedDrain) bool { return failed.Attempts >= maxDrainAttempts }
 
 // seekDrainPermit reports whether a machine may be drained, after granting any permit that is due.
 func seekDrainPermit(d *Decision, machine string) bool {
@@ -136,10 +136,10 @@ func FailedDrainRemedies(in *core.Input, machine string, operation remedy.Remedy
 
 // PausedDisruption returns the paused reboot or upgrade of a machine, or nil. Its resume is the
 // request for another drain, and a retry beside it would reboot the machine twice.
-func PausedDisruption(s *statefile.State, machine string) *statefile.OperationState {
-	return core.FindOperation(s, func(op *statefile.OperationState) bool {
+func PausedDisruption(s *clusterstate.State, machine string) *clusterstate.OperationState {
+	return core.FindOperation(s, func(op *clusterstate.OperationState) bool {
 		drains := op.Action == schema.ActionReboot && op.Sent[string(core.ActReboot)] == 0 || op.Action == schema.ActionUpgrade
-		return drains && op.Target == machine && op.Phase == statefile.OperationPaused
+		return drains && op.Target == machine && op.Phase == clusterstate.OperationPaused
 	})
 }
 

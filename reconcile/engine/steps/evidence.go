@@ -6,7 +6,7 @@ import (
 	"ichor.maesh.dev/internal/text/duration"
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile/engine/core"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 )
 
@@ -15,11 +15,11 @@ import (
 // Its owner then plans the call again, with all its guards.
 
 // Resolver finds the outcome of an intent and updates the next state.
-type Resolver func(*Decision, statefile.Intent) Outcome
+type Resolver func(*Decision, clusterstate.Intent) Outcome
 
 // ResolveWithEvidence passes an intent to its owner's resolver, with the outcome that the node shows
 // if none was stored.
-func ResolveWithEvidence(d *Decision, intent statefile.Intent, resolve Resolver) Outcome {
+func ResolveWithEvidence(d *Decision, intent clusterstate.Intent, resolve Resolver) Outcome {
 	kind, memory := core.ActionKind(intent.Action), d.Next.Machines[intent.Machine]
 	repeated := core.Repeats(d.Next, intent.Machine, kind, intent.BootID)
 	if arrives, untouched := leftNoTrace(d.In, intent); untouched && intent.Outcome == "" && memory != nil && !repeated {
@@ -31,21 +31,21 @@ func ResolveWithEvidence(d *Decision, intent statefile.Intent, resolve Resolver)
 	}
 	outcome := resolve(d, intent)
 	if repeated && outcome.Result != ResolveWait && !intent.Withdrawn() {
-		memory.Unstarted = statefile.UnstartedCall{}
+		memory.Unstarted = clusterstate.UnstartedCall{}
 	}
 	return outcome
 }
 
 // NeverStarted records that the node has not started a call, and returns its intent as withdrawn.
-func NeverStarted(d *Decision, intent statefile.Intent) statefile.Intent {
-	d.Next.Machines[intent.Machine].Unstarted = statefile.UnstartedCall{Action: intent.Action, BootID: intent.BootID}
-	intent.Outcome, intent.Message = statefile.OutcomeRefused, statefile.WithdrawnMessage("the machine shows that it never started")
+func NeverStarted(d *Decision, intent clusterstate.Intent) clusterstate.Intent {
+	d.Next.Machines[intent.Machine].Unstarted = clusterstate.UnstartedCall{Action: intent.Action, BootID: intent.BootID}
+	intent.Outcome, intent.Message = clusterstate.OutcomeRefused, clusterstate.WithdrawnMessage("the machine shows that it never started")
 	return intent
 }
 
 // leftNoTrace reports whether the node shows that a call has not started, and for how long it still
 // can. Calls that wipe data are absent on purpose, and an install shows only in the node's log.
-func leftNoTrace(in *core.Input, intent statefile.Intent) (arrives time.Duration, untouched bool) {
+func leftNoTrace(in *core.Input, intent clusterstate.Intent) (arrives time.Duration, untouched bool) {
 	seen, ok := in.Observed(intent.Machine)
 	if !ok || seen.Mode != talos.ModeConfigured || seen.BootID != intent.BootID || !core.StaysUp(seen.Stage) {
 		return 0, false

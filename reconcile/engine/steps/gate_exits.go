@@ -6,7 +6,7 @@ import (
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/healthgate"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // gateExits returns how a person can end the wait at a closed gate. Ichor cannot know why a gate is closed,
@@ -21,7 +21,7 @@ func (d *Decision) gateExits(gate, machine string, r GateRequest) []remedy.Remed
 	}
 	skip := []remedy.Remedy{r.Signed.Flag("--skip-gates").When("if the gate cannot open until %s has rebooted", machine)}
 	t := d.Next.Trial
-	if t != nil && slices.ContainsFunc(t.Findings, func(f statefile.Finding) bool { return f.Machine == machine }) {
+	if t != nil && slices.ContainsFunc(t.Findings, func(f clusterstate.Finding) bool { return f.Machine == machine }) {
 		return slices.Concat(skip, open) // Its failing workloads may be what closes the gate.
 	}
 	return slices.Concat(open, skip)
@@ -45,7 +45,7 @@ func (d *Decision) openGate(gate string) []remedy.Remedy {
 
 // diskRepairs returns a remedy for each disk that Longhorn has stopped using, followed by next. Longhorn
 // rebuilds no replica on such a disk, so its gates may stay closed until the repair.
-func (d *Decision) diskRepairs(g statefile.GateStatus, next remedy.Remedy) (repairs []remedy.Remedy) {
+func (d *Decision) diskRepairs(g clusterstate.GateStatus, next remedy.Remedy) (repairs []remedy.Remedy) {
 	if g.Error || g.Name != healthgate.Longhorn && g.Name != healthgate.Eviction {
 		return nil
 	}

@@ -9,17 +9,17 @@ import (
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/healthgate"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // continueWait returns the record of a wait, which it creates if needed. A resumed operation
 // starts over.
-func (d *Decision) continueWait(machine, owner string) *statefile.GateWait {
-	w := &statefile.GateWait{Machine: machine, Owner: owner}
+func (d *Decision) continueWait(machine, owner string) *clusterstate.GateWait {
+	w := &clusterstate.GateWait{Machine: machine, Owner: owner}
 	if op := core.AcceptedOperation(d.Next, owner); op != nil {
 		w.Pause = op.Pause
 	}
-	switch n := slices.IndexFunc(d.Next.GateWaits, func(old *statefile.GateWait) bool { return old.Machine == machine && old.Owner == owner }); {
+	switch n := slices.IndexFunc(d.Next.GateWaits, func(old *clusterstate.GateWait) bool { return old.Machine == machine && old.Owner == owner }); {
 	case n < 0:
 		d.Next.GateWaits = append(d.Next.GateWaits, w)
 	case d.Next.GateWaits[n].Pause != w.Pause:
@@ -34,7 +34,7 @@ func (d *Decision) continueWait(machine, owner string) *statefile.GateWait {
 
 // EndGateWaits drops the waits that are over. It runs at the end of every decision.
 func EndGateWaits(d *Decision) {
-	var kept []*statefile.GateWait
+	var kept []*clusterstate.GateWait
 	for _, w := range d.Next.GateWaits {
 		if (gateWait{d, w}).keep() {
 			kept = append(kept, w)
@@ -50,9 +50,9 @@ func (w gateWait) keep() bool {
 	switch op := core.AcceptedOperation(w.Next, w.Owner); {
 	case w.In.Gates.AssumeOpen, !w.hasGates(), op != nil && op.Phase.Over():
 		return false
-	case op != nil && op.Phase == statefile.OperationPaused:
+	case op != nil && op.Phase == clusterstate.OperationPaused:
 		w.Evicting = false
-		w.Gates = slices.DeleteFunc(w.Gates, func(g statefile.GateStatus) bool { return !g.Blocked })
+		w.Gates = slices.DeleteFunc(w.Gates, func(g clusterstate.GateStatus) bool { return !g.Blocked })
 		return len(w.Gates) > 0
 	case slices.Contains(w.awaited, w.GateWait):
 		return true
@@ -71,7 +71,7 @@ func (w gateWait) keep() bool {
 }
 
 // disrupting reports whether a machine is past the gates and has not returned.
-func disrupting(s *statefile.State, machine string) bool {
+func disrupting(s *clusterstate.State, machine string) bool {
 	f := core.FlightOf(s, machine)
 	rolloutHasLock := s.Lock != nil && s.Lock.Holder == core.LockRollout
 	if rolloutHasLock && f.Rollout != nil && f.Rollout.Evacuation != nil {
@@ -80,15 +80,15 @@ func disrupting(s *statefile.State, machine string) bool {
 	if f.Node != nil && f.Node.Evacuation != nil {
 		return true
 	}
-	return slices.ContainsFunc(s.Operations, func(op *statefile.OperationState) bool {
+	return slices.ContainsFunc(s.Operations, func(op *clusterstate.OperationState) bool {
 		return op.Target == machine && !op.Phase.Over() && (op.Evacuation != nil || op.Left)
 	})
 }
 
 // GatesDelayed reports whether a gate has held up this decision's wait for more than a short time.
 func GatesDelayed(d *Decision) bool {
-	return len(d.awaited) == 0 || slices.ContainsFunc(d.awaited, func(w *statefile.GateWait) bool {
-		return slices.ContainsFunc(w.Gates, func(g statefile.GateStatus) bool {
+	return len(d.awaited) == 0 || slices.ContainsFunc(d.awaited, func(w *clusterstate.GateWait) bool {
+		return slices.ContainsFunc(w.Gates, func(g clusterstate.GateStatus) bool {
 			return g.Message != "" && (gateWait{d, w}).age(g.Since) >= d.In.Timing.Patience
 		})
 	})

@@ -14,7 +14,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/healthgate"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // Purpose is why a machine is disrupted.
@@ -71,7 +71,7 @@ func AwaitGates(d *Decision, machine, owner string, r GateRequest) Progress {
 		return Progress{Stuck: diag.Newf("%s still has Ceph OSDs (%s)", machine, strings.Join(osds, ", ")).
 			With(remedy.Do("remove them with Rook").Then(remedy.Resume))}
 	}
-	var statuses []statefile.GateStatus
+	var statuses []clusterstate.GateStatus
 	drains := r.Purpose != ForComponent && !repair
 	evicts, evicted := w.eviction(spec, r.Purpose)
 	drainsWithReplicas := drains && !evicts && !r.SkipDrain
@@ -120,7 +120,7 @@ func (d *Decision) gatesObserved() bool {
 // gateWait updates one wait in the next state.
 type gateWait struct {
 	*Decision
-	*statefile.GateWait
+	*clusterstate.GateWait
 }
 
 func (w gateWait) age(of time.Time) time.Duration {
@@ -146,18 +146,18 @@ func (w gateWait) result(gate healthgate.Gate, purpose Purpose) healthgate.Resul
 }
 
 // status returns the last status of a gate.
-func (w gateWait) status(name string) statefile.GateStatus {
+func (w gateWait) status(name string) clusterstate.GateStatus {
 	for _, g := range w.Gates {
 		if g.Name == name {
 			return g
 		}
 	}
-	return statefile.GateStatus{Name: name}
+	return clusterstate.GateStatus{Name: name}
 }
 
 // track returns the status of a gate after a new result. The timeout runs until the gate has
 // passed, so a flapping gate times out too.
-func (w gateWait) track(gate healthgate.Gate, result healthgate.Result, exits []remedy.Remedy) statefile.GateStatus {
+func (w gateWait) track(gate healthgate.Gate, result healthgate.Result, exits []remedy.Remedy) clusterstate.GateStatus {
 	g, now := w.status(gate.Name), w.In.Timestamp()
 	if !result.Checked.IsZero() && !w.fresh(&g, result.Checked) && result.Open {
 		result = healthgate.Result{Message: "Rook has not checked Ceph's health since " + result.Checked.Format(time.RFC3339)}
@@ -197,7 +197,7 @@ func (w gateWait) track(gate healthgate.Gate, result healthgate.Result, exits []
 
 // fresh reports whether Rook's lastChecked has advanced during this wait, and recently. It never
 // compares Rook's clock with the agent's, and records few advances to save state writes.
-func (w gateWait) fresh(g *statefile.GateStatus, checked time.Time) bool {
+func (w gateWait) fresh(g *clusterstate.GateStatus, checked time.Time) bool {
 	limit := w.In.Timing.ComeBack
 	switch {
 	case g.Checked.IsZero() || checked.Before(g.Checked):
@@ -211,16 +211,16 @@ func (w gateWait) fresh(g *statefile.GateStatus, checked time.Time) bool {
 }
 
 // worstGate returns the gate that most needs attention, or the zero value if all have passed.
-func worstGate(gates []statefile.GateStatus) statefile.GateStatus {
-	for _, matches := range []func(statefile.GateStatus) bool{
-		func(g statefile.GateStatus) bool { return g.Blocked },
-		func(g statefile.GateStatus) bool { return g.Error },
-		func(g statefile.GateStatus) bool { return g.Message != "" && g.OpenSince.IsZero() },
-		func(g statefile.GateStatus) bool { return g.Message != "" },
+func worstGate(gates []clusterstate.GateStatus) clusterstate.GateStatus {
+	for _, matches := range []func(clusterstate.GateStatus) bool{
+		func(g clusterstate.GateStatus) bool { return g.Blocked },
+		func(g clusterstate.GateStatus) bool { return g.Error },
+		func(g clusterstate.GateStatus) bool { return g.Message != "" && g.OpenSince.IsZero() },
+		func(g clusterstate.GateStatus) bool { return g.Message != "" },
 	} {
 		if n := slices.IndexFunc(gates, matches); n >= 0 {
 			return gates[n]
 		}
 	}
-	return statefile.GateStatus{}
+	return clusterstate.GateStatus{}
 }

@@ -12,7 +12,7 @@ import (
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // claimant competes for one of the count+1 control plane slots.
@@ -69,7 +69,7 @@ func Hold(in *core.Input, etcd core.EtcdView) map[string]diag.Message {
 
 // leftToRejoin reports whether an unfinished rejoin has taken a machine out of etcd. It keeps its slot.
 func leftToRejoin(in *core.Input, name string) bool {
-	return slices.ContainsFunc(in.State.Operations, func(op *statefile.OperationState) bool {
+	return slices.ContainsFunc(in.State.Operations, func(op *clusterstate.OperationState) bool {
 		if op.Target != name || op.Action != schema.ActionEtcdRejoin {
 			return false
 		}

@@ -6,13 +6,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/reconcile/engine/core"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 func TestIsMember_WithoutAMemberList(t *testing.T) {
-	in := &core.Input{State: &statefile.State{Machines: map[string]*statefile.MachineState{
+	in := &core.Input{State: &clusterstate.State{Machines: map[string]*clusterstate.MachineState{
 		"kept":    {MemberID: "a1"},
-		"removed": {MemberID: "a2", Conditions: []statefile.Condition{{Type: core.ConditionMemberRemoved, Status: true}}},
+		"removed": {MemberID: "a2", Conditions: []clusterstate.Condition{{Type: core.ConditionMemberRemoved, Status: true}}},
 	}}}
 	require.True(t, isMember(in, core.EtcdView{}, "kept"))
 	require.False(t, isMember(in, core.EtcdView{}, "removed"), "stale data must not take a member's slot")

@@ -5,7 +5,7 @@ import (
 
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/validate/reuse"
 )
 
@@ -23,7 +23,7 @@ func (d *Decision) nameMachines() {
 // SetAside moves a record away when Git gives its name to another UUID. The old machine may still
 // run as an etcd member, so its record is kept until Git declares it under a new name.
 // The record of a removed machine is dropped once Git declares its successor.
-func SetAside(s *statefile.State, c core.Cluster) (changed bool) {
+func SetAside(s *clusterstate.State, c core.Cluster) (changed bool) {
 	for _, m := range c.Machines {
 		name := m.Metadata.Name
 		memory := s.Machines[name]
@@ -49,7 +49,7 @@ func SetAside(s *statefile.State, c core.Cluster) (changed bool) {
 }
 
 // hasSuccessor reports whether m is a new machine under the name of a removed machine.
-func hasSuccessor(s *statefile.State, m *schema.TalosMachine) bool {
+func hasSuccessor(s *clusterstate.State, m *schema.TalosMachine) bool {
 	record := s.Machines[m.Metadata.Name]
 	if !record.Removed || core.Reclaiming(s, m.Metadata.Name) { // A reclaim still needs the record.
 		return false
@@ -58,7 +58,7 @@ func hasSuccessor(s *statefile.State, m *schema.TalosMachine) bool {
 }
 
 // forgettable reports whether a machine's record can be dropped once it is no longer in Git.
-func forgettable(memory *statefile.MachineState) bool {
+func forgettable(memory *clusterstate.MachineState) bool {
 	return memory.Removed || !memory.Managed && memory.ConfigSentFor == "" && memory.MemberID == ""
 }
 
@@ -82,7 +82,7 @@ func (d *Decision) follow() (renamed bool) {
 }
 
 // rename moves a machine's record and updates references to it.
-func rename(s *statefile.State, old, name string) {
+func rename(s *clusterstate.State, old, name string) {
 	s.Machines[name] = s.Machines[old]
 	delete(s.Machines, old)
 	to := func(at *string) {

@@ -9,12 +9,12 @@ import (
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/engine/core"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 )
 
 // AgentNodeNote returns a message suffix for a call that stops this agent, or "".
-func AgentNodeNote(next *statefile.State, act core.Action) string {
+func AgentNodeNote(next *clusterstate.State, act core.Action) string {
 	switch {
 	case act.Machine != next.AgentOn:
 		return ""
@@ -80,7 +80,7 @@ func GoingDown(stage string) bool {
 // ResolveReboot waits for a new boot ID. Talos responds before it acts and silently drops a
 // request during another sequence, so the response proves nothing. Only ResolveWithEvidence lets a
 // call be repeated.
-func ResolveReboot(in *core.Input, intent statefile.Intent) Outcome {
+func ResolveReboot(in *core.Input, intent clusterstate.Intent) Outcome {
 	seen, ok := in.Observed(intent.Machine)
 	wait := in.AwaitCall(intent, in.Timing.Return)
 	switch {
@@ -108,7 +108,7 @@ func WaitNote(in *core.Input, name string, since time.Time) diag.Message {
 }
 
 // DescribeBoot describes a machine that was asked to go down.
-func DescribeBoot(in *core.Input, intent statefile.Intent) string {
+func DescribeBoot(in *core.Input, intent clusterstate.Intent) string {
 	seen, ok := in.Observed(intent.Machine)
 	switch {
 	case !ok:
@@ -122,13 +122,13 @@ func DescribeBoot(in *core.Input, intent statefile.Intent) string {
 }
 
 // ResponseNote returns a message suffix with what became of a call that takes a machine down.
-func ResponseNote(in *core.Input, intent statefile.Intent) string {
+func ResponseNote(in *core.Input, intent clusterstate.Intent) string {
 	switch seen, responds := in.Observed(intent.Machine); {
 	case GoingDown(seen.Stage):
 		return "; Talos is still stopping it, and waits up to 20 minutes for a kubelet that hangs"
-	case intent.Outcome == statefile.OutcomeOK && !responds:
+	case intent.Outcome == clusterstate.OutcomeOK && !responds:
 		return "; it accepted the request"
-	case intent.Outcome == statefile.OutcomeOK:
+	case intent.Outcome == clusterstate.OutcomeOK:
 		return "; it accepted the request, but Talos drops requests while another sequence is running"
 	case intent.Message != "":
 		return "; its response was: " + intent.Message

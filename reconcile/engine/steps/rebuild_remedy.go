@@ -3,7 +3,7 @@ package steps
 import (
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/engine/core"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 )
 
@@ -14,7 +14,7 @@ func RebuildRemedy(d *Decision) remedy.Remedy {
 		return remedy.Remedy{}
 	}
 	var first remedy.Remedy
-	shutdown := core.FindOperation(d.Next, func(op *statefile.OperationState) bool { return op.Shutdown != nil })
+	shutdown := core.FindOperation(d.Next, func(op *clusterstate.OperationState) bool { return op.Shutdown != nil })
 	if shutdown != nil {
 		first = remedy.Run("ichor operation cancel %s", shutdown.Name)
 	}

@@ -7,7 +7,7 @@ import (
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 )
 
@@ -40,10 +40,10 @@ func (d *Decision) TakenOut() string {
 
 // removedAt returns when a machine's last removal began, or the zero time. Its record has that only
 // until it is approved again.
-func removedAt(s *statefile.State, name string) time.Time {
+func removedAt(s *clusterstate.State, name string) time.Time {
 	at := s.Machines[name].RemovalCreated
 	for _, op := range s.Operations {
-		completed := op.Action == schema.ActionRemove && op.Target == name && op.Phase == statefile.OperationCompleted
+		completed := op.Action == schema.ActionRemove && op.Target == name && op.Phase == clusterstate.OperationCompleted
 		if completed && op.StartedAt.After(at) {
 			at = op.StartedAt
 		}

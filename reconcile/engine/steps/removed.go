@@ -4,7 +4,7 @@ import (
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 )
 
@@ -42,9 +42,9 @@ func (d *Decision) reuseHint(name string) string {
 
 // wasReset reports whether the state shows that a removed machine was reset, by its removal or by a
 // reclaim after it.
-func wasReset(s *statefile.State, name string) (reset bool) {
+func wasReset(s *clusterstate.State, name string) (reset bool) {
 	for _, op := range s.Operations {
-		if op.Target != name || op.Phase != statefile.OperationCompleted {
+		if op.Target != name || op.Phase != clusterstate.OperationCompleted {
 			continue
 		}
 		if sent := op.Sent[string(core.ActResetMachine)] > 0; sent || op.Action == schema.ActionRemove {

@@ -10,7 +10,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/healthgate"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // eviction reports whether Longhorn must move replicas off the machine, and returns the test for the
@@ -37,7 +37,7 @@ func (w gateWait) eviction(spec schema.RolloutSpec, purpose Purpose) (needed boo
 
 // evict adds the eviction of Longhorn's replicas to the other gates. It starts once they have
 // passed, and stops if one times out. It only records the need; SyncEvictions makes the calls.
-func (w gateWait) evict(spec schema.StorageSpec, done func(healthgate.LonghornNode) healthgate.Result, others []statefile.GateStatus) []statefile.GateStatus {
+func (w gateWait) evict(spec schema.StorageSpec, done func(healthgate.LonghornNode) healthgate.Result, others []clusterstate.GateStatus) []clusterstate.GateStatus {
 	last, worst := w.status(healthgate.Eviction), worstGate(others)
 	if started := w.Evicting || last.Blocked; worst.Blocked || worst.Message != "" && !started {
 		w.Evicting = false
@@ -56,9 +56,9 @@ func (w gateWait) evict(spec schema.StorageSpec, done func(healthgate.LonghornNo
 	g := w.track(healthgate.Gate{Name: healthgate.Eviction, Timeout: spec.Limit()}, done(node), w.openGate(healthgate.Eviction))
 	// After a timeout, the eviction is undone for the same length of time and then retried.
 	w.Evicting = !g.Blocked || w.age(g.Since)/spec.Limit()%2 == 0
-	recorded := slices.ContainsFunc(w.Next.Evictions, func(e statefile.ReplicaEviction) bool { return e.UID == string(node.UID) })
+	recorded := slices.ContainsFunc(w.Next.Evictions, func(e clusterstate.ReplicaEviction) bool { return e.UID == string(node.UID) })
 	if w.Evicting && !recorded {
-		w.Next.Evictions = append(w.Next.Evictions, statefile.ReplicaEviction{
+		w.Next.Evictions = append(w.Next.Evictions, clusterstate.ReplicaEviction{
 			Machine: w.Machine, Namespace: namespace, Node: node.Name, UID: string(node.UID),
 			AllowScheduling: node.Spec.AllowScheduling, EvictionRequested: node.Spec.EvictionRequested,
 		})
@@ -72,7 +72,7 @@ func SyncEvictions(d *Decision) (r Result) {
 	if d.Next.Lock != nil || d.In.Gates.AssumeOpen {
 		return r
 	}
-	var kept []statefile.ReplicaEviction
+	var kept []clusterstate.ReplicaEviction
 	for _, e := range d.Next.Evictions {
 		if !syncEviction(d, e, &r) {
 			kept = append(kept, e)
@@ -83,11 +83,11 @@ func SyncEvictions(d *Decision) (r Result) {
 }
 
 // syncEviction plans the next patch unless r has one, and reports whether the record can be dropped.
-func syncEviction(d *Decision, e statefile.ReplicaEviction, r *Result) (finished bool) {
+func syncEviction(d *Decision, e clusterstate.ReplicaEviction, r *Result) (finished bool) {
 	if m := d.Next.Machines[e.Machine]; m != nil && m.Removed {
 		return true // Its disks are gone, so nothing may be scheduled there.
 	}
-	needed := slices.ContainsFunc(d.Next.GateWaits, func(w *statefile.GateWait) bool { return w.Machine == e.Machine && w.Evicting })
+	needed := slices.ContainsFunc(d.Next.GateWaits, func(w *clusterstate.GateWait) bool { return w.Machine == e.Machine && w.Evicting })
 	if !needed && disrupting(d.Next, e.Machine) || !d.gatesObserved() {
 		return false
 	}

@@ -7,7 +7,7 @@ import (
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/engine/core"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // Resolution is what an observation shows about a pending intent.
@@ -22,22 +22,22 @@ const (
 
 // NoEffect reports whether a call that left no trace can be treated as not sent: the node refused
 // it, or it can no longer arrive.
-func NoEffect(in *core.Input, next *statefile.State, intent statefile.Intent, quiet time.Duration) bool {
-	return intent.Outcome == statefile.OutcomeRefused || Elapsed(in, next, intent, quiet)
+func NoEffect(in *core.Input, next *clusterstate.State, intent clusterstate.Intent, quiet time.Duration) bool {
+	return intent.Outcome == clusterstate.OutcomeRefused || Elapsed(in, next, intent, quiet)
 }
 
 // Elapsed reports whether at least quiet has passed since a call started. For another writer's
 // call, it counts from the takeover.
-func Elapsed(in *core.Input, next *statefile.State, intent statefile.Intent, quiet time.Duration) bool {
+func Elapsed(in *core.Input, next *clusterstate.State, intent clusterstate.Intent, quiet time.Duration) bool {
 	return leastAge(in, next, intent) >= quiet
 }
 
 // AwaitQuiet is Elapsed for the limit of a step, and records that wait.
-func AwaitQuiet(d *Decision, intent statefile.Intent, limit time.Duration) core.Wait {
+func AwaitQuiet(d *Decision, intent clusterstate.Intent, limit time.Duration) core.Wait {
 	return d.In.AwaitAged(core.Wait{Machine: intent.Machine, Since: intent.At, Limit: limit, Age: leastAge(d.In, d.Next, intent)})
 }
 
-func leastAge(in *core.Input, next *statefile.State, intent statefile.Intent) time.Duration {
+func leastAge(in *core.Input, next *clusterstate.State, intent clusterstate.Intent) time.Duration {
 	if intent.Writer.Epoch != next.Writer.Epoch {
 		return in.TimeAsWriter(next)
 	}
@@ -46,7 +46,7 @@ func leastAge(in *core.Input, next *statefile.State, intent statefile.Intent) ti
 
 // LostEtcdRemedies are for an overdue intent that only an unavailable etcd can resolve.
 // Such an intent also blocks operations.
-func LostEtcdRemedies(in *core.Input, intent statefile.Intent) []remedy.Remedy {
+func LostEtcdRemedies(in *core.Input, intent clusterstate.Intent) []remedy.Remedy {
 	if in.IntentAge(intent) < in.Timing.Return {
 		return nil
 	}
@@ -75,7 +75,7 @@ func TimedOut(message string) Outcome {
 }
 
 // RefusedByMachine returns the outcome of a call that was rejected or never sent.
-func RefusedByMachine(intent statefile.Intent) Outcome {
+func RefusedByMachine(intent clusterstate.Intent) Outcome {
 	if intent.Withdrawn() {
 		return Ineffective(intent.Message)
 	}

@@ -6,7 +6,7 @@ import (
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // ActiveBackup returns the backup that takes snapshots around risky changes, or nil.
@@ -22,7 +22,7 @@ func ActiveBackup(c core.Cluster) *schema.TalosEtcdBackup {
 // AwaitSnapshot requests a snapshot under a key, and is done once that is stored. After a failure it
 // is stuck for a while and then requests another.
 func AwaitSnapshot(d *Decision, backup, key string) Progress {
-	memory := cmp.Or(d.In.State.Backups[backup], &statefile.BackupState{})
+	memory := cmp.Or(d.In.State.Backups[backup], &clusterstate.BackupState{})
 	failed := func(why diag.Message) Progress { return Progress{Stuck: cmp.Or(why, diag.New("it has not started"))} }
 	if hold := BackupHold(d.Next, *d.In); hold.Reason != "" {
 		return failed(diag.New(hold.Message))
@@ -56,7 +56,7 @@ const (
 	snapshotFailed
 )
 
-func snapshotPhaseOf(in *core.Input, r *statefile.BackupRequest, key string) snapshotPhase {
+func snapshotPhaseOf(in *core.Input, r *clusterstate.BackupRequest, key string) snapshotPhase {
 	switch {
 	case r == nil:
 		return snapshotDue

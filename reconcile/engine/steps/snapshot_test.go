@@ -7,15 +7,15 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/reconcile/engine/core"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 func TestSnapshotPhase(t *testing.T) {
-	type request = statefile.BackupRequest
+	type request = clusterstate.BackupRequest
 	now := time.Date(2026, 11, 30, 12, 0, 0, 0, time.UTC)
 	in := &core.Input{Now: now, Timing: core.DefaultTiming()}
 	old := now.Add(-in.Timing.ComeBack)
-	stored := statefile.StoredOutcome("snapshot")
+	stored := clusterstate.StoredOutcome("snapshot")
 	for name, c := range map[string]struct {
 		request *request
 		want    snapshotPhase

@@ -4,11 +4,11 @@ import (
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/engine/core"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // StagedConfigWait explains why other work waits for a machine that would boot another config than it runs.
-func StagedConfigWait(s *statefile.State, name string) diag.Message {
+func StagedConfigWait(s *clusterstate.State, name string) diag.Message {
 	cause := diag.Newf("a config is staged or being tried on %s", name)
 	r := core.FlightOf(s, name).Rollout
 	if core.DrainFailed(r) {

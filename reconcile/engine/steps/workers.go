@@ -8,7 +8,7 @@ import (
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/engine/core"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/health"
 )
 
@@ -109,7 +109,7 @@ func WorkerDown(d *Decision, name string) bool {
 
 // drained reports whether a rollout or upgrade has drained the machine, so that its reboot takes
 // no further capacity from the cluster.
-func drained(s *statefile.State, name string) bool {
+func drained(s *clusterstate.State, name string) bool {
 	e := core.DrainOf(core.FlightOf(s, name))
 	return e != nil && e.Drained && !(e.Cordoned && e.Lifted)
 }
@@ -119,7 +119,7 @@ func drained(s *statefile.State, name string) bool {
 // because its repair needs the lock.
 func waitsForMate(in *core.Input, name string) bool {
 	overdue := in.Cluster.Object.Spec.Rollout.Drain.Limit() + core.InstallTimeout(in.Timing) + in.Timing.Return
-	return core.InWave(in.State, name) && slices.ContainsFunc(in.State.Flights, func(f statefile.Flight) bool {
+	return core.InWave(in.State, name) && slices.ContainsFunc(in.State.Flights, func(f clusterstate.Flight) bool {
 		e := core.DrainOf(f)
 		return f.Machine() != name && !core.Failed(f) && drain.Over(e) && in.Elapsed(e.Since) < overdue
 	})

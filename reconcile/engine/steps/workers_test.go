@@ -7,21 +7,21 @@ import (
 
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 )
 
 func TestRemedies_OmitRemovalDuringTry(t *testing.T) {
 	for name, c := range map[string]struct {
-		state   statefile.State
+		state   clusterstate.State
 		removal bool
 	}{
-		"no try":           {statefile.State{}, true},
-		"another's try":    {statefile.State{Rollout: &statefile.RolloutState{Machine: "b", Phase: core.PhaseTried}}, true},
-		"a stopped try":    {statefile.State{Rollout: &statefile.RolloutState{Machine: "a", Phase: core.PhaseTried, Stopped: "late"}}, true},
-		"a try being sent": {statefile.State{Rollout: &statefile.RolloutState{Machine: "a", Phase: core.PhaseTry}}, false},
-		"an active try":    {statefile.State{Rollout: &statefile.RolloutState{Machine: "a", Phase: core.PhaseTried}}, false},
-		"a try of CAs":     {statefile.State{Intent: &statefile.Intent{Machine: "a", Action: string(core.ActTryCAs)}}, false},
+		"no try":           {clusterstate.State{}, true},
+		"another's try":    {clusterstate.State{Rollout: &clusterstate.RolloutState{Machine: "b", Phase: core.PhaseTried}}, true},
+		"a stopped try":    {clusterstate.State{Rollout: &clusterstate.RolloutState{Machine: "a", Phase: core.PhaseTried, Stopped: "late"}}, true},
+		"a try being sent": {clusterstate.State{Rollout: &clusterstate.RolloutState{Machine: "a", Phase: core.PhaseTry}}, false},
+		"an active try":    {clusterstate.State{Rollout: &clusterstate.RolloutState{Machine: "a", Phase: core.PhaseTried}}, false},
+		"a try of CAs":     {clusterstate.State{Intent: &clusterstate.Intent{Machine: "a", Action: string(core.ActTryCAs)}}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			silent := &schema.TalosMachine{}

@@ -8,25 +8,25 @@ import (
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // spec.rollout.workloads.accept ends a trial. The findings of the next trial name a later commit, so the setting works once.
 
 // AcceptsHold reports whether the settings accept every commit that the record holds. t may be nil.
-func AcceptsHold(in *core.Input, t *statefile.Trial) bool {
+func AcceptsHold(in *core.Input, t *clusterstate.Trial) bool {
 	if t == nil {
 		return false
 	}
-	held := xslices.Filter(t.Findings, func(f statefile.Finding) bool { return f.Phase != statefile.FindingNoticed })
+	held := xslices.Filter(t.Findings, func(f clusterstate.Finding) bool { return f.Phase != clusterstate.FindingNoticed })
 	return len(held) > 0 && acceptsAll(in, t, held)
 }
 
 // acceptsAll reports whether the settings cover the findings. A commit stands for those that were sent
 // before it, but never for a later one.
-func acceptsAll(in *core.Input, t *statefile.Trial, findings []statefile.Finding) bool {
+func acceptsAll(in *core.Input, t *clusterstate.Trial, findings []clusterstate.Finding) bool {
 	spec := in.Cluster.Object.Spec.Rollout.Workloads
-	accepted := slices.IndexFunc(t.Sent, func(sent statefile.SentCommit) bool { return spec.Accepts(sent.Commit) })
+	accepted := slices.IndexFunc(t.Sent, func(sent clusterstate.SentCommit) bool { return spec.Accepts(sent.Commit) })
 	for _, f := range findings {
 		commit := commitHeldBy(t, f)
 		if !spec.Accepts(commit) && turnOf(t, commit) >= accepted {
@@ -37,13 +37,13 @@ func acceptsAll(in *core.Input, t *statefile.Trial, findings []statefile.Finding
 }
 
 // turnOf returns a commit's place in the order of sending, or -1 if it is not recorded.
-func turnOf(t *statefile.Trial, commit string) int {
-	return slices.IndexFunc(t.Sent, func(sent statefile.SentCommit) bool { return sent.Commit == commit })
+func turnOf(t *clusterstate.Trial, commit string) int {
+	return slices.IndexFunc(t.Sent, func(sent clusterstate.SentCommit) bool { return sent.Commit == commit })
 }
 
 // allLossesKnown reports whether the latest change has had the time to show its own losses, which nobody has accepted.
-func allLossesKnown(d *steps.Decision, t *statefile.Trial) bool {
-	if t.Phase == statefile.TrialWorking || !Compared(d) || t.Unread != nil {
+func allLossesKnown(d *steps.Decision, t *clusterstate.Trial) bool {
+	if t.Phase == clusterstate.TrialWorking || !Compared(d) || t.Unread != nil {
 		return false
 	}
 	if !acceptsAll(d.In, t, t.Findings) && !waitedForFlaps(d, t) {
@@ -53,7 +53,7 @@ func allLossesKnown(d *steps.Decision, t *statefile.Trial) bool {
 }
 
 // acceptLosses ends the trial, and records its findings for the outcome.
-func acceptLosses(d *steps.Decision, t *statefile.Trial) {
+func acceptLosses(d *steps.Decision, t *clusterstate.Trial) {
 	for name := range t.Machines {
 		findings := findingsOf(t, name)
 		if len(findings) > 0 {
@@ -76,9 +76,9 @@ func forgetAcceptedLosses(d *steps.Decision) {
 }
 
 // acceptRemedy names the newest commit whose hold the status shows, so that one value ends all of them.
-func acceptRemedy(d *steps.Decision, findings []statefile.Finding) remedy.Remedy {
+func acceptRemedy(d *steps.Decision, findings []clusterstate.Finding) remedy.Remedy {
 	t := d.Next.Trial
-	shown := xslices.Filter(t.Findings, func(f statefile.Finding) bool { return isReported(f) || warrantsWarning(d, f) })
+	shown := xslices.Filter(t.Findings, func(f clusterstate.Finding) bool { return isReported(f) || warrantsWarning(d, f) })
 	newest := commitHeldBy(t, findings[0])
 	for _, commit := range commitsOf(t, shown) {
 		if turnOf(t, commit) > turnOf(t, newest) {

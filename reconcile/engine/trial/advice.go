@@ -10,18 +10,18 @@ import (
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/engine/steps"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 )
 
 // advice says what the findings of a machine hold, and how a person can end that.
-func advice(d *steps.Decision, name string, findings []statefile.Finding) diag.Message {
+func advice(d *steps.Decision, name string, findings []clusterstate.Finding) diag.Message {
 	return d.PastPause(name, adviceWithoutPause(d, name, findings))
 }
 
-func adviceWithoutPause(d *steps.Decision, name string, findings []statefile.Finding) diag.Message {
+func adviceWithoutPause(d *steps.Decision, name string, findings []clusterstate.Finding) diag.Message {
 	t := d.Next.Trial
-	holding := xslices.Filter(findings, func(f statefile.Finding) bool { return !reverted(f) })
+	holding := xslices.Filter(findings, func(f clusterstate.Finding) bool { return !reverted(f) })
 	if len(holding) == 0 || revertedInGit(d, holding) {
 		return adviceAfterRevert(d, name, findings)
 	}
@@ -36,7 +36,7 @@ func adviceWithoutPause(d *steps.Decision, name string, findings []statefile.Fin
 			With(remedy.Do("start it"), remedy.Revert, remedy.Correct, acceptRemedy(d, holding))
 	}
 	until := "that recovers"
-	if f := holding[0]; movesPods(f.Kind) && f.Symptom != statefile.SymptomElsewhere {
+	if f := holding[0]; movesPods(f.Kind) && f.Symptom != clusterstate.SymptomElsewhere {
 		until = "such a pod works on " + name
 	}
 	if holding[0].Kind == workload.Kernel {
@@ -49,14 +49,14 @@ func adviceWithoutPause(d *steps.Decision, name string, findings []statefile.Fin
 }
 
 // describeHeld names the commit that made the change which a finding holds.
-func describeHeld(d *steps.Decision, f statefile.Finding) string {
+func describeHeld(d *steps.Decision, f clusterstate.Finding) string {
 	held := commitHeldBy(d.Next.Trial, f)
 	return fmt.Sprintf("commit %.12s", cmp.Or(d.In.Workloads.Origins[held], held))
 }
 
 // revertedInGit reports whether no commit is left to revert. The findings still hold, if other changes have come too.
-func revertedInGit(d *steps.Decision, findings []statefile.Finding) bool {
-	return !slices.ContainsFunc(findings, func(f statefile.Finding) bool {
+func revertedInGit(d *steps.Decision, findings []clusterstate.Finding) bool {
+	return !slices.ContainsFunc(findings, func(f clusterstate.Finding) bool {
 		return !slices.Contains(d.In.Workloads.Reverted, commitHeldBy(d.Next.Trial, f))
 	})
 }
@@ -71,8 +71,8 @@ func unusedAccept(d *steps.Decision) diag.Message {
 }
 
 // hiddenBy names a machine that is down while no finding can be judged, or returns diag.None.
-func hiddenBy(d *steps.Decision, findings []statefile.Finding) diag.Message {
-	if slices.ContainsFunc(findings, func(f statefile.Finding) bool { return !f.Unobserved || f.Symptom != statefile.SymptomElsewhere }) {
+func hiddenBy(d *steps.Decision, findings []clusterstate.Finding) diag.Message {
+	if slices.ContainsFunc(findings, func(f clusterstate.Finding) bool { return !f.Unobserved || f.Symptom != clusterstate.SymptomElsewhere }) {
 		return diag.None
 	}
 	for _, m := range d.In.Cluster.Machines {
@@ -85,7 +85,7 @@ func hiddenBy(d *steps.Decision, findings []statefile.Finding) diag.Message {
 }
 
 // possibleRepair describes the change that may yet repair the findings, or returns diag.None.
-func possibleRepair(d *steps.Decision, name string, findings []statefile.Finding) diag.Message {
+func possibleRepair(d *steps.Decision, name string, findings []clusterstate.Finding) diag.Message {
 	if why := d.WhyUnchanged(name); why != diag.None {
 		return why
 	}
@@ -123,7 +123,7 @@ func pendingChange(d *steps.Decision, name, change string) diag.Message {
 }
 
 // choices are the ways in which a person can end a hold without a revert of its commit.
-func choices(d *steps.Decision, findings []statefile.Finding) []remedy.Remedy {
+func choices(d *steps.Decision, findings []clusterstate.Finding) []remedy.Remedy {
 	var remedies []remedy.Remedy
 	if hasNoNode(findings[0]) { // A drain is the first thing that asks for new pods.
 		remedies = append(remedies, remedy.Edit("revert the older commit").When("if an older commit keeps new pods from starting"))
@@ -131,7 +131,7 @@ func choices(d *steps.Decision, findings []statefile.Finding) []remedy.Remedy {
 	return append(remedies, acceptOrIgnore(d, findings)...)
 }
 
-func adviceAfterRevert(d *steps.Decision, name string, findings []statefile.Finding) diag.Message {
+func adviceAfterRevert(d *steps.Decision, name string, findings []clusterstate.Finding) diag.Message {
 	change := describeHeld(d, findings[0])
 	if m := d.In.Cluster.Machine(name); m != nil && lacks(d, m, ConfigPart) {
 		return orWait(d, pendingChange(d, name, "the revert of "+change))
@@ -147,7 +147,7 @@ func adviceAfterRevert(d *steps.Decision, name string, findings []statefile.Find
 	case older(imagename.ReleaseOf(seen.Config.Targets.Kubelet), imagename.ReleaseOf(seen.Config.Images.Kubelet)):
 		message = diag.Newf("%s; %s keeps its Kubernetes version, which Ichor never lowers", message, name).
 			With(remedy.Edit("set kubernetesVersion to a later release that works"))
-	case comparedPhase(findings) != statefile.MachineChecking:
+	case comparedPhase(findings) != clusterstate.MachineChecking:
 		message = message.With(remedy.Do("repair that"))
 	default:
 		message = orWait(d, message)
@@ -167,9 +167,9 @@ func orWait(d *steps.Decision, message diag.Message) diag.Message {
 }
 
 // acceptOrIgnore returns the ways to live with a loss. A machine that is down is never an intended one.
-func acceptOrIgnore(d *steps.Decision, findings []statefile.Finding) []remedy.Remedy {
+func acceptOrIgnore(d *steps.Decision, findings []clusterstate.Finding) []remedy.Remedy {
 	remedies := []remedy.Remedy{acceptRemedy(d, findings)}
-	ignorable := xslices.Filter(findings, func(f statefile.Finding) bool { return f.Kind != workload.Machine })
+	ignorable := xslices.Filter(findings, func(f clusterstate.Finding) bool { return f.Kind != workload.Machine })
 	if len(ignorable) == 0 {
 		return remedies
 	}

@@ -11,7 +11,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/regression"
 	"ichor.maesh.dev/reconcile/engine/steps"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // maxBaseline bounds the owners in a baseline, apart from those on the machines that are being changed.
@@ -22,11 +22,11 @@ const maxBaseline = 5000
 const maxSurveyed = 2000
 
 // baselineQuery adds to queryFor the owners whose count of ready pods may mislead.
-func baselineQuery(d *steps.Decision, t *statefile.Trial, machines []string) workload.Query {
+func baselineQuery(d *steps.Decision, t *clusterstate.Trial, machines []string) workload.Query {
 	q := queryFor(d, t, machines)
-	q.Operators = t.Phase == statefile.TrialClosed
+	q.Operators = t.Phase == clusterstate.TrialClosed
 	owners := d.In.Workloads.View.Owners
-	if t.Phase == statefile.TrialClosed || t.Phase == statefile.TrialWaiting {
+	if t.Phase == clusterstate.TrialClosed || t.Phase == clusterstate.TrialWaiting {
 		q.Owners = append(q.Owners, surveyedOwners(owners)...)
 	}
 	for _, ref := range sortedOwners(owners) {
@@ -56,7 +56,7 @@ func sortedOwners(owners map[workload.Ref]workload.Owner) []workload.Ref {
 }
 
 // startBaseline records the cluster's time and its Nodes at the start of a change.
-func startBaseline(t *statefile.Trial, scene regression.Scene) {
+func startBaseline(t *clusterstate.Trial, scene regression.Scene) {
 	if len(t.Findings) == 0 { // Otherwise their pods would become older than the change.
 		t.Taken = scene.Now
 	}
@@ -64,7 +64,7 @@ func startBaseline(t *statefile.Trial, scene regression.Scene) {
 }
 
 // recordNodes notes which Nodes take pods, so that a later loss of room is known.
-func recordNodes(t *statefile.Trial, scene regression.Scene) {
+func recordNodes(t *clusterstate.Trial, scene regression.Scene) {
 	t.Nodes = len(scene.Places)
 	t.Absent = nil
 	t.Present = nil
@@ -90,10 +90,10 @@ func clusterTime(scene regression.Scene) (latest time.Time) {
 
 // countAccepted makes the accepted failures of machines that change again a part of the baseline, because
 // their pods are no longer excused afterwards.
-func countAccepted(t *statefile.Trial, scene regression.Scene, machines []string) {
+func countAccepted(t *clusterstate.Trial, scene regression.Scene, machines []string) {
 	for node, place := range scene.Places {
 		m := t.Machines[place.Machine]
-		if m != nil && m.Phase == statefile.MachineAccepted && slices.Contains(machines, place.Machine) {
+		if m != nil && m.Phase == clusterstate.MachineAccepted && slices.Contains(machines, place.Machine) {
 			place.Standing = regression.Changing
 			scene.Places[node] = place
 		}
@@ -102,7 +102,7 @@ func countAccepted(t *statefile.Trial, scene regression.Scene, machines []string
 
 // extendBaseline adds new owners, and writes off what already fails on the machines that get their first
 // part. An owner that is worse keeps its entry, so the change's own damage never becomes the baseline.
-func extendBaseline(t *statefile.Trial, scene regression.Scene, machines []string) {
+func extendBaseline(t *clusterstate.Trial, scene regression.Scene, machines []string) {
 	var unchanged []string
 	for node, place := range scene.Places {
 		m := t.Machines[place.Machine]
@@ -141,14 +141,14 @@ func extendBaseline(t *statefile.Trial, scene regression.Scene, machines []strin
 }
 
 // takeBefore records what works on a machine. What an earlier change has broken there stays in the record.
-func takeBefore(d *steps.Decision, t *statefile.Trial, name string, scene regression.Scene) {
+func takeBefore(d *steps.Decision, t *clusterstate.Trial, name string, scene regression.Scene) {
 	m := t.Machines[name]
 	if !runsPods(d, name) {
 		return
 	}
 	node, _ := core.NodeOf(d.In, name)
 	worse := worseIn(findingsOf(t, name))
-	var before []statefile.Workload
+	var before []clusterstate.Workload
 	kept := map[workload.Ref]bool{}
 	for _, w := range m.Before {
 		if ref := refOf(w); worse[ref] {
@@ -182,7 +182,7 @@ func takeBefore(d *steps.Decision, t *statefile.Trial, name string, scene regres
 }
 
 // countDrained notes in the baseline which pods the drain of a Node will evict.
-func countDrained(t *statefile.Trial, scene regression.Scene, node kube.Node) {
+func countDrained(t *clusterstate.Trial, scene regression.Scene, node kube.Node) {
 	pods := map[workload.Ref]int{}
 	for _, pod := range scene.Nodes[node.Name].Pods {
 		if !pod.Leaving && movesPods(pod.Owner.Kind) {

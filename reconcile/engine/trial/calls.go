@@ -10,7 +10,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/regression"
 	"ichor.maesh.dev/reconcile/engine/steps"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // enters reports whether a call changes a machine in a way that can harm its pods, or drains it for that.
@@ -45,7 +45,7 @@ func recordCalls(d *steps.Decision) {
 	calls := xslices.Filter(d.Plan.Actions, func(a core.Action) bool { return enters(d, a) })
 	var starting []string
 	for _, a := range calls {
-		if m := recordOf(d).Machines[a.Machine]; m == nil || m.Phase != statefile.MachineChanging {
+		if m := recordOf(d).Machines[a.Machine]; m == nil || m.Phase != clusterstate.MachineChanging {
 			starting = append(starting, a.Machine)
 		}
 	}
@@ -59,7 +59,7 @@ func recordCalls(d *steps.Decision) {
 }
 
 // takeBaseline opens or extends the record. ok is false if there is nothing to compare with.
-func takeBaseline(d *steps.Decision, t *statefile.Trial, machines []string) (scene regression.Scene, ok bool) {
+func takeBaseline(d *steps.Decision, t *clusterstate.Trial, machines []string) (scene regression.Scene, ok bool) {
 	failing := func(name string) bool { return !core.RunsReady(d.In.Seen[name]) }
 	if d.In.Kubernetes == nil && slices.ContainsFunc(machines, failing) {
 		return scene, false // No API server is known to answer, and asking would delay the repair.
@@ -76,7 +76,7 @@ func takeBaseline(d *steps.Decision, t *statefile.Trial, machines []string) (sce
 		return scene, false
 	}
 	scene = sceneOf(d, t)
-	if t.Phase == statefile.TrialClosed {
+	if t.Phase == clusterstate.TrialClosed {
 		if len(t.Findings) == 0 && !hasWorkloads(scene) {
 			return scene, false
 		}
@@ -85,23 +85,23 @@ func takeBaseline(d *steps.Decision, t *statefile.Trial, machines []string) (sce
 			dropDoubts(memory)
 		}
 	}
-	if t.Phase == statefile.TrialWaiting && len(t.Findings) == 0 { // Room that was lost during the wait excuses no further change.
+	if t.Phase == clusterstate.TrialWaiting && len(t.Findings) == 0 { // Room that was lost during the wait excuses no further change.
 		recordNodes(t, scene)
 	}
 	countAccepted(t, scene, machines)
 	dropReplaced(t, scene)
 	extendBaseline(t, scene, machines)
-	setPhase(d, t, statefile.TrialWorking)
+	setPhase(d, t, clusterstate.TrialWorking)
 	return scene, true
 }
 
-func startMachines(d *steps.Decision, t *statefile.Trial, names []string) {
+func startMachines(d *steps.Decision, t *clusterstate.Trial, names []string) {
 	passed := xslices.Filter(names, func(name string) bool { return Passes(d, name, ConfigPart) || Passes(d, name, TalosPart) })
 	scene, read := takeBaseline(d, t, names)
-	if t.Phase == statefile.TrialClosed {
+	if t.Phase == clusterstate.TrialClosed {
 		return
 	}
-	setPhase(d, t, statefile.TrialWorking)
+	setPhase(d, t, clusterstate.TrialWorking)
 	if read && t.Commit != d.In.Cluster.Commit {
 		countWorking(t, scene)
 	}
@@ -109,7 +109,7 @@ func startMachines(d *steps.Decision, t *statefile.Trial, names []string) {
 	retry(t)
 	for _, name := range names {
 		m := addMachine(t, name)
-		m.Phase = statefile.MachineChanging
+		m.Phase = clusterstate.MachineChanging
 		m.PassedHold = slices.Contains(passed, name)
 		if read {
 			takeBefore(d, t, name, scene)
@@ -118,26 +118,26 @@ func startMachines(d *steps.Decision, t *statefile.Trial, names []string) {
 	}
 }
 
-func addMachine(t *statefile.Trial, name string) *statefile.TrialMachine {
+func addMachine(t *clusterstate.Trial, name string) *clusterstate.TrialMachine {
 	if t.Machines == nil {
-		t.Machines = map[string]*statefile.TrialMachine{}
+		t.Machines = map[string]*clusterstate.TrialMachine{}
 	}
 	if t.Machines[name] == nil {
-		t.Machines[name] = &statefile.TrialMachine{Phase: statefile.MachinePassed}
+		t.Machines[name] = &clusterstate.TrialMachine{Phase: clusterstate.MachinePassed}
 	}
 	return t.Machines[name]
 }
 
 // retry gives the failed findings another timeout, because a change may be about to repair them.
-func retry(t *statefile.Trial) {
+func retry(t *clusterstate.Trial) {
 	for n, f := range t.Findings {
-		if f.Phase == statefile.FindingFailed {
-			t.Findings[n].Phase = statefile.FindingRetrying
+		if f.Phase == clusterstate.FindingFailed {
+			t.Findings[n].Phase = clusterstate.FindingRetrying
 		}
 	}
 }
 
-func recordParts(d *steps.Decision, t *statefile.Trial, a core.Action) {
+func recordParts(d *steps.Decision, t *clusterstate.Trial, a core.Action) {
 	m := t.Machines[a.Machine]
 	if m == nil || core.FlightOf(d.Next, a.Machine).Rollback != nil {
 		return
@@ -154,7 +154,7 @@ func recordParts(d *steps.Decision, t *statefile.Trial, a core.Action) {
 			earlier.To = part.To // Either change may cause a late fault, so a revert must undo both.
 			earlier.Lines = addSettings(earlier.Lines, part.Lines)
 		}
-		if part.Kind == statefile.PartConfig {
+		if part.Kind == clusterstate.PartConfig {
 			m.Edits = addEdits(m.Edits, d.In.Seen[a.Machine].Config.Edits)
 		}
 		sentPart(t, a.Machine, part).Commit = d.In.Cluster.Commit
@@ -169,9 +169,9 @@ func recordParts(d *steps.Decision, t *statefile.Trial, a core.Action) {
 }
 
 // partsOf returns what a call replaces on its machine.
-func partsOf(d *steps.Decision, a core.Action) (parts []statefile.Part) {
+func partsOf(d *steps.Decision, a core.Action) (parts []clusterstate.Part) {
 	seen := d.In.Seen[a.Machine]
-	config := statefile.Part{Kind: statefile.PartConfig, From: seen.Config.ActiveSettings, To: seen.Config.WantedSettings}
+	config := clusterstate.Part{Kind: clusterstate.PartConfig, From: seen.Config.ActiveSettings, To: seen.Config.WantedSettings}
 	config.Lines = joinDigests(settingsOf(seen.Config.Diff))
 	switch a.Kind {
 	case core.ActTry:
@@ -179,18 +179,18 @@ func partsOf(d *steps.Decision, a core.Action) (parts []statefile.Part) {
 			parts = append(parts, config)
 		}
 	case core.ActUpdateNode:
-		parts = append(parts, statefile.Part{Kind: statefile.PartNode, From: shortDigest(ownedMetadata(d.In.Record(a.Machine))), To: shortDigest(a.Set)})
+		parts = append(parts, clusterstate.Part{Kind: clusterstate.PartNode, From: shortDigest(ownedMetadata(d.In.Record(a.Machine))), To: shortDigest(a.Set)})
 	case core.ActSetImage:
 		for component, image := range core.ImagesOf(a) {
-			parts = append(parts, statefile.Part{Kind: statefile.PartKubernetes, Component: string(component), To: image})
+			parts = append(parts, clusterstate.Part{Kind: clusterstate.PartKubernetes, Component: string(component), To: image})
 		}
 	case core.ActInstall, core.ActLegacyUpgrade, core.ActReboot:
 		if steps.HasStaged(seen) {
 			parts = append(parts, config)
 		}
 		if a.Image != "" {
-			request := cmp.Or(d.Next.Machines[a.Machine].Upgrade, &statefile.UpgradeRequest{})
-			parts = append(parts, statefile.Part{Kind: statefile.PartTalos, From: request.From, To: a.Image})
+			request := cmp.Or(d.Next.Machines[a.Machine].Upgrade, &clusterstate.UpgradeRequest{})
+			parts = append(parts, clusterstate.Part{Kind: clusterstate.PartTalos, From: request.From, To: a.Image})
 		}
 	}
 	return parts
@@ -199,21 +199,21 @@ func partsOf(d *steps.Decision, a core.Action) (parts []statefile.Part) {
 // recordSync follows the job that applies the manifests. The status of the control planes shows its findings.
 func recordSync(d *steps.Decision) {
 	if !slices.ContainsFunc(d.In.RequestedJobs(), Syncs) || SyncEndsRestore(d) {
-		if t := d.Next.Trial; t != nil && t.Sync == statefile.SyncRunning {
-			t.Sync = statefile.SyncEnded
+		if t := d.Next.Trial; t != nil && t.Sync == clusterstate.SyncRunning {
+			t.Sync = clusterstate.SyncEnded
 		}
 		return
 	}
 	t := recordOf(d)
-	if t.Sync == statefile.SyncRunning {
+	if t.Sync == clusterstate.SyncRunning {
 		return
 	}
 	takeBaseline(d, t, nil)
-	if t.Phase == statefile.TrialClosed {
+	if t.Phase == clusterstate.TrialClosed {
 		return
 	}
-	setPhase(d, t, statefile.TrialWorking)
-	t.Sync = statefile.SyncRunning
+	setPhase(d, t, clusterstate.TrialWorking)
+	t.Sync = clusterstate.SyncRunning
 	recordCommit(d, t)
 	for _, sent := range t.Sent {
 		delete(sent.Awaiting, nameOf(manifestsPart))

@@ -11,7 +11,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/regression"
 	"ichor.maesh.dev/reconcile/engine/steps"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // maxFindings bounds the findings that hold a change. Further ones are recorded as these end.
@@ -33,8 +33,8 @@ func Compare(d *steps.Decision) {
 	}
 	t := recordOf(d)
 	endChanges(d, t)
-	d.Comparison = &steps.Comparison{Changing: inPhase(t, statefile.MachineChanging)}
-	unproved := slices.Concat(inPhase(t, statefile.MachineChecking), inPhase(t, statefile.MachineFailed), inPhase(t, statefile.MachineReverted))
+	d.Comparison = &steps.Comparison{Changing: inPhase(t, clusterstate.MachineChanging)}
+	unproved := slices.Concat(inPhase(t, clusterstate.MachineChecking), inPhase(t, clusterstate.MachineFailed), inPhase(t, clusterstate.MachineReverted))
 	query := queryFor(d, t, unproved).Merge(kernelQuery(d, t))
 	if anyRelabelingEvicts(d) {
 		query.Placements = true
@@ -44,7 +44,7 @@ func Compare(d *steps.Decision) {
 	case requested:
 		return
 	case unreadable:
-		t.Unread = cmp.Or(t.Unread, &statefile.Unread{Since: d.In.Timestamp(), Problem: readProblem(d), Commit: t.Commit})
+		t.Unread = cmp.Or(t.Unread, &clusterstate.Unread{Since: d.In.Timestamp(), Problem: readProblem(d), Commit: t.Commit})
 	case read:
 		t.Unread = nil
 		scene := sceneOf(d, t)
@@ -55,9 +55,9 @@ func Compare(d *steps.Decision) {
 }
 
 // recordOf returns the cluster's record. It creates a closed one if there is none.
-func recordOf(d *steps.Decision) *statefile.Trial {
+func recordOf(d *steps.Decision) *clusterstate.Trial {
 	if d.Next.Trial == nil {
-		d.Next.Trial = &statefile.Trial{Phase: statefile.TrialClosed, Since: d.In.Timestamp()}
+		d.Next.Trial = &clusterstate.Trial{Phase: clusterstate.TrialClosed, Since: d.In.Timestamp()}
 	}
 	return d.Next.Trial
 }
@@ -71,12 +71,12 @@ func changeEnded(d *steps.Decision, name string) bool {
 }
 
 // endChanges starts the check of each machine whose change has ended.
-func endChanges(d *steps.Decision, t *statefile.Trial) {
-	for _, name := range inPhase(t, statefile.MachineChanging) {
+func endChanges(d *steps.Decision, t *clusterstate.Trial) {
+	for _, name := range inPhase(t, clusterstate.MachineChanging) {
 		if !changeEnded(d, name) {
 			continue
 		}
-		t.Machines[name].Phase = statefile.MachineChecking
+		t.Machines[name].Phase = clusterstate.MachineChecking
 		t.Machines[name].PassedHold = false
 		if len(t.Machines[name].Parts) == 0 && len(findingsOf(t, name)) == 0 {
 			delete(t.Machines, name) // It was only drained.
@@ -84,7 +84,7 @@ func endChanges(d *steps.Decision, t *statefile.Trial) {
 	}
 }
 
-func compare(d *steps.Decision, t *statefile.Trial, scene regression.Scene) {
+func compare(d *steps.Decision, t *clusterstate.Trial, scene regression.Scene) {
 	dropReplaced(t, scene)
 	for n, b := range t.Baseline {
 		t.Baseline[n] = scene.Improve(b)
@@ -97,7 +97,7 @@ func compare(d *steps.Decision, t *statefile.Trial, scene regression.Scene) {
 	t.Findings = carryOver(d, t, scene, current)
 	noteKernel(d, t)
 	noteRecovery(d, t, before)
-	byMachine := map[string][]statefile.Finding{}
+	byMachine := map[string][]clusterstate.Finding{}
 	for n := range t.Findings {
 		f := &t.Findings[n]
 		followWorking(t, scene, f)
@@ -106,16 +106,16 @@ func compare(d *steps.Decision, t *statefile.Trial, scene regression.Scene) {
 	}
 	overflows := len(Holding(t)) >= maxFindings
 	for name, m := range t.Machines {
-		if m.Phase == statefile.MachineChanging || m.Phase == statefile.MachineAccepted {
+		if m.Phase == clusterstate.MachineChanging || m.Phase == clusterstate.MachineAccepted {
 			continue
 		}
 		phase := comparedPhase(byMachine[name])
-		if phase == statefile.MachinePassed && m.Phase != statefile.MachinePassed {
+		if phase == clusterstate.MachinePassed && m.Phase != clusterstate.MachinePassed {
 			if overflows {
 				continue
 			}
 			node, _ := core.NodeOf(d.In, name)
-			*m = statefile.TrialMachine{
+			*m = clusterstate.TrialMachine{
 				Parts: m.Parts, Edits: m.Edits, Commit: m.Commit, Probe: m.Probe,
 				PassedAt: cmp.Or(m.PassedAt, scene.Now), Before: scene.Plugins(node.Name, m.Before),
 			}
@@ -126,10 +126,10 @@ func compare(d *steps.Decision, t *statefile.Trial, scene regression.Scene) {
 
 // noteRecovery starts the settling time again when a lasting finding ends. Its pods may only have been
 // replaced by ones that have yet to fail. In a cluster where that happens all the time, it stops after a while.
-func noteRecovery(d *steps.Decision, t *statefile.Trial, before []statefile.Finding) {
+func noteRecovery(d *steps.Decision, t *clusterstate.Trial, before []clusterstate.Finding) {
 	waitedEnough := Age(d, t.Since) >= settlingTime(d)+2*d.In.Timing.ComeBack
 	for _, f := range before {
-		persists := slices.ContainsFunc(t.Findings, func(now statefile.Finding) bool { return keyOf(now) == keyOf(f) })
+		persists := slices.ContainsFunc(t.Findings, func(now clusterstate.Finding) bool { return keyOf(now) == keyOf(f) })
 		if persists || Age(d, f.Since) < 2*d.In.Timing.Quiet {
 			continue
 		}
@@ -141,21 +141,21 @@ func noteRecovery(d *steps.Decision, t *statefile.Trial, before []statefile.Find
 
 // dropReplaced forgets the owners that users have deleted or updated. A machine that has yet to
 // pass still needs the pods of an updated DaemonSet.
-func dropReplaced(t *statefile.Trial, scene regression.Scene) {
+func dropReplaced(t *clusterstate.Trial, scene regression.Scene) {
 	followSync(t, scene)
 	for _, b := range t.Baseline {
 		if _, exists := scene.Owners[regression.RefOf(b)]; b.Kind == workload.DaemonSet && !exists {
 			dropPlugins(t, scene)
 		}
 	}
-	t.Baseline = xslices.Filter(t.Baseline, func(b statefile.OwnerBaseline) bool { return !scene.Replaced(b) })
+	t.Baseline = xslices.Filter(t.Baseline, func(b clusterstate.OwnerBaseline) bool { return !scene.Replaced(b) })
 }
 
 // dropPlugins stops expecting devices and drivers after the deletion of a DaemonSet, unless their loss has been
 // reported. Nothing says which DaemonSet registers one.
-func dropPlugins(t *statefile.Trial, scene regression.Scene) {
+func dropPlugins(t *clusterstate.Trial, scene regression.Scene) {
 	for _, m := range t.Machines {
-		m.Before = xslices.Filter(m.Before, func(w statefile.Workload) bool {
+		m.Before = xslices.Filter(m.Before, func(w clusterstate.Workload) bool {
 			isPlugin := w.Kind == workload.Device || w.Kind == workload.CSIDriver
 			return !isPlugin || scene.Reported[refOf(w)]
 		})
@@ -163,8 +163,8 @@ func dropPlugins(t *statefile.Trial, scene regression.Scene) {
 }
 
 // followSync keeps the baseline of the owners that the manifest sync updates, because that update is a part of the change.
-func followSync(t *statefile.Trial, scene regression.Scene) {
-	if t.Sync == statefile.SyncNone {
+func followSync(t *clusterstate.Trial, scene regression.Scene) {
+	if t.Sync == clusterstate.SyncNone {
 		return
 	}
 	for n, b := range t.Baseline {
@@ -175,10 +175,10 @@ func followSync(t *statefile.Trial, scene regression.Scene) {
 }
 
 // worseNow returns what is seen to be worse, without phases. It can name one thing more than once.
-func worseNow(d *steps.Decision, t *statefile.Trial, scene regression.Scene) (found []statefile.Finding) {
+func worseNow(d *steps.Decision, t *clusterstate.Trial, scene regression.Scene) (found []clusterstate.Finding) {
 	for _, name := range slices.Sorted(maps.Keys(t.Machines)) {
 		m := t.Machines[name]
-		if m.Phase != statefile.MachineChanging && m.Phase != statefile.MachineAccepted {
+		if m.Phase != clusterstate.MachineChanging && m.Phase != clusterstate.MachineAccepted {
 			found = append(found, checkHealth(d, t, name)...)
 		}
 		node, _ := core.NodeOf(d.In, name)
@@ -196,10 +196,10 @@ func worseNow(d *steps.Decision, t *statefile.Trial, scene regression.Scene) (fo
 
 // checkHealth keeps a machine that worked before its change from passing while it is down, because the
 // change may be the cause. A machine on which pods had begun to fail has not passed.
-func checkHealth(d *steps.Decision, t *statefile.Trial, name string) []statefile.Finding {
-	worked := slices.ContainsFunc(t.Machines[name].Before, func(w statefile.Workload) bool { return w.Kind == workload.Machine })
-	unproved := slices.ContainsFunc(t.Findings, func(f statefile.Finding) bool {
-		return f.Machine == name && f.Symptom != statefile.SymptomElsewhere && !f.Phase.Reported()
+func checkHealth(d *steps.Decision, t *clusterstate.Trial, name string) []clusterstate.Finding {
+	worked := slices.ContainsFunc(t.Machines[name].Before, func(w clusterstate.Workload) bool { return w.Kind == workload.Machine })
+	unproved := slices.ContainsFunc(t.Findings, func(f clusterstate.Finding) bool {
+		return f.Machine == name && f.Symptom != clusterstate.SymptomElsewhere && !f.Phase.Reported()
 	})
 	if !worked && !unproved || settings(d).Ignores(name) {
 		return nil
@@ -212,29 +212,29 @@ func checkHealth(d *steps.Decision, t *statefile.Trial, name string) []statefile
 	if _, responds := d.In.Observed(name); !responds {
 		message = name + " went down before it had passed the check"
 	}
-	return []statefile.Finding{{
-		Machine: name, Kind: workload.Machine, Name: name, Symptom: statefile.SymptomFails, Message: message,
+	return []clusterstate.Finding{{
+		Machine: name, Kind: workload.Machine, Name: name, Symptom: clusterstate.SymptomFails, Message: message,
 		Unobserved: offOnRequest(d, name), // It then holds the change, but fails no commit.
 	}}
 }
 
 // offOnRequest reports whether a signed operation has shut a machine down.
 func offOnRequest(d *steps.Decision, name string) bool {
-	return slices.ContainsFunc(d.Next.Operations, func(op *statefile.OperationState) bool {
-		return op.Target == name && op.Phase == statefile.OperationShutDown
+	return slices.ContainsFunc(d.Next.Operations, func(op *clusterstate.OperationState) bool {
+		return op.Target == name && op.Phase == clusterstate.OperationShutDown
 	})
 }
 
 // healthOf is the entry of a baseline which says that the machine itself worked.
-func healthOf(name string) statefile.Workload {
-	return statefile.Workload{Kind: workload.Machine, Name: name}
+func healthOf(name string) clusterstate.Workload {
+	return clusterstate.Workload{Kind: workload.Machine, Name: name}
 }
 
 // AwaitsTimeout reports whether the workloads hold a change, and still have time to recover. t may be nil.
-func AwaitsTimeout(t *statefile.Trial) bool {
-	return slices.ContainsFunc(Holding(t), func(f statefile.Finding) bool {
+func AwaitsTimeout(t *clusterstate.Trial) bool {
+	return slices.ContainsFunc(Holding(t), func(f clusterstate.Finding) bool {
 		if f.Phase.Reported() {
-			return f.Phase == statefile.FindingRetrying
+			return f.Phase == clusterstate.FindingRetrying
 		}
 		return !f.Unobserved
 	})

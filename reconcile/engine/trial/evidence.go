@@ -12,22 +12,22 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/regression"
 	"ichor.maesh.dev/reconcile/engine/steps"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // A finding that a comparison no longer has may have recovered, or only be out of sight. This file tells the two apart.
 
 // unobserved returns the findings that are neither worse now nor seen to be better.
-func unobserved(d *steps.Decision, t *statefile.Trial, scene regression.Scene) (kept []statefile.Finding) {
+func unobserved(d *steps.Decision, t *clusterstate.Trial, scene regression.Scene) (kept []clusterstate.Finding) {
 	for _, f := range t.Findings {
 		node, _ := core.NodeOf(d.In, f.Machine)
 		place := scene.Places[node.Name]
 		switch {
 		case f.Phase.Reported() && onlyScaledDown(t, scene, f):
 			f.Message = fmt.Sprintf("%s %s lacked pods, and no further one has started since it was scaled down", f.Kind, f.Name)
-		case f.Symptom == statefile.SymptomElsewhere:
+		case f.Symptom == clusterstate.SymptomElsewhere:
 			// Until it is reported, pods that cannot be judged hold a change only while Ichor's own work hides them.
-			if !f.Phase.Reported() && t.Phase != statefile.TrialWorking {
+			if !f.Phase.Reported() && t.Phase != clusterstate.TrialWorking {
 				continue
 			}
 			if compareOwnerOf(t, scene, f) != regression.Unknown {
@@ -45,8 +45,8 @@ func unobserved(d *steps.Decision, t *statefile.Trial, scene regression.Scene) (
 	return kept
 }
 
-func compareOwnerOf(t *statefile.Trial, scene regression.Scene, f statefile.Finding) regression.Result {
-	b := xslices.Find(t.Baseline, func(b statefile.OwnerBaseline) bool { return regression.RefOf(b) == subjectOf(f) })
+func compareOwnerOf(t *clusterstate.Trial, scene regression.Scene, f clusterstate.Finding) regression.Result {
+	b := xslices.Find(t.Baseline, func(b clusterstate.OwnerBaseline) bool { return regression.RefOf(b) == subjectOf(f) })
 	if b == nil {
 		return regression.Better
 	}
@@ -55,7 +55,7 @@ func compareOwnerOf(t *statefile.Trial, scene regression.Scene, f statefile.Find
 }
 
 // podsHaveLeft reports whether the pods of a reported finding have only left their machine, or were only just replaced.
-func podsHaveLeft(d *steps.Decision, t *statefile.Trial, scene regression.Scene, place regression.Place, f statefile.Finding) bool {
+func podsHaveLeft(d *steps.Decision, t *clusterstate.Trial, scene regression.Scene, place regression.Place, f clusterstate.Finding) bool {
 	if !f.Phase.Reported() || !movesPods(f.Kind) {
 		return false
 	}
@@ -83,15 +83,15 @@ func movesPods(kind string) bool {
 
 // superseded reports whether a finding's machine runs a newer config or version, and is therefore judged by what is
 // true now. A live change that leaves alone every setting that the machine failed with does not count.
-func superseded(d *steps.Decision, t *statefile.Trial, f statefile.Finding) bool {
+func superseded(d *steps.Decision, t *clusterstate.Trial, f clusterstate.Finding) bool {
 	m := t.Machines[f.Machine]
 	node, _ := core.NodeOf(d.In, f.Machine)
 	rebooted := m.BootID != "" && m.BootID != node.BootID
 	for _, sent := range m.Parts {
-		if sent.Kind == statefile.PartConfig && sent.To != d.In.Seen[f.Machine].Config.ActiveSettings {
+		if sent.Kind == clusterstate.PartConfig && sent.To != d.In.Seen[f.Machine].Config.ActiveSettings {
 			continue // It was rolled back.
 		}
-		then := xslices.Find(f.Parts, func(p statefile.Part) bool { return nameOf(p) == nameOf(sent) })
+		then := xslices.Find(f.Parts, func(p clusterstate.Part) bool { return nameOf(p) == nameOf(sent) })
 		if then != nil && then.To == sent.To {
 			continue
 		}
@@ -103,8 +103,8 @@ func superseded(d *steps.Decision, t *statefile.Trial, f statefile.Finding) bool
 }
 
 // replaces reports whether a machine's part has changed a setting again since it was the earlier one.
-func replaces(sent, earlier statefile.Part) bool {
-	if sent.Kind != statefile.PartConfig || sent.To == earlier.From {
+func replaces(sent, earlier clusterstate.Part) bool {
+	if sent.Kind != clusterstate.PartConfig || sent.To == earlier.From {
 		return true
 	}
 	since, known := strings.CutPrefix(sent.Lines, earlier.Lines)
@@ -113,25 +113,25 @@ func replaces(sent, earlier statefile.Part) bool {
 
 // forgetEndedPods stops counting the pods that a kubelet ended under a config that has been superseded.
 // Kubernetes has no reason to move one back.
-func forgetEndedPods(d *steps.Decision, t *statefile.Trial) {
+func forgetEndedPods(d *steps.Decision, t *clusterstate.Trial) {
 	for _, f := range t.Findings {
 		m := t.Machines[f.Machine]
-		if f.Symptom == statefile.SymptomElsewhere || m.Phase == statefile.MachineChanging {
+		if f.Symptom == clusterstate.SymptomElsewhere || m.Phase == clusterstate.MachineChanging {
 			continue
 		}
 		if movesPods(f.Kind) && superseded(d, t, f) {
-			m.Before = xslices.Filter(m.Before, func(w statefile.Workload) bool { return refOf(w) != subjectOf(f) })
+			m.Before = xslices.Filter(m.Before, func(w clusterstate.Workload) bool { return refOf(w) != subjectOf(f) })
 		}
 	}
 }
 
 // noteVanished marks a machine whose failing pods were removed before they had recovered or been reported,
 // as by a scale-down. The change may then succeed without any evidence that such pods can work there.
-func noteVanished(d *steps.Decision, t *statefile.Trial, scene regression.Scene, f statefile.Finding) {
+func noteVanished(d *steps.Decision, t *clusterstate.Trial, scene regression.Scene, f clusterstate.Finding) {
 	if f.Phase.Reported() || Age(d, f.Since) < d.In.Timing.Quiet {
 		return
 	}
-	inBaseline := slices.ContainsFunc(t.Baseline, func(b statefile.OwnerBaseline) bool { return regression.RefOf(b) == subjectOf(f) })
+	inBaseline := slices.ContainsFunc(t.Baseline, func(b clusterstate.OwnerBaseline) bool { return regression.RefOf(b) == subjectOf(f) })
 	if !inBaseline || superseded(d, t, f) {
 		return // A user has updated the workload or the machine.
 	}
@@ -148,14 +148,14 @@ func noteVanished(d *steps.Decision, t *statefile.Trial, scene regression.Scene,
 }
 
 // podsRemoved reports whether a finding names pods, and its machine has none of them any more.
-func podsRemoved(d *steps.Decision, scene regression.Scene, f statefile.Finding) bool {
+func podsRemoved(d *steps.Decision, scene regression.Scene, f clusterstate.Finding) bool {
 	node, _ := core.NodeOf(d.In, f.Machine)
 	remains := slices.ContainsFunc(scene.Nodes[node.Name].Pods, func(pod workload.Pod) bool { return slices.Contains(f.Pods, pod.Name) })
 	return len(f.Pods) > 0 && !remains
 }
 
 // noteExcused marks the machines on which a pod still fails at the end of a change, although that holds nothing.
-func noteExcused(d *steps.Decision, t *statefile.Trial) {
+func noteExcused(d *steps.Decision, t *clusterstate.Trial) {
 	scene := sceneOf(d, t)
 	for _, b := range t.Baseline {
 		if scene.Worse[regression.RefOf(b)] {
@@ -169,7 +169,7 @@ func noteExcused(d *steps.Decision, t *statefile.Trial) {
 }
 
 // dropDoubts forgets what the previous change left in doubt, so that no later outcome repeats it.
-func dropDoubts(memory *statefile.MachineState) {
+func dropDoubts(memory *clusterstate.MachineState) {
 	core.DropCondition(memory, core.FailingPodsVanished)
 	core.DropCondition(memory, core.FailingPodExcused)
 	core.DropCondition(memory, core.NewPodsUntested)

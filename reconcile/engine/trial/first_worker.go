@@ -7,13 +7,13 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // An empty worker cannot show what a change does to pods, so a change starts with the worker that runs the most workloads.
 
 // BusiestFirst moves the worker that was chosen for the pending change to the front, before a stable sort by turn.
-func BusiestFirst(s *statefile.State, machines []*schema.TalosMachine) {
+func BusiestFirst(s *clusterstate.State, machines []*schema.TalosMachine) {
 	n := slices.IndexFunc(machines, func(m *schema.TalosMachine) bool { return m.Metadata.Name == s.FirstWorker })
 	if n > 0 {
 		first := machines[n]

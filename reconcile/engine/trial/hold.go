@@ -7,19 +7,19 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/render"
 )
 
 // Holding returns the findings that keep a change from further machines, the reported ones first. t may be nil.
-func Holding(t *statefile.Trial) []statefile.Finding {
+func Holding(t *clusterstate.Trial) []clusterstate.Finding {
 	if t == nil {
 		return nil
 	}
-	var reported, open []statefile.Finding
+	var reported, open []clusterstate.Finding
 	for _, f := range t.Findings {
 		switch {
-		case reverted(f), f.Phase == statefile.FindingNoticed:
+		case reverted(f), f.Phase == clusterstate.FindingNoticed:
 		case f.Phase.Reported():
 			reported = append(reported, f)
 		default:
@@ -30,11 +30,11 @@ func Holding(t *statefile.Trial) []statefile.Finding {
 }
 
 // reverted reports whether Git has reverted everything that a finding's machine had been sent.
-func reverted(f statefile.Finding) bool {
+func reverted(f clusterstate.Finding) bool {
 	if len(f.Parts) == 0 {
 		return false // It followed a manifest sync alone.
 	}
-	return !slices.ContainsFunc(f.Parts, func(p statefile.Part) bool { return p.Revert == statefile.NotReverted })
+	return !slices.ContainsFunc(f.Parts, func(p clusterstate.Part) bool { return p.Revert == clusterstate.NotReverted })
 }
 
 // Age returns the time since one of the record's moments.
@@ -53,13 +53,13 @@ func Checks(d *steps.Decision) bool {
 }
 
 // Passes reports whether there is a hold, and a machine may take a part in spite of it.
-func Passes(d *steps.Decision, name string, part statefile.Part) bool {
+func Passes(d *steps.Decision, name string, part clusterstate.Part) bool {
 	t := d.Next.Trial
 	if t == nil {
 		return false
 	}
 	m := t.Machines[name]
-	passed := m != nil && m.Phase == statefile.MachineChanging && m.PassedHold
+	passed := m != nil && m.Phase == clusterstate.MachineChanging && m.PassedHold
 	if passed && steps.BeingChanged(d.Next, name) {
 		return true // Its own drain hides the failures that have let it pass.
 	}
@@ -68,10 +68,10 @@ func Passes(d *steps.Decision, name string, part statefile.Part) bool {
 		if m == nil {
 			return false // Nothing could check a machine that has no baseline.
 		}
-		holds = append(holds, statefile.Finding{Commit: t.Unread.Commit, Parts: m.Parts})
+		holds = append(holds, clusterstate.Finding{Commit: t.Unread.Commit, Parts: m.Parts})
 	}
 	accepted := t.Unread == nil && AcceptsHold(d.In, t)
-	versionHeld := slices.ContainsFunc(holds, func(f statefile.Finding) bool { return slices.ContainsFunc(f.Parts, isVersion) })
+	versionHeld := slices.ContainsFunc(holds, func(f clusterstate.Finding) bool { return slices.ContainsFunc(f.Parts, isVersion) })
 	for _, f := range holds {
 		facts := factsOfHold(d, t, f, name, part)
 		facts.accepted = accepted
@@ -124,17 +124,17 @@ func admits(f holdFacts) bool {
 	return f.podsFail && !f.failsWithChange
 }
 
-func factsOfHold(d *steps.Decision, t *statefile.Trial, f statefile.Finding, name string, part statefile.Part) holdFacts {
+func factsOfHold(d *steps.Decision, t *clusterstate.Trial, f clusterstate.Finding, name string, part clusterstate.Part) holdFacts {
 	held := commitHeldBy(t, f)
 	facts := holdFacts{
-		returns:    part.Kind == statefile.PartConfig && Reverts(d, name),
+		returns:    part.Kind == clusterstate.PartConfig && Reverts(d, name),
 		newVersion: changesRelease(d, name, part) && !carriesRepair(d, name, part),
 		waits:      held == d.In.Cluster.Commit || awaits(t, held, name, part) || repeatsHeldEdit(d, f, name, part),
-		kubernetes: part.Kind == statefile.PartKubernetes,
+		kubernetes: part.Kind == clusterstate.PartKubernetes,
 		podsFail:   PodsFail(t, name),
 	}
 	other := d.In.Cluster.Machine(f.Machine)
-	if other != nil && f.Machine != name && f.Symptom != statefile.SymptomElsewhere {
+	if other != nil && f.Machine != name && f.Symptom != clusterstate.SymptomElsewhere {
 		facts.failsWithChange = !awaits(t, held, f.Machine, part) || !lacks(d, other, part)
 	}
 	return facts
@@ -142,40 +142,40 @@ func factsOfHold(d *steps.Decision, t *statefile.Trial, f statefile.Finding, nam
 
 // repeatsHeldEdit reports whether a part would give a setting the value that another machine has failed with. A later
 // commit can do that by giving the machine the same patch.
-func repeatsHeldEdit(d *steps.Decision, f statefile.Finding, name string, part statefile.Part) bool {
-	if part.Kind != statefile.PartConfig && part.Kind != statefile.PartTalos { // An image boots with the config in Git.
+func repeatsHeldEdit(d *steps.Decision, f clusterstate.Finding, name string, part clusterstate.Part) bool {
+	if part.Kind != clusterstate.PartConfig && part.Kind != clusterstate.PartTalos { // An image boots with the config in Git.
 		return false
 	}
 	return core.ContainsAny(valuesOf(d.In.Seen[name].Config.Edits), valuesOf(f.Edits))
 }
 
 // changesRelease is false for an image that only has other extensions.
-func changesRelease(d *steps.Decision, name string, part statefile.Part) bool {
+func changesRelease(d *steps.Decision, name string, part clusterstate.Part) bool {
 	seen := d.In.Seen[name]
-	if part.Kind == statefile.PartTalos {
+	if part.Kind == clusterstate.PartTalos {
 		return seen.Config.Installer.Version != seen.TalosVersion
 	}
-	return part.Kind == statefile.PartKubernetes
+	return part.Kind == clusterstate.PartKubernetes
 }
 
 // carriesRepair reports whether a machine that was changed, or whose pods fail, may take a config that boots only
 // with this part. A revert is such a config if a new image and its settings were merged before it.
-func carriesRepair(d *steps.Decision, name string, part statefile.Part) bool {
+func carriesRepair(d *steps.Decision, name string, part clusterstate.Part) bool {
 	t := d.Next.Trial
 	changed := sentPart(t, name, ConfigPart) != nil
-	if part.Kind != statefile.PartTalos || !changed && !PodsFail(t, name) {
+	if part.Kind != clusterstate.PartTalos || !changed && !PodsFail(t, name) {
 		return false
 	}
 	return core.ChangesContents(d.Next.Machines[name], d.In.Seen[name]) && MayRepair(d, name, ConfigPart)
 }
 
 // PodsFail reports whether something has stayed worse on a machine for the timeout, whatever the cause. t may be nil.
-func PodsFail(t *statefile.Trial, name string) bool {
-	return slices.ContainsFunc(Holding(t), func(f statefile.Finding) bool { return f.Phase.Reported() && core.SeenOn(f, name) })
+func PodsFail(t *clusterstate.Trial, name string) bool {
+	return slices.ContainsFunc(Holding(t), func(f clusterstate.Finding) bool { return f.Phase.Reported() && core.SeenOn(f, name) })
 }
 
 // MayRepair reports whether a machine responds, lacks a part and may take it during a hold.
-func MayRepair(d *steps.Decision, name string, part statefile.Part) bool {
+func MayRepair(d *steps.Decision, name string, part clusterstate.Part) bool {
 	if d.Next.Trial == nil || !d.Eligible(name) {
 		return false
 	}
@@ -230,7 +230,7 @@ func PreviewHold(in core.Input) func(core.Action) bool {
 		case core.ActInstall, core.ActLegacyUpgrade:
 			return !Passes(d, a.Machine, TalosPart)
 		case core.ActSetImage:
-			return a.Component != render.Talos && !Passes(d, a.Machine, statefile.Part{Kind: statefile.PartKubernetes, Component: string(a.Component)})
+			return a.Component != render.Talos && !Passes(d, a.Machine, clusterstate.Part{Kind: clusterstate.PartKubernetes, Component: string(a.Component)})
 		}
 		return Syncs(a) && !Passes(d, wholeCluster, manifestsPart)
 	}

@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 func TestAdmits(t *testing.T) {
@@ -37,7 +37,7 @@ func TestSettingsOf(t *testing.T) {
 }
 
 func TestReplaces(t *testing.T) {
-	failed := statefile.Part{Kind: statefile.PartConfig, From: "a", To: "b", Lines: joinDigests(settingsOf("+    memory: 22Gi\n"))}
+	failed := clusterstate.Part{Kind: clusterstate.PartConfig, From: "a", To: "b", Lines: joinDigests(settingsOf("+    memory: 22Gi\n"))}
 	for diff, want := range map[string]bool{
 		"-    memory: (hidden 4)\n+    memory: 1Gi\n": true,
 		"-    memory: (hidden 4)\n":                   true,

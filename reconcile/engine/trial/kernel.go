@@ -10,7 +10,7 @@ import (
 	"ichor.maesh.dev/kube/workload"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/machineconfig/kernelsettings"
 )
 
@@ -19,7 +19,7 @@ import (
 // finding itself, which lasts until Git changes it.
 
 // changedKernelSettings returns the declared value of each sysctl and sysfs value that the trial has changed on a machine.
-func changedKernelSettings(d *steps.Decision, t *statefile.Trial, name string) map[string]string {
+func changedKernelSettings(d *steps.Decision, t *clusterstate.Trial, name string) map[string]string {
 	sent, active := sentPart(t, name, ConfigPart), d.In.Seen[name].Active
 	if sent == nil || active == nil {
 		return nil
@@ -35,7 +35,7 @@ func changedKernelSettings(d *steps.Decision, t *statefile.Trial, name string) m
 }
 
 // kernelQuery selects the changed settings of the machines that have findings.
-func kernelQuery(d *steps.Decision, t *statefile.Trial) (q workload.Query) {
+func kernelQuery(d *steps.Decision, t *clusterstate.Trial) (q workload.Query) {
 	machines := map[string]bool{}
 	for _, f := range t.Findings {
 		machines[f.Machine] = machines[f.Machine] || mayFollowFromKernel(f) || len(f.Kernel) > 0 && f.Kind != workload.Kernel
@@ -52,12 +52,12 @@ func kernelQuery(d *steps.Decision, t *statefile.Trial) (q workload.Query) {
 }
 
 // mayFollowFromKernel is false for a pod that has yet to start, because its own start may overwrite a setting.
-func mayFollowFromKernel(f statefile.Finding) bool {
+func mayFollowFromKernel(f clusterstate.Finding) bool {
 	return !f.Unobserved && !f.Starting && f.Kind != workload.Kernel
 }
 
 // noteKernel records in each finding which changed settings are in effect while it fails.
-func noteKernel(d *steps.Decision, t *statefile.Trial) {
+func noteKernel(d *steps.Decision, t *clusterstate.Trial) {
 	query := kernelQuery(d, t)
 	if !d.In.Workloads.Query.Covers(query) { // A finding is new.
 		d.Plan.NeedWorkloads = d.Plan.NeedWorkloads.Merge(query)
@@ -82,7 +82,7 @@ func noteKernel(d *steps.Decision, t *statefile.Trial) {
 
 // startsAfterBoot reports whether a finding may only be a pod that starts after a reboot. Programs such as
 // kube-proxy overwrite settings at that time.
-func startsAfterBoot(d *steps.Decision, t *statefile.Trial, f statefile.Finding) bool {
+func startsAfterBoot(d *steps.Decision, t *clusterstate.Trial, f clusterstate.Finding) bool {
 	node, _ := core.NodeOf(d.In, f.Machine)
 	before := t.Machines[f.Machine].BootID
 	return before != "" && before != node.BootID && Age(d, f.Since) < d.In.Timing.Patience
@@ -90,7 +90,7 @@ func startsAfterBoot(d *steps.Decision, t *statefile.Trial, f statefile.Finding)
 
 // checkKernel adds a finding to the record for each setting that was overwritten during a failure. It returns those
 // findings, and the ones that cannot end because their settings were not read.
-func checkKernel(d *steps.Decision, t *statefile.Trial) (found []statefile.Finding) {
+func checkKernel(d *steps.Decision, t *clusterstate.Trial) (found []clusterstate.Finding) {
 	for _, f := range slices.Clone(t.Findings) {
 		if len(f.Kernel) == 0 || reverted(f) {
 			continue
@@ -127,22 +127,22 @@ func checkKernel(d *steps.Decision, t *statefile.Trial) (found []statefile.Findi
 }
 
 // recordOverwrite gives the new finding the commit and the timeout of the failure that it stands for.
-func recordOverwrite(t *statefile.Trial, failure statefile.Finding, setting string) {
-	f := statefile.Finding{
-		Machine: failure.Machine, Kind: workload.Kernel, Name: kernelsettings.Key(setting), Symptom: statefile.SymptomFails,
+func recordOverwrite(t *clusterstate.Trial, failure clusterstate.Finding, setting string) {
+	f := clusterstate.Finding{
+		Machine: failure.Machine, Kind: workload.Kernel, Name: kernelsettings.Key(setting), Symptom: clusterstate.SymptomFails,
 		Phase: failure.Phase, Since: failure.Since, Commit: failure.Commit, Parts: slices.Clone(failure.Parts), Edits: failure.Edits,
 		Kernel: map[string]string{setting: failure.Kernel[setting]},
 	}
 	f.Message = fmt.Sprintf("%s %s failed while %s was in effect on %s, and another program has overwritten that setting since",
 		failure.Kind, failure.Name, setting, f.Machine)
-	if xslices.Find(t.Findings, func(other statefile.Finding) bool { return keyOf(other) == keyOf(f) }) == nil {
+	if xslices.Find(t.Findings, func(other clusterstate.Finding) bool { return keyOf(other) == keyOf(f) }) == nil {
 		t.Findings = append(t.Findings, f)
 	}
 }
 
 // stillDeclared reports whether a machine's config still has an overwritten setting, as it was during the failure.
 // A change of any other setting proves nothing, because the overwritten one is no longer in effect.
-func stillDeclared(d *steps.Decision, t *statefile.Trial, f statefile.Finding) bool {
+func stillDeclared(d *steps.Decision, t *clusterstate.Trial, f clusterstate.Finding) bool {
 	for setting, value := range changedKernelSettings(d, t, f.Machine) {
 		if f.Kernel[setting] == valueDigest(d, f.Machine, value) {
 			return true

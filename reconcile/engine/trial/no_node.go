@@ -2,16 +2,16 @@ package trial
 
 import (
 	"ichor.maesh.dev/reconcile/engine/regression"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // Pods that are not created or not scheduled are on no machine. Only the count of their owner's
 // working pods shows whether such a finding has become better or worse.
 
-func hasNoNode(f statefile.Finding) bool { return keyOf(f).machine == "" }
+func hasNoNode(f clusterstate.Finding) bool { return keyOf(f).machine == "" }
 
 // countWorking records the counts with which a newer commit is compared.
-func countWorking(t *statefile.Trial, scene regression.Scene) {
+func countWorking(t *clusterstate.Trial, scene regression.Scene) {
 	for n, f := range t.Findings {
 		if hasNoNode(f) {
 			t.Findings[n].Working = scene.Working(subjectOf(f))
@@ -20,7 +20,7 @@ func countWorking(t *statefile.Trial, scene regression.Scene) {
 }
 
 // followWorking updates Finding.Working and Finding.Worsened after a comparison.
-func followWorking(t *statefile.Trial, scene regression.Scene, f *statefile.Finding) {
+func followWorking(t *clusterstate.Trial, scene regression.Scene, f *clusterstate.Finding) {
 	if !hasNoNode(*f) {
 		return
 	}
@@ -33,7 +33,7 @@ func followWorking(t *statefile.Trial, scene regression.Scene, f *statefile.Find
 }
 
 // onlyScaledDown reports whether a finding has gone although no further pod works, and nothing newer was sent.
-func onlyScaledDown(t *statefile.Trial, scene regression.Scene, f statefile.Finding) bool {
+func onlyScaledDown(t *clusterstate.Trial, scene regression.Scene, f clusterstate.Finding) bool {
 	if !hasNoNode(f) || f.Commit != t.Commit || reverted(f) {
 		return false
 	}

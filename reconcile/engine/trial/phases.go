@@ -1,8 +1,6 @@
 package trial
 
-import (
-	"ichor.maesh.dev/statefile"
-)
+import "ichor.maesh.dev/statefile/clusterstate"
 
 // findingFacts decide the next phase of a finding that a comparison still has.
 type findingFacts struct {
@@ -19,47 +17,47 @@ type findingFacts struct {
 }
 
 // nextFindingPhase has every transition but the one from Failed to Retrying, which a call makes.
-func nextFindingPhase(phase statefile.FindingPhase, f findingFacts) statefile.FindingPhase {
+func nextFindingPhase(phase clusterstate.FindingPhase, f findingFacts) clusterstate.FindingPhase {
 	switch phase {
-	case statefile.FindingNoticed:
+	case clusterstate.FindingNoticed:
 		if f.persists {
-			return statefile.FindingOpen
+			return clusterstate.FindingOpen
 		}
-	case statefile.FindingOpen:
+	case clusterstate.FindingOpen:
 		if f.overdue && f.newerCommit {
-			return statefile.FindingRetrying // That commit gets its own time to repair the workload.
+			return clusterstate.FindingRetrying // That commit gets its own time to repair the workload.
 		}
 		if f.overdue {
-			return nextFindingPhase(statefile.FindingFailed, f)
+			return nextFindingPhase(clusterstate.FindingFailed, f)
 		}
-	case statefile.FindingRetrying:
+	case clusterstate.FindingRetrying:
 		if f.overdue {
-			return nextFindingPhase(statefile.FindingFailed, f)
+			return nextFindingPhase(clusterstate.FindingFailed, f)
 		}
-	case statefile.FindingFailed:
+	case clusterstate.FindingFailed:
 		if f.reverted && !f.awaitsRevert {
-			return statefile.FindingOutlasted
+			return clusterstate.FindingOutlasted
 		}
-	case statefile.FindingOutlasted:
+	case clusterstate.FindingOutlasted:
 		if !f.reverted {
-			return statefile.FindingFailed
+			return clusterstate.FindingFailed
 		}
 	}
 	return phase
 }
 
 // comparedPhase returns the phase of a compared machine that has these findings.
-func comparedPhase(findings []statefile.Finding) statefile.MachinePhase {
+func comparedPhase(findings []clusterstate.Finding) clusterstate.MachinePhase {
 	if len(findings) == 0 {
-		return statefile.MachinePassed
+		return clusterstate.MachinePassed
 	}
-	phase := statefile.MachineReverted
+	phase := clusterstate.MachineReverted
 	for _, f := range findings {
-		if f.Phase == statefile.FindingFailed {
-			return statefile.MachineFailed
+		if f.Phase == clusterstate.FindingFailed {
+			return clusterstate.MachineFailed
 		}
-		if f.Phase != statefile.FindingOutlasted {
-			phase = statefile.MachineChecking
+		if f.Phase != clusterstate.FindingOutlasted {
+			phase = clusterstate.MachineChecking
 		}
 	}
 	return phase
@@ -78,22 +76,22 @@ type trialFacts struct {
 }
 
 // nextTrialPhase has every transition but the one from any phase to Working, which a call makes.
-func nextTrialPhase(phase statefile.TrialPhase, f trialFacts) statefile.TrialPhase {
+func nextTrialPhase(phase clusterstate.TrialPhase, f trialFacts) clusterstate.TrialPhase {
 	switch phase {
-	case statefile.TrialWorking:
+	case clusterstate.TrialWorking:
 		if !f.disrupting {
-			return statefile.TrialWatching
+			return clusterstate.TrialWatching
 		}
-	case statefile.TrialWatching:
+	case clusterstate.TrialWatching:
 		if f.disrupting {
-			return statefile.TrialWorking
+			return clusterstate.TrialWorking
 		}
 		if f.settled && f.noWorse {
-			return nextTrialPhase(statefile.TrialWaiting, f)
+			return nextTrialPhase(clusterstate.TrialWaiting, f)
 		}
-	case statefile.TrialWaiting:
+	case clusterstate.TrialWaiting:
 		if f.noWorse && !f.unfinished {
-			return statefile.TrialClosed
+			return clusterstate.TrialClosed
 		}
 	}
 	return phase

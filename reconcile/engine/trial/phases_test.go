@@ -5,30 +5,30 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 func TestNextFindingPhase(t *testing.T) {
 	for _, c := range []struct {
-		from  statefile.FindingPhase
+		from  clusterstate.FindingPhase
 		facts findingFacts
-		to    statefile.FindingPhase
+		to    clusterstate.FindingPhase
 	}{
-		{statefile.FindingNoticed, findingFacts{}, statefile.FindingNoticed},
-		{statefile.FindingNoticed, findingFacts{persists: true}, statefile.FindingOpen},
-		{statefile.FindingOpen, findingFacts{persists: true, reverted: true}, statefile.FindingOpen},
-		{statefile.FindingOpen, findingFacts{overdue: true}, statefile.FindingFailed},
-		{statefile.FindingFailed, findingFacts{overdue: true}, statefile.FindingFailed},
-		{statefile.FindingOpen, findingFacts{newerCommit: true}, statefile.FindingOpen},
-		{statefile.FindingOpen, findingFacts{overdue: true, newerCommit: true}, statefile.FindingRetrying},
-		{statefile.FindingRetrying, findingFacts{overdue: true, newerCommit: true}, statefile.FindingFailed},
-		{statefile.FindingFailed, findingFacts{reverted: true, awaitsRevert: true}, statefile.FindingFailed},
-		{statefile.FindingFailed, findingFacts{reverted: true}, statefile.FindingOutlasted},
-		{statefile.FindingRetrying, findingFacts{reverted: true}, statefile.FindingRetrying},
-		{statefile.FindingRetrying, findingFacts{overdue: true}, statefile.FindingFailed},
-		{statefile.FindingRetrying, findingFacts{overdue: true, reverted: true}, statefile.FindingOutlasted},
-		{statefile.FindingOutlasted, findingFacts{reverted: true, awaitsRevert: true}, statefile.FindingOutlasted},
-		{statefile.FindingOutlasted, findingFacts{}, statefile.FindingFailed},
+		{clusterstate.FindingNoticed, findingFacts{}, clusterstate.FindingNoticed},
+		{clusterstate.FindingNoticed, findingFacts{persists: true}, clusterstate.FindingOpen},
+		{clusterstate.FindingOpen, findingFacts{persists: true, reverted: true}, clusterstate.FindingOpen},
+		{clusterstate.FindingOpen, findingFacts{overdue: true}, clusterstate.FindingFailed},
+		{clusterstate.FindingFailed, findingFacts{overdue: true}, clusterstate.FindingFailed},
+		{clusterstate.FindingOpen, findingFacts{newerCommit: true}, clusterstate.FindingOpen},
+		{clusterstate.FindingOpen, findingFacts{overdue: true, newerCommit: true}, clusterstate.FindingRetrying},
+		{clusterstate.FindingRetrying, findingFacts{overdue: true, newerCommit: true}, clusterstate.FindingFailed},
+		{clusterstate.FindingFailed, findingFacts{reverted: true, awaitsRevert: true}, clusterstate.FindingFailed},
+		{clusterstate.FindingFailed, findingFacts{reverted: true}, clusterstate.FindingOutlasted},
+		{clusterstate.FindingRetrying, findingFacts{reverted: true}, clusterstate.FindingRetrying},
+		{clusterstate.FindingRetrying, findingFacts{overdue: true}, clusterstate.FindingFailed},
+		{clusterstate.FindingRetrying, findingFacts{overdue: true, reverted: true}, clusterstate.FindingOutlasted},
+		{clusterstate.FindingOutlasted, findingFacts{reverted: true, awaitsRevert: true}, clusterstate.FindingOutlasted},
+		{clusterstate.FindingOutlasted, findingFacts{}, clusterstate.FindingFailed},
 	} {
 		require.Equal(t, c.to, nextFindingPhase(c.from, c.facts), "%s with %+v", c.from, c.facts)
 	}
@@ -36,28 +36,28 @@ func TestNextFindingPhase(t *testing.T) {
 
 func TestNextTrialPhase(t *testing.T) {
 	for _, c := range []struct {
-		from  statefile.TrialPhase
+		from  clusterstate.TrialPhase
 		facts trialFacts
-		to    statefile.TrialPhase
+		to    clusterstate.TrialPhase
 	}{
-		{statefile.TrialWorking, trialFacts{disrupting: true, settled: true, noWorse: true}, statefile.TrialWorking},
-		{statefile.TrialWorking, trialFacts{settled: true, noWorse: true}, statefile.TrialWatching},
-		{statefile.TrialWatching, trialFacts{disrupting: true, settled: true, noWorse: true}, statefile.TrialWorking},
-		{statefile.TrialWatching, trialFacts{noWorse: true}, statefile.TrialWatching},
-		{statefile.TrialWatching, trialFacts{settled: true}, statefile.TrialWatching},
-		{statefile.TrialWatching, trialFacts{settled: true, noWorse: true, unfinished: true}, statefile.TrialWaiting},
-		{statefile.TrialWatching, trialFacts{settled: true, noWorse: true}, statefile.TrialClosed},
-		{statefile.TrialWaiting, trialFacts{settled: true}, statefile.TrialWaiting},
-		{statefile.TrialWaiting, trialFacts{noWorse: true}, statefile.TrialClosed},
+		{clusterstate.TrialWorking, trialFacts{disrupting: true, settled: true, noWorse: true}, clusterstate.TrialWorking},
+		{clusterstate.TrialWorking, trialFacts{settled: true, noWorse: true}, clusterstate.TrialWatching},
+		{clusterstate.TrialWatching, trialFacts{disrupting: true, settled: true, noWorse: true}, clusterstate.TrialWorking},
+		{clusterstate.TrialWatching, trialFacts{noWorse: true}, clusterstate.TrialWatching},
+		{clusterstate.TrialWatching, trialFacts{settled: true}, clusterstate.TrialWatching},
+		{clusterstate.TrialWatching, trialFacts{settled: true, noWorse: true, unfinished: true}, clusterstate.TrialWaiting},
+		{clusterstate.TrialWatching, trialFacts{settled: true, noWorse: true}, clusterstate.TrialClosed},
+		{clusterstate.TrialWaiting, trialFacts{settled: true}, clusterstate.TrialWaiting},
+		{clusterstate.TrialWaiting, trialFacts{noWorse: true}, clusterstate.TrialClosed},
 	} {
 		require.Equal(t, c.to, nextTrialPhase(c.from, c.facts), "%s with %+v", c.from, c.facts)
 	}
 }
 
 func TestHolding_EndsOnlyWhenEveryPartIsReverted(t *testing.T) {
-	parts := []statefile.Part{{Kind: statefile.PartTalos, Revert: statefile.RevertDeclared}, {Kind: statefile.PartConfig}}
-	record := &statefile.Trial{Findings: []statefile.Finding{{Phase: statefile.FindingFailed, Parts: parts}}}
+	parts := []clusterstate.Part{{Kind: clusterstate.PartTalos, Revert: clusterstate.RevertDeclared}, {Kind: clusterstate.PartConfig}}
+	record := &clusterstate.Trial{Findings: []clusterstate.Finding{{Phase: clusterstate.FindingFailed, Parts: parts}}}
 	require.Len(t, Holding(record), 1)
-	parts[1].Revert = statefile.RevertDone
+	parts[1].Revert = clusterstate.RevertDone
 	require.Empty(t, Holding(record))
 }

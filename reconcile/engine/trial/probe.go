@@ -12,7 +12,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/regression"
 	"ichor.maesh.dev/reconcile/engine/steps"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // Running pods do not show whether new ones can start. The first machine of a role that gets a change therefore
@@ -48,14 +48,14 @@ func Probing(d *steps.Decision) string {
 }
 
 // ProbeFails reports whether a probe pod has failed after a change. t may be nil.
-func ProbeFails(t *statefile.Trial) bool {
-	return t != nil && slices.ContainsFunc(t.Findings, func(f statefile.Finding) bool { return subjectOf(f) == probeSubject && !f.Starting })
+func ProbeFails(t *clusterstate.Trial) bool {
+	return t != nil && slices.ContainsFunc(t.Findings, func(f clusterstate.Finding) bool { return subjectOf(f) == probeSubject && !f.Starting })
 }
 
 // forgetRunningProbes drops the findings of probes without a result, so that a failure holds the commit which
 // it follows. The next comparison requests those probes again.
-func forgetRunningProbes(t *statefile.Trial) {
-	keepFindings(t, func(f statefile.Finding) bool { return subjectOf(f) != probeSubject || !f.Starting })
+func forgetRunningProbes(t *clusterstate.Trial) {
+	keepFindings(t, func(f clusterstate.Finding) bool { return subjectOf(f) != probeSubject || !f.Starting })
 }
 
 // testsChange reports whether a machine would be the first to be probed with what it lacks.
@@ -64,7 +64,7 @@ func testsChange(d *steps.Decision, name string) bool {
 		return false
 	}
 	t := d.Next.Trial
-	if t == nil || t.Phase == statefile.TrialClosed {
+	if t == nil || t.Phase == clusterstate.TrialClosed {
 		return anyPodWorks(d) // Otherwise the change opens no trial.
 	}
 	return !slices.Contains(t.Probed, pendingChangeOf(d, name))
@@ -94,7 +94,7 @@ func pendingChangeOf(d *steps.Decision, name string) string {
 	return shortDigest(m.Spec.Role, config, image, view.Targets.Kubelet)
 }
 
-func probeWorked(t *statefile.Trial, name string) bool {
+func probeWorked(t *clusterstate.Trial, name string) bool {
 	return HasReached(t, name) && t.Machines[name].Probe != nil
 }
 
@@ -115,7 +115,7 @@ func probeBefore(d *steps.Decision, name string) core.Action {
 }
 
 // recordProbe notes the result of the probe that preceded a call. An exception may have admitted the call without one.
-func recordProbe(d *steps.Decision, t *statefile.Trial, name string) {
+func recordProbe(d *steps.Decision, t *clusterstate.Trial, name string) {
 	if !testsChange(d, name) {
 		return
 	}
@@ -128,7 +128,7 @@ func recordProbe(d *steps.Decision, t *statefile.Trial, name string) {
 		noteUntested(d, name, result.Output)
 		return // The next machine may have room.
 	case result.Done:
-		t.Machines[name].Probe = &statefile.PodProbe{}
+		t.Machines[name].Probe = &clusterstate.PodProbe{}
 	default:
 		return
 	}
@@ -141,7 +141,7 @@ func noteUntested(d *steps.Decision, name, why string) {
 
 // checkProbes requests the probes that are due, and returns a finding for each that has not passed. others are the
 // other findings of this comparison.
-func checkProbes(d *steps.Decision, t *statefile.Trial, scene regression.Scene, others []statefile.Finding) (found []statefile.Finding) {
+func checkProbes(d *steps.Decision, t *clusterstate.Trial, scene regression.Scene, others []clusterstate.Finding) (found []clusterstate.Finding) {
 	if settings(d).Ignores(workload.NewPods) {
 		return nil
 	}
@@ -152,8 +152,8 @@ func checkProbes(d *steps.Decision, t *statefile.Trial, scene regression.Scene, 
 		if t.Machines[name].Probe == nil || scene.Places[node.Name].Standing != regression.Changed {
 			continue
 		}
-		passed := statefile.PodProbe{Machine: partsDigest(t, name), Cluster: cluster}
-		earlier := xslices.Find(t.Findings, func(f statefile.Finding) bool { return keyOf(f) == findingKey{probeSubject, name} })
+		passed := clusterstate.PodProbe{Machine: partsDigest(t, name), Cluster: cluster}
+		earlier := xslices.Find(t.Findings, func(f clusterstate.Finding) bool { return keyOf(f) == findingKey{probeSubject, name} })
 		if earlier == nil && !probeIsDue(d, t, name, passed, others) {
 			continue
 		}
@@ -179,10 +179,10 @@ func checkProbes(d *steps.Decision, t *statefile.Trial, scene regression.Scene, 
 	return found
 }
 
-func probeHasFailed(probe *statefile.Finding) bool { return probe != nil && !probe.Starting }
+func probeHasFailed(probe *clusterstate.Finding) bool { return probe != nil && !probe.Starting }
 
 // momentOf identifies a probe. After a failure it changes from time to time, because a skipped probe is not repeated.
-func momentOf(d *steps.Decision, passed statefile.PodProbe, earlier *statefile.Finding) string {
+func momentOf(d *steps.Decision, passed clusterstate.PodProbe, earlier *clusterstate.Finding) string {
 	if !probeHasFailed(earlier) {
 		return passed.Cluster
 	}
@@ -194,7 +194,7 @@ func momentOf(d *steps.Decision, passed statefile.PodProbe, earlier *statefile.F
 }
 
 // skipProbe gives up a probe that a pause or observe mode prevents, unless the change would then pass untested.
-func skipProbe(d *steps.Decision, t *statefile.Trial, name string) (skipped bool) {
+func skipProbe(d *steps.Decision, t *clusterstate.Trial, name string) (skipped bool) {
 	if t.Machines[name].Probe.Machine == partsDigest(t, name) {
 		return true // Only the last probe of the trial is missing.
 	}
@@ -208,7 +208,7 @@ func skipProbe(d *steps.Decision, t *statefile.Trial, name string) (skipped bool
 }
 
 // partsDigest identifies what some machines were sent.
-func partsDigest(t *statefile.Trial, names ...string) string {
+func partsDigest(t *clusterstate.Trial, names ...string) string {
 	var sent []string
 	for _, name := range names {
 		for _, part := range t.Machines[name].Parts {
@@ -219,7 +219,7 @@ func partsDigest(t *statefile.Trial, names ...string) string {
 }
 
 // probeIsDue reports whether a machine lacks the probe after its own change, or the one at the end of the trial.
-func probeIsDue(d *steps.Decision, t *statefile.Trial, name string, now statefile.PodProbe, others []statefile.Finding) bool {
+func probeIsDue(d *steps.Decision, t *clusterstate.Trial, name string, now clusterstate.PodProbe, others []clusterstate.Finding) bool {
 	last := *t.Machines[name].Probe
 	if last.Machine != now.Machine {
 		return !probeMayHideHarm(d, t, name, others)
@@ -228,32 +228,32 @@ func probeIsDue(d *steps.Decision, t *statefile.Trial, name string, now statefil
 }
 
 // allSent reports whether nothing is left of the change but its settling time.
-func allSent(d *steps.Decision, t *statefile.Trial) bool {
-	return !unfinished(d) && t.Sync != statefile.SyncRunning && !d.Next.Manifests.Pending()
+func allSent(d *steps.Decision, t *clusterstate.Trial) bool {
+	return !unfinished(d) && t.Sync != clusterstate.SyncRunning && !d.Next.Manifests.Pending()
 }
 
 // probeMayHideHarm reports whether a probe must wait, because its start can reset a changed kernel setting. The
 // bridge CNI plugin does that to net.ipv4.ip_forward. It waits only while it delays no other machine.
-func probeMayHideHarm(d *steps.Decision, t *statefile.Trial, name string, others []statefile.Finding) bool {
+func probeMayHideHarm(d *steps.Decision, t *clusterstate.Trial, name string, others []clusterstate.Finding) bool {
 	if len(changedKernelSettings(d, t, name)) == 0 {
 		return false
 	}
-	if slices.ContainsFunc(others, func(f statefile.Finding) bool { return f.Machine == name && willHold(t, f) }) {
+	if slices.ContainsFunc(others, func(f clusterstate.Finding) bool { return f.Machine == name && willHold(t, f) }) {
 		return true
 	}
-	settling := t.Phase == statefile.TrialWatching && settlingOf(d, t).Running()
-	return allSent(d, t) && (settling || t.Phase == statefile.TrialWorking)
+	settling := t.Phase == clusterstate.TrialWatching && settlingOf(d, t).Running()
+	return allSent(d, t) && (settling || t.Phase == clusterstate.TrialWorking)
 }
 
 // willHold reports whether a finding of this comparison is new, or held the change in the last one.
-func willHold(t *statefile.Trial, f statefile.Finding) bool {
-	same := func(earlier statefile.Finding) bool { return keyOf(earlier) == keyOf(f) }
+func willHold(t *clusterstate.Trial, f clusterstate.Finding) bool {
+	same := func(earlier clusterstate.Finding) bool { return keyOf(earlier) == keyOf(f) }
 	return !slices.ContainsFunc(t.Findings, same) || slices.ContainsFunc(Holding(t), same)
 }
 
 // awaitProbe requests a probe that has not passed, and returns its finding. earlier may be nil.
-func awaitProbe(d *steps.Decision, job core.Action, result core.JobResult, earlier *statefile.Finding) statefile.Finding {
-	f := statefile.Finding{Machine: job.Machine, Kind: probeSubject.Kind, Name: probeSubject.Name, Symptom: statefile.SymptomFails}
+func awaitProbe(d *steps.Decision, job core.Action, result core.JobResult, earlier *clusterstate.Finding) clusterstate.Finding {
+	f := clusterstate.Finding{Machine: job.Machine, Kind: probeSubject.Kind, Name: probeSubject.Name, Symptom: clusterstate.SymptomFails}
 	switch {
 	case result.Failure != "":
 		f.Message = fmt.Sprintf("a new pod does not start on %s: %s", job.Machine, result.Failure)
@@ -261,7 +261,7 @@ func awaitProbe(d *steps.Decision, job core.Action, result core.JobResult, earli
 		f.Message = earlier.Message // The failure lasts until a probe passes.
 	default:
 		f.Message = "a probe pod has yet to start on " + job.Machine
-		f.Symptom = statefile.SymptomNotStarted
+		f.Symptom = clusterstate.SymptomNotStarted
 		f.Starting = true
 	}
 	f.Unobserved = !mayProbe(d, job.Machine)

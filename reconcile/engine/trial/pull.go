@@ -10,14 +10,14 @@ import (
 	"ichor.maesh.dev/reconcile/engine/canary"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // Running pods keep their images, so only a pull shows whether new registry settings work.
 
 // planPulls selects an image of each registry whose settings a machine's next config changes, unless
 // another machine has pulled from it with the same change.
-func planPulls(d *steps.Decision, t *statefile.Trial, name string, node workload.Node) {
+func planPulls(d *steps.Decision, t *clusterstate.Trial, name string, node workload.Node) {
 	m := t.Machines[name]
 	changed := strings.Fields(d.In.Seen[name].Config.Registries)
 	for _, registry := range slices.Sorted(maps.Keys(node.Images)) {
@@ -25,18 +25,18 @@ func planPulls(d *steps.Decision, t *statefile.Trial, name string, node workload
 			continue
 		}
 		proof := shortDigest(registry, d.In.Cluster.Commit, canary.ConfigChange(d.In, d.In.Cluster.Machine(name)))
-		planned := slices.ContainsFunc(m.Pulls, func(p statefile.Pull) bool { return p.Registry == registry })
+		planned := slices.ContainsFunc(m.Pulls, func(p clusterstate.Pull) bool { return p.Registry == registry })
 		if !planned && !slices.Contains(t.Pulled, proof) {
-			m.Pulls = append(m.Pulls, statefile.Pull{Registry: registry, Image: node.Images[registry], Spare: node.Spares[registry], Proof: proof})
+			m.Pulls = append(m.Pulls, clusterstate.Pull{Registry: registry, Image: node.Images[registry], Spare: node.Spares[registry], Proof: proof})
 		}
 	}
 }
 
 // checkPulls requests a changed machine's pulls, and returns a finding for each that has not succeeded.
-func checkPulls(d *steps.Decision, t *statefile.Trial, name string) (found []statefile.Finding) {
+func checkPulls(d *steps.Decision, t *clusterstate.Trial, name string) (found []clusterstate.Finding) {
 	m := t.Machines[name]
 	seen := d.In.Seen[name]
-	var remaining []statefile.Pull
+	var remaining []clusterstate.Pull
 	for _, p := range m.Pulls {
 		if settings(d).Ignores(p.Registry) {
 			continue
@@ -56,7 +56,7 @@ func checkPulls(d *steps.Decision, t *statefile.Trial, name string) (found []sta
 		if result.Failure != "" {
 			message += ": " + result.Failure
 		}
-		found = append(found, statefile.Finding{Machine: name, Kind: workload.Registry, Name: p.Registry, Symptom: statefile.SymptomFails, Message: message})
+		found = append(found, clusterstate.Finding{Machine: name, Kind: workload.Registry, Name: p.Registry, Symptom: clusterstate.SymptomFails, Message: message})
 	}
 	m.Pulls = remaining
 	return found

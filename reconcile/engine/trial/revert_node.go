@@ -2,7 +2,7 @@ package trial
 
 import (
 	"ichor.maesh.dev/reconcile/engine/steps"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // RevertsNode reports whether Git declares the labels and taints that a machine had before the changes that are on trial.
@@ -11,6 +11,6 @@ func RevertsNode(d *steps.Decision, name string) bool {
 		return false
 	}
 	sent := sentPart(d.Next.Trial, name, nodePart)
-	digest, known := declared(d, d.In.Cluster.Machine(name), statefile.PartNode)
+	digest, known := declared(d, d.In.Cluster.Machine(name), clusterstate.PartNode)
 	return sent != nil && known && sent.From == digest
 }

@@ -12,7 +12,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/regression"
 	"ichor.maesh.dev/reconcile/engine/steps"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // reading is the result of asking for the workloads.
@@ -49,7 +49,7 @@ func readProblem(d *steps.Decision) string {
 
 // queryFor selects the pods of some machines, and of the owners whose status is not enough. What one
 // read shows can add owners to the next.
-func queryFor(d *steps.Decision, t *statefile.Trial, machines []string) workload.Query {
+func queryFor(d *steps.Decision, t *clusterstate.Trial, machines []string) workload.Query {
 	view := d.In.Workloads.View
 	q := workload.Query{Cluster: true, NewPods: len(machines) > 0}
 	for _, name := range machines {
@@ -92,17 +92,17 @@ func queryFor(d *steps.Decision, t *statefile.Trial, machines []string) workload
 }
 
 // sceneOf relates the workloads, which must have been read, to the record.
-func sceneOf(d *steps.Decision, t *statefile.Trial) regression.Scene {
+func sceneOf(d *steps.Decision, t *clusterstate.Trial) regression.Scene {
 	s := regression.Scene{
 		View:      d.In.Workloads.View,
 		Places:    placesOf(d, t),
 		Ignores:   settings(d).Ignores,
 		Quiet:     d.In.Timing.Quiet,
 		Began:     t.Taken,
-		Recent:    t.Phase == statefile.TrialWorking || t.Phase == statefile.TrialWatching,
+		Recent:    t.Phase == clusterstate.TrialWorking || t.Phase == clusterstate.TrialWatching,
 		Displaced: displacedOwners(d, t),
 		Worse:     worseIn(t.Findings),
-		Reported:  worseIn(xslices.Filter(t.Findings, func(f statefile.Finding) bool { return f.Phase.Reported() })),
+		Reported:  worseIn(xslices.Filter(t.Findings, func(f clusterstate.Finding) bool { return f.Phase.Reported() })),
 	}
 	s.Now = clusterTime(s)
 	s.LostRoom = lostRoom(t, s.Places)
@@ -110,9 +110,9 @@ func sceneOf(d *steps.Decision, t *statefile.Trial) regression.Scene {
 }
 
 // displacedOwners returns the value of Scene.Displaced.
-func displacedOwners(d *steps.Decision, t *statefile.Trial) map[workload.Ref]time.Time {
+func displacedOwners(d *steps.Decision, t *clusterstate.Trial) map[workload.Ref]time.Time {
 	displaced := map[workload.Ref]time.Time{}
-	for _, name := range inPhase(t, statefile.MachineChanging) {
+	for _, name := range inPhase(t, clusterstate.MachineChanging) {
 		m := t.Machines[name]
 		if !steps.BeingChanged(d.Next, name) {
 			continue
@@ -127,7 +127,7 @@ func displacedOwners(d *steps.Decision, t *statefile.Trial) map[workload.Ref]tim
 	return displaced
 }
 
-func placesOf(d *steps.Decision, t *statefile.Trial) map[string]regression.Place {
+func placesOf(d *steps.Decision, t *clusterstate.Trial) map[string]regression.Place {
 	places := make(map[string]regression.Place, len(d.In.Kubernetes.Nodes))
 	for _, node := range d.In.Kubernetes.Strangers {
 		place := regression.Place{Node: node, Standing: regression.Down}
@@ -149,20 +149,20 @@ func placesOf(d *steps.Decision, t *statefile.Trial) map[string]regression.Place
 	return places
 }
 
-func standingOf(d *steps.Decision, t *statefile.Trial, name string) regression.Standing {
+func standingOf(d *steps.Decision, t *clusterstate.Trial, name string) regression.Standing {
 	m := t.Machines[name]
 	switch {
 	case m == nil && setAside(d, name): // The change has not reached it, and will not.
 		return regression.Accepted
 	case steps.BeingChanged(d.Next, name):
 		return regression.Changing
-	case m != nil && m.Phase == statefile.MachineAccepted:
+	case m != nil && m.Phase == clusterstate.MachineAccepted:
 		return regression.Accepted
 	case !runsPods(d, name):
 		return regression.Down
 	case m == nil:
 		return regression.Unchanged
-	case m.Phase == statefile.MachineChanging: // Its change has stopped, and has its own status.
+	case m.Phase == clusterstate.MachineChanging: // Its change has stopped, and has its own status.
 		return regression.Down
 	}
 	return regression.Changed
@@ -175,7 +175,7 @@ func runsPods(d *steps.Decision, name string) bool {
 }
 
 // lostRoom reports whether a Node that Ichor is not changing now has stopped taking pods since the baseline.
-func lostRoom(t *statefile.Trial, places map[string]regression.Place) bool {
+func lostRoom(t *clusterstate.Trial, places map[string]regression.Place) bool {
 	deleted := func(name string) bool {
 		_, exists := places[name]
 		return !exists
@@ -196,7 +196,7 @@ func absent(node kube.Node) bool { return node.Ready != fact.Yes || node.Unsched
 
 // placementOf covers only the labels and taints that Git sets. Those of a feature discovery
 // disappear with a device, and must not excuse its DaemonSet.
-func placementOf(d *steps.Decision, name string, memory *statefile.MachineState) string {
+func placementOf(d *steps.Decision, name string, memory *clusterstate.MachineState) string {
 	var labels, taints map[string]string
 	if active := d.In.Seen[name].Active; active != nil && active.K8sNodeConfig() != nil {
 		labels = active.K8sNodeConfig().Labels()
@@ -205,7 +205,7 @@ func placementOf(d *steps.Decision, name string, memory *statefile.MachineState)
 	return shortDigest(labels, taints, ownedMetadata(memory))
 }
 
-func ownedMetadata(memory *statefile.MachineState) []string {
+func ownedMetadata(memory *clusterstate.MachineState) []string {
 	if memory.Node == nil {
 		return nil
 	}

@@ -8,7 +8,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // A machine always gets all that Git declares for it, so a newer commit carries a held change along.
@@ -16,10 +16,10 @@ import (
 
 // The parts that have no component.
 var (
-	ConfigPart    = statefile.Part{Kind: statefile.PartConfig}
-	TalosPart     = statefile.Part{Kind: statefile.PartTalos}
-	nodePart      = statefile.Part{Kind: statefile.PartNode}
-	manifestsPart = statefile.Part{Kind: statefile.PartManifests}
+	ConfigPart    = clusterstate.Part{Kind: clusterstate.PartConfig}
+	TalosPart     = clusterstate.Part{Kind: clusterstate.PartTalos}
+	nodePart      = clusterstate.Part{Kind: clusterstate.PartNode}
+	manifestsPart = clusterstate.Part{Kind: clusterstate.PartManifests}
 )
 
 // wholeCluster takes the place of a machine's name for the manifests, which are sent once for the cluster.
@@ -27,25 +27,25 @@ var (
 const wholeCluster = ""
 
 // kubernetesParts returns the components, in the order of an upgrade.
-func kubernetesParts() (parts []statefile.Part) {
+func kubernetesParts() (parts []clusterstate.Part) {
 	for _, c := range core.KubernetesComponents {
-		parts = append(parts, statefile.Part{Kind: statefile.PartKubernetes, Component: string(c)})
+		parts = append(parts, clusterstate.Part{Kind: clusterstate.PartKubernetes, Component: string(c)})
 	}
 	return parts
 }
 
 // machineParts are the parts that Git declares for each machine.
-var machineParts = append([]statefile.Part{ConfigPart, nodePart, TalosPart}, kubernetesParts()...)
+var machineParts = append([]clusterstate.Part{ConfigPart, nodePart, TalosPart}, kubernetesParts()...)
 
 // nameOf returns a key of SentCommit.Awaiting.
-func nameOf(p statefile.Part) string { return cmp.Or(p.Component, string(p.Kind)) }
+func nameOf(p clusterstate.Part) string { return cmp.Or(p.Component, string(p.Kind)) }
 
-func isVersion(p statefile.Part) bool {
-	return p.Kind == statefile.PartTalos || p.Kind == statefile.PartKubernetes
+func isVersion(p clusterstate.Part) bool {
+	return p.Kind == clusterstate.PartTalos || p.Kind == clusterstate.PartKubernetes
 }
 
 // recordCommit notes what the machines lack when Ichor begins to send the applied commit.
-func recordCommit(d *steps.Decision, t *statefile.Trial) {
+func recordCommit(d *steps.Decision, t *clusterstate.Trial) {
 	if t.Commit != d.In.Cluster.Commit {
 		forgetRunningProbes(t)
 		for n, f := range t.Findings {
@@ -60,19 +60,19 @@ func recordCommit(d *steps.Decision, t *statefile.Trial) {
 }
 
 // commitHeldBy returns the commit that a finding holds now.
-func commitHeldBy(t *statefile.Trial, f statefile.Finding) string {
+func commitHeldBy(t *clusterstate.Trial, f clusterstate.Finding) string {
 	if f.Worsened {
 		return t.Commit
 	}
 	return f.Commit
 }
 
-func sentCommit(t *statefile.Trial, commit string) *statefile.SentCommit {
-	return xslices.Find(t.Sent, func(c statefile.SentCommit) bool { return c.Commit == commit })
+func sentCommit(t *clusterstate.Trial, commit string) *clusterstate.SentCommit {
+	return xslices.Find(t.Sent, func(c clusterstate.SentCommit) bool { return c.Commit == commit })
 }
 
 // surveyCommit lists the machines that lack each part of the applied commit.
-func surveyCommit(d *steps.Decision) statefile.SentCommit {
+func surveyCommit(d *steps.Decision) clusterstate.SentCommit {
 	var known []*schema.TalosMachine
 	var unknown []string
 	for _, m := range d.In.Cluster.Machines {
@@ -93,7 +93,7 @@ func surveyCommit(d *steps.Decision) statefile.SentCommit {
 	if changesManifests(d, known) {
 		awaiting[nameOf(manifestsPart)] = []string{wholeCluster}
 	}
-	sent := statefile.SentCommit{Commit: d.In.Cluster.Commit}
+	sent := clusterstate.SentCommit{Commit: d.In.Cluster.Commit}
 	if len(awaiting) > 0 {
 		sent.Awaiting = awaiting
 	}
@@ -101,7 +101,7 @@ func surveyCommit(d *steps.Decision) statefile.SentCommit {
 }
 
 // machinesBehind returns the names of the machines that do not run a part as Git declares it.
-func machinesBehind(d *steps.Decision, machines []*schema.TalosMachine, part statefile.Part) (names []string) {
+func machinesBehind(d *steps.Decision, machines []*schema.TalosMachine, part clusterstate.Part) (names []string) {
 	for _, m := range machines {
 		seen := d.In.Seen[m.Metadata.Name]
 		// An operation can install a newer release that no commit has requested.
@@ -120,7 +120,7 @@ func changesManifests(d *steps.Decision, machines []*schema.TalosMachine) bool {
 	}
 	for _, m := range machines {
 		configStartsSync := d.In.Seen[m.Metadata.Name].Config.Synced != ""
-		lacksVersion := slices.ContainsFunc(machineParts, func(p statefile.Part) bool { return isVersion(p) && lacks(d, m, p) })
+		lacksVersion := slices.ContainsFunc(machineParts, func(p clusterstate.Part) bool { return isVersion(p) && lacks(d, m, p) })
 		if configStartsSync || lacksVersion {
 			return true
 		}
@@ -129,7 +129,7 @@ func changesManifests(d *steps.Decision, machines []*schema.TalosMachine) bool {
 }
 
 // crossOff takes the machines off the lists that are seen to run what they were sent.
-func crossOff(d *steps.Decision, t *statefile.Trial) {
+func crossOff(d *steps.Decision, t *clusterstate.Trial) {
 	for _, sent := range t.Sent {
 		for _, part := range machineParts {
 			names, listed := sent.Awaiting[nameOf(part)]
@@ -142,7 +142,7 @@ func crossOff(d *steps.Decision, t *statefile.Trial) {
 }
 
 // received reports whether a machine was sent a part of a commit, or of the latest one, and runs it.
-func received(d *steps.Decision, t *statefile.Trial, commit, name string, part statefile.Part) bool {
+func received(d *steps.Decision, t *clusterstate.Trial, commit, name string, part clusterstate.Part) bool {
 	p := sentPart(t, name, part)
 	if p == nil {
 		return false
@@ -154,7 +154,7 @@ func received(d *steps.Decision, t *statefile.Trial, commit, name string, part s
 }
 
 // runs reports whether a machine is seen to run a part that it was sent, or what Git declares now.
-func runs(d *steps.Decision, name string, p statefile.Part) bool {
+func runs(d *steps.Decision, name string, p clusterstate.Part) bool {
 	if !d.Eligible(name) || steps.BeingChanged(d.Next, name) {
 		return false
 	}
@@ -162,46 +162,46 @@ func runs(d *steps.Decision, name string, p statefile.Part) bool {
 }
 
 // forgetCommits drops the commits that no present or future hold can name.
-func forgetCommits(t *statefile.Trial) {
-	t.Sent = xslices.Filter(t.Sent, func(sent statefile.SentCommit) bool {
+func forgetCommits(t *clusterstate.Trial) {
+	t.Sent = xslices.Filter(t.Sent, func(sent clusterstate.SentCommit) bool {
 		heldUnread := t.Unread != nil && sent.Commit == t.Unread.Commit
 		if sent.Commit == t.Commit || heldUnread {
 			return true
 		}
-		return slices.ContainsFunc(t.Findings, func(f statefile.Finding) bool { return f.Commit == sent.Commit })
+		return slices.ContainsFunc(t.Findings, func(f clusterstate.Finding) bool { return f.Commit == sent.Commit })
 	})
 }
 
 // HasReached reports whether the change has reached a machine, which then has its baseline. t may be nil.
-func HasReached(t *statefile.Trial, name string) bool { return t != nil && t.Machines[name] != nil }
+func HasReached(t *clusterstate.Trial, name string) bool { return t != nil && t.Machines[name] != nil }
 
 // sentPart returns the record of a part that a machine was sent, or nil.
-func sentPart(t *statefile.Trial, name string, part statefile.Part) *statefile.Part {
+func sentPart(t *clusterstate.Trial, name string, part clusterstate.Part) *clusterstate.Part {
 	m := t.Machines[name]
 	if m == nil {
 		return nil
 	}
-	return xslices.Find(m.Parts, func(p statefile.Part) bool { return nameOf(p) == nameOf(part) })
+	return xslices.Find(m.Parts, func(p clusterstate.Part) bool { return nameOf(p) == nameOf(part) })
 }
 
 // awaits reports whether a machine, or wholeCluster, has yet to get a part of a commit. Without a list, every machine has.
-func awaits(t *statefile.Trial, commit, name string, part statefile.Part) bool {
+func awaits(t *clusterstate.Trial, commit, name string, part clusterstate.Part) bool {
 	sent := sentCommit(t, commit)
 	if sent == nil || slices.Contains(sent.Awaiting[nameOf(part)], name) {
 		return true
 	}
 	// An image boots with the config in Git.
-	return part.Kind == statefile.PartTalos && awaits(t, commit, name, ConfigPart)
+	return part.Kind == clusterstate.PartTalos && awaits(t, commit, name, ConfigPart)
 }
 
 // anyAwaits reports whether a machine has yet to be sent a part of a commit. Without a list, that is assumed.
-func anyAwaits(t *statefile.Trial, commit string) bool {
+func anyAwaits(t *clusterstate.Trial, commit string) bool {
 	sent := sentCommit(t, commit)
 	if sent == nil {
 		return true
 	}
 	needsSync := slices.Contains(sent.Awaiting[nameOf(manifestsPart)], wholeCluster)
-	if needsSync && t.Sync == statefile.SyncNone {
+	if needsSync && t.Sync == clusterstate.SyncNone {
 		return true
 	}
 	for _, part := range machineParts {
@@ -221,7 +221,7 @@ func Reverts(d *steps.Decision, name string) bool {
 }
 
 // HadSettings reports whether a machine had the settings with a digest before the changes that are on trial. t may be nil.
-func HadSettings(t *statefile.Trial, name, digest string) bool {
+func HadSettings(t *clusterstate.Trial, name, digest string) bool {
 	if t == nil {
 		return false
 	}
@@ -230,10 +230,10 @@ func HadSettings(t *statefile.Trial, name, digest string) bool {
 }
 
 // SentImage reports whether the changes that are on trial include a machine's Talos image.
-func SentImage(t *statefile.Trial, name string) bool { return sentPart(t, name, TalosPart) != nil }
+func SentImage(t *clusterstate.Trial, name string) bool { return sentPart(t, name, TalosPart) != nil }
 
 // anyLacks reports whether a machine that responds has yet to get a part.
-func anyLacks(d *steps.Decision, part statefile.Part) bool {
+func anyLacks(d *steps.Decision, part clusterstate.Part) bool {
 	return slices.ContainsFunc(d.In.Cluster.Machines, func(m *schema.TalosMachine) bool {
 		return d.Eligible(m.Metadata.Name) && lacks(d, m, part)
 	})

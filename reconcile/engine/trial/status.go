@@ -12,7 +12,7 @@ import (
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // maxNamed is how many findings a message names.
@@ -37,7 +37,7 @@ func report(d *steps.Decision) {
 	}
 }
 
-func reportRegression(d *steps.Decision, name string, memory *statefile.MachineState) {
+func reportRegression(d *steps.Decision, name string, memory *clusterstate.MachineState) {
 	v := regressionOf(d, name)
 	if v.None() {
 		core.DropCondition(memory, core.WorkloadsRegressed)
@@ -47,18 +47,18 @@ func reportRegression(d *steps.Decision, name string, memory *statefile.MachineS
 	if had := core.FindCondition(memory, core.WorkloadsRegressed); had != nil {
 		since = had.Since
 	}
-	condition := statefile.Condition{Type: core.WorkloadsRegressed, Status: true, Reason: v.Reason, Since: since}
+	condition := clusterstate.Condition{Type: core.WorkloadsRegressed, Status: true, Reason: v.Reason, Since: since}
 	condition.SetMessage(v.Message)
 	core.SetCondition(memory, condition)
 }
 
 // reportWarning shows the findings of a machine that have outlasted a pod's usual start, until one is reported.
-func reportWarning(d *steps.Decision, name string, memory *statefile.MachineState) {
-	var findings []statefile.Finding
+func reportWarning(d *steps.Decision, name string, memory *clusterstate.MachineState) {
+	var findings []clusterstate.Finding
 	if t := d.Next.Trial; t != nil {
 		findings = findingsOf(t, name)
 	}
-	lasting := xslices.Filter(findings, func(f statefile.Finding) bool { return warrantsWarning(d, f) })
+	lasting := xslices.Filter(findings, func(f clusterstate.Finding) bool { return warrantsWarning(d, f) })
 	if len(lasting) == 0 {
 		lasting = alreadyWarned(memory, findings)
 	}
@@ -83,35 +83,37 @@ func regressionOf(d *steps.Decision, name string) core.Verdict {
 	if failing := xslices.Filter(findings, hasFailed); len(failing) > 0 && !repairPending(d) {
 		return core.Verdictf(core.WorkloadsRegressed, "%s; %s", Describe(failing), advice(d, name, failing))
 	}
-	if comparedPhase(findings) == statefile.MachineReverted {
+	if comparedPhase(findings) == clusterstate.MachineReverted {
 		return core.Verdictf(reasonReverted, "%s; %s", Describe(findings), advice(d, name, findings))
 	}
 	return core.Verdictf(reasonChangePending, "%s; %s", Describe(findings), advice(d, name, findings))
 }
 
-func warrantsWarning(d *steps.Decision, f statefile.Finding) bool {
-	return f.Phase == statefile.FindingOpen && Age(d, f.Since) >= d.In.Timing.Patience
+func warrantsWarning(d *steps.Decision, f clusterstate.Finding) bool {
+	return f.Phase == clusterstate.FindingOpen && Age(d, f.Since) >= d.In.Timing.Patience
 }
 
 // alreadyWarned returns the open findings that are older than a machine's warning. Another process may
 // measure their age differently, and must not end a warning whose cause remains.
-func alreadyWarned(memory *statefile.MachineState, findings []statefile.Finding) []statefile.Finding {
+func alreadyWarned(memory *clusterstate.MachineState, findings []clusterstate.Finding) []clusterstate.Finding {
 	warning := core.FindCondition(memory, core.WorkloadsWorse)
 	if warning == nil {
 		return nil
 	}
-	return xslices.Filter(findings, func(f statefile.Finding) bool {
-		return f.Phase == statefile.FindingOpen && f.Since.Before(warning.Since)
+	return xslices.Filter(findings, func(f clusterstate.Finding) bool {
+		return f.Phase == clusterstate.FindingOpen && f.Since.Before(warning.Since)
 	})
 }
 
-func isReported(f statefile.Finding) bool { return f.Phase.Reported() }
+func isReported(f clusterstate.Finding) bool { return f.Phase.Reported() }
 
 // hasFailed reports whether a finding fails the commit once nothing is left that may repair it.
-func hasFailed(f statefile.Finding) bool { return f.Phase == statefile.FindingFailed && !reverted(f) }
+func hasFailed(f clusterstate.Finding) bool {
+	return f.Phase == clusterstate.FindingFailed && !reverted(f)
+}
 
 // Describe names the first few findings.
-func Describe(findings []statefile.Finding) string {
+func Describe(findings []clusterstate.Finding) string {
 	var texts []string
 	for _, f := range findings[:min(len(findings), maxNamed)] {
 		texts = append(texts, f.Message)
@@ -129,7 +131,7 @@ func MachineVerdict(d *steps.Decision, name string) core.Verdict {
 		return core.Verdict{}
 	}
 	switch t.Machines[name].Phase {
-	case statefile.MachinePassed, statefile.MachineAccepted, statefile.MachineReverted:
+	case clusterstate.MachinePassed, clusterstate.MachineAccepted, clusterstate.MachineReverted:
 		return core.Verdict{}
 	}
 	if v := regressionOf(d, name); v.Reason == core.WorkloadsRegressed {
@@ -171,13 +173,13 @@ func UnreadVerdict(d *steps.Decision) core.Verdict {
 // SettlingVerdict keeps a cluster whose machines are all Ready from being Ready before the last comparison.
 func SettlingVerdict(d *steps.Decision) core.Verdict {
 	t := d.Next.Trial
-	if t == nil || t.Phase == statefile.TrialClosed {
+	if t == nil || t.Phase == clusterstate.TrialClosed {
 		return core.Verdict{}
 	}
 	if t.Unread != nil {
 		return core.Verdictf(core.ReasonCheckingWorkloads, "waiting to read the workloads: %s", t.Unread.Problem)
 	}
-	if t.Phase == statefile.TrialWaiting {
+	if t.Phase == clusterstate.TrialWaiting {
 		return core.Verdict{}
 	}
 	return core.Verdictf(core.ReasonCheckingWorkloads, "watching the workloads for %s after the last change", duration.Format(settlingTime(d)))

@@ -11,7 +11,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/regression"
 	"ichor.maesh.dev/reconcile/engine/steps"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // Pods that lose a machine to a wrong label or taint move to the next one, so no comparison fails
@@ -132,7 +132,7 @@ func canGoFirst(d *steps.Decision, name string, held []string) bool {
 		return false
 	}
 	t := d.Next.Trial
-	regressed := slices.ContainsFunc(Holding(t), func(f statefile.Finding) bool { return f.Phase.Reported() })
+	regressed := slices.ContainsFunc(Holding(t), func(f clusterstate.Finding) bool { return f.Phase.Reported() })
 	if regressed && !awaitsRepair(d, name) {
 		return false
 	}
@@ -147,7 +147,7 @@ func canGoFirst(d *steps.Decision, name string, held []string) bool {
 }
 
 // describeMoves returns the record of some moves, without its time and commit.
-func describeMoves(d *steps.Decision, moves []move) *statefile.Stranding {
+func describeMoves(d *steps.Decision, moves []move) *clusterstate.Stranding {
 	from := map[string]bool{}
 	for _, m := range moves {
 		for _, name := range m.from {
@@ -161,17 +161,17 @@ func describeMoves(d *steps.Decision, moves []move) *statefile.Stranding {
 		for _, name := range m.to {
 			if canGoFirst(d, name, held) {
 				message := fmt.Sprintf("%s must first be able to take the pods of %s", name, m.owner)
-				return &statefile.Stranding{Phase: statefile.StrandingAwaitsNode, Machines: held, Message: message}
+				return &clusterstate.Stranding{Phase: clusterstate.StrandingAwaitsNode, Machines: held, Message: message}
 			}
 		}
 		stranded = append(stranded, m.owner)
 	}
 	message := fmt.Sprintf("the new labels or taints of %s would leave no available Node for %s", plural.List(held, maxNamed), plural.List(stranded, maxNamed))
-	return &statefile.Stranding{Phase: statefile.StrandingNoNode, Machines: held, Message: message}
+	return &clusterstate.Stranding{Phase: clusterstate.StrandingNoNode, Machines: held, Message: message}
 }
 
 // predictStranding returns the next value of Trial.Stranding.
-func predictStranding(d *steps.Decision, previous *statefile.Stranding, scene regression.Scene) *statefile.Stranding {
+func predictStranding(d *steps.Decision, previous *clusterstate.Stranding, scene regression.Scene) *clusterstate.Stranding {
 	if len(scene.Placements) == 0 {
 		return nil
 	}
@@ -202,12 +202,12 @@ func PreviewStranding(d *steps.Decision) string {
 }
 
 // Strands reports whether no machine can take the pods that a change would evict. t may be nil.
-func Strands(t *statefile.Trial) bool {
-	return t != nil && t.Stranding != nil && t.Stranding.Phase == statefile.StrandingNoNode
+func Strands(t *clusterstate.Trial) bool {
+	return t != nil && t.Stranding != nil && t.Stranding.Phase == clusterstate.StrandingNoNode
 }
 
 // WouldStrand reports whether a machine waits because its pods would have no Node. t may be nil.
-func WouldStrand(t *statefile.Trial, name string) bool {
+func WouldStrand(t *clusterstate.Trial, name string) bool {
 	return t != nil && t.Stranding != nil && slices.Contains(t.Stranding.Machines, name)
 }
 
@@ -217,7 +217,7 @@ func StrandingVerdict(d *steps.Decision) core.Verdict {
 	if t == nil || t.Stranding == nil {
 		return core.Verdict{}
 	}
-	if t.Stranding.Phase != statefile.StrandingNoNode || Age(d, t.Stranding.Since) < settings(d).Limit() {
+	if t.Stranding.Phase != clusterstate.StrandingNoNode || Age(d, t.Stranding.Since) < settings(d).Limit() {
 		return core.Verdict{}
 	}
 	return core.Verdictf("WouldStrandWorkloads", "%s", t.Stranding.Message).

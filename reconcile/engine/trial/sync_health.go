@@ -9,7 +9,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/regression"
 	"ichor.maesh.dev/reconcile/engine/steps"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // conditionPodsFailing marks the control planes while pods fail during a manifest sync. Such a sync
@@ -34,7 +34,7 @@ func reportSyncHealth(d *steps.Decision) {
 // failureDuringSync describes a workload of the manifests that worked before the sync and now fails.
 func failureDuringSync(d *steps.Decision) (cause string, known bool) {
 	t := d.Next.Trial
-	if t == nil || t.Sync == statefile.SyncNone || !d.Next.Manifests.Pending() {
+	if t == nil || t.Sync == clusterstate.SyncNone || !d.Next.Manifests.Pending() {
 		return "", true
 	}
 	// Most syncs end sooner, and need no extra reads.

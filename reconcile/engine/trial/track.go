@@ -9,7 +9,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/regression"
 	"ichor.maesh.dev/reconcile/engine/steps"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // Follow brings the record up to date with Git. It runs before any work, and reads no workloads.
@@ -41,9 +41,9 @@ func Follow(d *steps.Decision) {
 }
 
 // assumeRecovery is the check of a forecast. It keeps only what orders the machines of a correction.
-func assumeRecovery(d *steps.Decision, t *statefile.Trial) {
+func assumeRecovery(d *steps.Decision, t *clusterstate.Trial) {
 	t.Stranding = nil
-	keepFindings(t, func(f statefile.Finding) bool {
+	keepFindings(t, func(f clusterstate.Finding) bool {
 		for _, name := range append([]string{f.Machine}, f.On...) {
 			if core.SeenOn(f, name) && lacksAny(d, name, machineParts) {
 				return true
@@ -86,30 +86,30 @@ func needsComparison(d *steps.Decision) bool {
 		return false
 	}
 	endChanges(d, t)
-	if hasObjection(t) || len(inPhase(t, statefile.MachineChecking)) > 0 {
+	if hasObjection(t) || len(inPhase(t, clusterstate.MachineChecking)) > 0 {
 		return true
 	}
 	switch t.Phase {
-	case statefile.TrialWaiting:
+	case clusterstate.TrialWaiting:
 		return !unfinished(d)
-	case statefile.TrialWorking:
+	case clusterstate.TrialWorking:
 		// A pod that failed in the baseline may recover and fail again before its machine is compared.
-		partlyReady := slices.ContainsFunc(t.Baseline, func(b statefile.OwnerBaseline) bool { return b.Ready > 0 && b.Failing > 0 })
+		partlyReady := slices.ContainsFunc(t.Baseline, func(b clusterstate.OwnerBaseline) bool { return b.Ready > 0 && b.Failing > 0 })
 		return partlyReady && d.In.Kubernetes != nil
 	}
-	return t.Phase == statefile.TrialWatching
+	return t.Phase == clusterstate.TrialWatching
 }
 
-func advance(d *steps.Decision, t *statefile.Trial) {
+func advance(d *steps.Decision, t *clusterstate.Trial) {
 	facts := trialFacts{
 		disrupting: disrupting(d, t),
 		settled:    !settlingOf(d, t).Running(),
 		noWorse:    noWorse(d, t),
 		unfinished: unfinished(d),
 	}
-	wasOpen := t.Phase != statefile.TrialClosed
+	wasOpen := t.Phase != clusterstate.TrialClosed
 	setPhase(d, t, nextTrialPhase(t.Phase, facts))
-	if t.Phase != statefile.TrialClosed {
+	if t.Phase != clusterstate.TrialClosed {
 		return
 	}
 	if wasOpen {
@@ -125,11 +125,11 @@ func advance(d *steps.Decision, t *statefile.Trial) {
 }
 
 // hasObjection reports whether the record has anything that only another comparison can end.
-func hasObjection(t *statefile.Trial) bool {
+func hasObjection(t *clusterstate.Trial) bool {
 	return len(t.Findings) > 0 || t.Unread != nil || t.Stranding != nil
 }
 
-func setPhase(d *steps.Decision, t *statefile.Trial, phase statefile.TrialPhase) {
+func setPhase(d *steps.Decision, t *clusterstate.Trial, phase clusterstate.TrialPhase) {
 	if t.Phase != phase {
 		t.Phase = phase
 		t.Since = d.In.Timestamp()
@@ -138,8 +138,8 @@ func setPhase(d *steps.Decision, t *statefile.Trial, phase statefile.TrialPhase)
 
 func settlingTime(d *steps.Decision) time.Duration { return SettlingTime(settings(d), d.In.Timing) }
 
-func disrupting(d *steps.Decision, t *statefile.Trial) bool {
-	if d.Next.Lock != nil || t.Sync == statefile.SyncRunning {
+func disrupting(d *steps.Decision, t *clusterstate.Trial) bool {
+	if d.Next.Lock != nil || t.Sync == clusterstate.SyncRunning {
 		return true
 	}
 	if core.ShuttingDown(d.Next) != nil { // It releases the lock while the machines are off.
@@ -148,16 +148,16 @@ func disrupting(d *steps.Decision, t *statefile.Trial) bool {
 	return slices.ContainsFunc(d.Plan.Actions, func(a core.Action) bool { return enters(d, a) })
 }
 
-func noWorse(d *steps.Decision, t *statefile.Trial) bool {
+func noWorse(d *steps.Decision, t *clusterstate.Trial) bool {
 	if !Compared(d) || t.Unread != nil {
 		return false
 	}
 	waitedEnough := waitedForFlaps(d, t)
 	for _, f := range t.Findings {
-		if f.Phase == statefile.FindingNoticed && waitedEnough {
+		if f.Phase == clusterstate.FindingNoticed && waitedEnough {
 			continue
 		}
-		if f.Phase != statefile.FindingOutlasted {
+		if f.Phase != clusterstate.FindingOutlasted {
 			return false
 		}
 	}
@@ -166,14 +166,14 @@ func noWorse(d *steps.Decision, t *statefile.Trial) bool {
 
 // waitedForFlaps reports whether recent failures no longer delay the check. In a large cluster, some pod may
 // always have just failed.
-func waitedForFlaps(d *steps.Decision, t *statefile.Trial) bool {
+func waitedForFlaps(d *steps.Decision, t *clusterstate.Trial) bool {
 	return Age(d, t.Since) >= settlingTime(d)+settings(d).Limit()
 }
 
 // unfinished reports whether a machine is being changed, has yet to get a change, or is down. That holds in
 // observe mode too: a later baseline would take the harm that the change has done meanwhile for granted.
 func unfinished(d *steps.Decision) bool {
-	if len(inPhase(d.Next.Trial, statefile.MachineChanging)) > 0 {
+	if len(inPhase(d.Next.Trial, clusterstate.MachineChanging)) > 0 {
 		return true
 	}
 	for _, m := range d.In.Cluster.Machines {
@@ -191,30 +191,30 @@ func isDown(d *steps.Decision, name string) bool {
 }
 
 // keepOnlyReverted reduces a closed record to what shows whether its reverted findings have recovered.
-func keepOnlyReverted(t *statefile.Trial) {
-	keepFindings(t, func(f statefile.Finding) bool { return f.Phase.Reported() })
+func keepOnlyReverted(t *clusterstate.Trial) {
+	keepFindings(t, func(f clusterstate.Finding) bool { return f.Phase.Reported() })
 	worse := worseIn(t.Findings)
-	t.Baseline = xslices.Filter(t.Baseline, func(b statefile.OwnerBaseline) bool { return worse[regression.RefOf(b)] })
+	t.Baseline = xslices.Filter(t.Baseline, func(b clusterstate.OwnerBaseline) bool { return worse[regression.RefOf(b)] })
 	for name, m := range t.Machines {
-		m.Before = xslices.Filter(m.Before, func(w statefile.Workload) bool { return worse[refOf(w)] })
+		m.Before = xslices.Filter(m.Before, func(w clusterstate.Workload) bool { return worse[refOf(w)] })
 		if len(findingsOf(t, name)) == 0 {
 			delete(t.Machines, name)
 		}
 	}
-	t.Sync = statefile.SyncNone
+	t.Sync = clusterstate.SyncNone
 	t.Pulled = nil
 	t.Probed = nil
 }
 
 // dropEmptyMaps makes the record equal to its decoded form, so that an idle pass writes nothing.
-func dropEmptyMaps(t *statefile.Trial) {
+func dropEmptyMaps(t *clusterstate.Trial) {
 	if len(t.Machines) == 0 {
 		t.Machines = nil
 	}
 }
 
 // inPhase returns the sorted machines that are in a phase.
-func inPhase(t *statefile.Trial, phase statefile.MachinePhase) (names []string) {
+func inPhase(t *clusterstate.Trial, phase clusterstate.MachinePhase) (names []string) {
 	for name, m := range t.Machines {
 		if m.Phase == phase {
 			names = append(names, name)
@@ -224,19 +224,19 @@ func inPhase(t *statefile.Trial, phase statefile.MachinePhase) (names []string) 
 	return names
 }
 
-func findingsOf(t *statefile.Trial, name string) []statefile.Finding {
-	return xslices.Filter(t.Findings, func(f statefile.Finding) bool { return f.Machine == name })
+func findingsOf(t *clusterstate.Trial, name string) []clusterstate.Finding {
+	return xslices.Filter(t.Findings, func(f clusterstate.Finding) bool { return f.Machine == name })
 }
 
-func keepFindings(t *statefile.Trial, keep func(statefile.Finding) bool) {
+func keepFindings(t *clusterstate.Trial, keep func(clusterstate.Finding) bool) {
 	t.Findings = xslices.Filter(t.Findings, keep)
 }
 
-func subjectOf(f statefile.Finding) workload.Ref { return workload.Ref{Kind: f.Kind, Name: f.Name} }
+func subjectOf(f clusterstate.Finding) workload.Ref { return workload.Ref{Kind: f.Kind, Name: f.Name} }
 
-func refOf(w statefile.Workload) workload.Ref { return workload.Ref{Kind: w.Kind, Name: w.Name} }
+func refOf(w clusterstate.Workload) workload.Ref { return workload.Ref{Kind: w.Kind, Name: w.Name} }
 
-func worseIn(findings []statefile.Finding) map[workload.Ref]bool {
+func worseIn(findings []clusterstate.Finding) map[workload.Ref]bool {
 	worse := map[workload.Ref]bool{}
 	for _, f := range findings {
 		worse[subjectOf(f)] = true

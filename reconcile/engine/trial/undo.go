@@ -4,14 +4,14 @@ import (
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // UndoChange returns the remedy for a machine that fails with a config or image which has not passed the check,
 // if no work is left to report that. A pause leaves a machine so. Otherwise it returns the zero Remedy.
 func UndoChange(d *steps.Decision, name string) remedy.Remedy {
 	t, m := d.Next.Trial, d.In.Cluster.Machine(name)
-	if !HasReached(t, name) || m == nil || t.Machines[name].Phase == statefile.MachinePassed {
+	if !HasReached(t, name) || m == nil || t.Machines[name].Phase == clusterstate.MachinePassed {
 		return remedy.Remedy{}
 	}
 	if core.FlightOf(d.Next, name).Machine() != "" {

@@ -6,12 +6,12 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // Settling reports whether the workloads are watched after a change, and have shown no harm. t may be nil.
-func Settling(t *statefile.Trial) bool {
-	if t == nil || t.Phase != statefile.TrialWatching {
+func Settling(t *clusterstate.Trial) bool {
+	if t == nil || t.Phase != clusterstate.TrialWatching {
 		return false
 	}
 	return len(t.Findings) == 0 && t.Unread == nil
@@ -42,15 +42,15 @@ func NoteWaits(d *steps.Decision) {
 }
 
 // timeoutOf returns the wait after which a finding enters its next phase. It has no limit while no timeout runs.
-func timeoutOf(d *steps.Decision, t *statefile.Trial, f statefile.Finding) core.Wait {
+func timeoutOf(d *steps.Decision, t *clusterstate.Trial, f clusterstate.Finding) core.Wait {
 	// The decision in which an interruption ends compares the workloads before it restarts the timeouts.
 	if interrupted(d, d.In.State) || interrupted(d, d.Next) {
 		return core.Wait{}
 	}
-	if f.Phase == statefile.FindingOpen && !f.Unobserved {
+	if f.Phase == clusterstate.FindingOpen && !f.Unobserved {
 		return waitSince(d, f.Machine, f.Since, settings(d).Limit())
 	}
-	if f.Phase == statefile.FindingRetrying && t.Phase != statefile.TrialWorking {
+	if f.Phase == clusterstate.FindingRetrying && t.Phase != clusterstate.TrialWorking {
 		return waitSince(d, f.Machine, later(d, f.Since, t.Since), settings(d).Limit())
 	}
 	return core.Wait{}
@@ -58,7 +58,7 @@ func timeoutOf(d *steps.Decision, t *statefile.Trial, f statefile.Finding) core.
 
 // interrupted reports whether pods cannot recover for a reason other than the change. No timeout runs
 // during an interruption, and each starts again afterwards. Commits play no part in this.
-func interrupted(d *steps.Decision, s *statefile.State) bool {
+func interrupted(d *steps.Decision, s *clusterstate.State) bool {
 	if s.Trial == nil {
 		return false
 	}
@@ -71,12 +71,12 @@ func interrupted(d *steps.Decision, s *statefile.State) bool {
 }
 
 // stopsPods reports whether Ichor's own work can keep pods from running. That is any work but a live config change.
-func stopsPods(s *statefile.State) bool {
+func stopsPods(s *clusterstate.State) bool {
 	if s.Lock == nil {
 		return core.ShuttingDown(s) != nil // It releases the lock while the machines are off.
 	}
 	if s.Lock.Holder == core.LockRollout {
-		return core.FindRollout(s, func(r *statefile.RolloutState) bool { return r.Evacuation != nil }) != nil
+		return core.FindRollout(s, func(r *clusterstate.RolloutState) bool { return r.Evacuation != nil }) != nil
 	}
 	return true
 }
@@ -97,7 +97,7 @@ func restartTimeouts(d *steps.Decision) {
 }
 
 // settlingOf returns the wait for late failures.
-func settlingOf(d *steps.Decision, t *statefile.Trial) core.Wait {
+func settlingOf(d *steps.Decision, t *clusterstate.Trial) core.Wait {
 	since := t.Since
 	if !t.Recovered.IsZero() {
 		since = later(d, t.Since, t.Recovered)

@@ -8,7 +8,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // askTalos asks for a step of a machine's Talos upgrade. signed may be nil.
@@ -32,7 +32,7 @@ func askTalos(d *steps.Decision, step admit.Step, m *schema.TalosMachine, signed
 }
 
 // hasStarted reports whether a machine is already being upgraded to an operation's image.
-func hasStarted(s *statefile.State, name string, signed *schema.NodeOperation) bool {
+func hasStarted(s *clusterstate.State, name string, signed *schema.NodeOperation) bool {
 	n := core.FlightOf(s, name).Node
 	return n != nil && n.Image == signed.Image
 }

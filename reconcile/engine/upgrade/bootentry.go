@@ -8,7 +8,7 @@ import (
 	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // This file keeps the record on which core.BootEntryInDoubt relies if the boot entries cannot be read.
@@ -27,7 +27,7 @@ func trackBootEntry(d *steps.Decision, name string, seen core.Seen) {
 		memory.DefaultEntry = nil
 	case read == fact.No:
 		if memory.DefaultEntry == nil { // A later read that fails must not end the doubt.
-			memory.DefaultEntry = &statefile.BootEntry{}
+			memory.DefaultEntry = &clusterstate.BootEntry{}
 		}
 	case n != nil:
 		if memory.DefaultEntry == nil && phaseOf(n) == fellBack { // A stored fallback may lack the entry.
@@ -39,7 +39,7 @@ func trackBootEntry(d *steps.Decision, name string, seen core.Seen) {
 			memory.DefaultEntry = nil
 		}
 	case seen.BootID != memory.BootID && semver.Compare(seen.TalosVersion, memory.TalosVersion) < 0:
-		memory.DefaultEntry = &statefile.BootEntry{Version: memory.TalosVersion}
+		memory.DefaultEntry = &clusterstate.BootEntry{Version: memory.TalosVersion}
 	}
 	if memory.DefaultEntry != nil {
 		memory.DefaultEntry.Replaceable = core.DefaultEntryReplaceable(memory, seen)
@@ -47,11 +47,11 @@ func trackBootEntry(d *steps.Decision, name string, seen core.Seen) {
 }
 
 // entryOf returns the entry that an upgrade installs.
-func entryOf(n *statefile.NodeUpgrade) *statefile.BootEntry {
+func entryOf(n *clusterstate.NodeUpgrade) *clusterstate.BootEntry {
 	if n.Reinstall {
-		return &statefile.BootEntry{}
+		return &clusterstate.BootEntry{}
 	}
-	return &statefile.BootEntry{Version: n.Version, Schematic: n.Schematic}
+	return &clusterstate.BootEntry{Version: n.Version, Schematic: n.Schematic}
 }
 
 // bootEntryObjection refuses an install that could overwrite the running system, or that the firmware would not start.

@@ -16,7 +16,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/reconcile/engine/trial"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 	"ichor.maesh.dev/talos/render"
@@ -36,7 +36,7 @@ func apiServerServes(seen core.Seen, image string) bool {
 // dueChanges returns the images that a step must set now. No component may be a minor version ahead
 // of the API server beside it, so they wait until the new one serves. The scheduler does not wait,
 // because Talos would restart the API server again for it.
-func dueChanges(c *statefile.ComponentUpgrade, seen core.Seen) []core.ImageChange {
+func dueChanges(c *clusterstate.ComponentUpgrade, seen core.Seen) []core.ImageChange {
 	// A pod's status can be Ready just before its first crash.
 	answers := seen.APIServer.Ready == fact.Yes && semver.Compare(seen.APIServer.Version, imagename.ReleaseOf(c.To)) == 0 || seen.APIServer.Blocked && apiServerServes(seen, c.To)
 	barrier := c.Component == string(render.APIServer) && minor(imagename.ReleaseOf(c.To)) > minor(imagename.ReleaseOf(c.From)) && !answers
@@ -46,7 +46,7 @@ func dueChanges(c *statefile.ComponentUpgrade, seen core.Seen) []core.ImageChang
 }
 
 // describeStep returns what a step is doing.
-func describeStep(c *statefile.ComponentUpgrade) string {
+func describeStep(c *clusterstate.ComponentUpgrade) string {
 	verb := "upgrading"
 	if c.To == c.From {
 		verb = "reverting"
@@ -68,7 +68,7 @@ const (
 	stepFailed
 )
 
-func stepPhaseOf(d *steps.Decision, c *statefile.ComponentUpgrade, seen core.Seen) stepPhase {
+func stepPhaseOf(d *steps.Decision, c *clusterstate.ComponentUpgrade, seen core.Seen) stepPhase {
 	takesImages := d.Eligible(c.Machine) && !steps.HasStaged(seen)
 	backsOff := c.Failures >= maxFailures && !stepIsLate(d, c)
 	if takesImages && !backsOff && len(dueChanges(c, seen)) > 0 {
@@ -80,13 +80,13 @@ func stepPhaseOf(d *steps.Decision, c *statefile.ComponentUpgrade, seen core.See
 	return restarting
 }
 
-func stepIsLate(d *steps.Decision, c *statefile.ComponentUpgrade) bool {
+func stepIsLate(d *steps.Decision, c *clusterstate.ComponentUpgrade) bool {
 	return d.In.AwaitStep(c.Machine, c.Since, d.In.Timing.ComeBack).Expired()
 }
 
 // advanceComponent sets the images and waits for their effect. It does not use try mode, whose
 // expiry would be an unplanned downgrade. It returns the zero Result once the step has ended.
-func advanceComponent(d *steps.Decision, c *statefile.ComponentUpgrade) steps.Result {
+func advanceComponent(d *steps.Decision, c *clusterstate.ComponentUpgrade) steps.Result {
 	if leavesMachine(d, c) || d.In.Unlisted.Has(c.Machine) {
 		setComponent(d.Next, c.Machine, nil)
 		return steps.Result{}
@@ -111,7 +111,7 @@ func advanceComponent(d *steps.Decision, c *statefile.ComponentUpgrade) steps.Re
 	}
 	needsConfig := stepNeedsConfig(d, c, seen)
 	if needsConfig {
-		d.Next.Upgrade.Order = statefile.ConfigFirst
+		d.Next.Upgrade.Order = clusterstate.ConfigFirst
 	}
 	switch {
 	case phase == stepFailed:
@@ -130,7 +130,7 @@ func advanceComponent(d *steps.Decision, c *statefile.ComponentUpgrade) steps.Re
 
 // leavesMachine reports whether a step ends because Git excludes its machine. An upgrade never continues without
 // a control plane, so a paused one keeps its step until it is healthy. Only that record leads back to the images that worked.
-func leavesMachine(d *steps.Decision, c *statefile.ComponentUpgrade) bool {
+func leavesMachine(d *steps.Decision, c *clusterstate.ComponentUpgrade) bool {
 	m := d.In.Cluster.Machine(c.Machine)
 	if m == nil {
 		return true
@@ -143,14 +143,14 @@ func leavesMachine(d *steps.Decision, c *statefile.ComponentUpgrade) bool {
 }
 
 // wasRefused reports whether a step has used up its attempts, and its machine has none of its images.
-func wasRefused(c *statefile.ComponentUpgrade, seen core.Seen) bool {
+func wasRefused(c *clusterstate.ComponentUpgrade, seen core.Seen) bool {
 	if c.Failures < maxFailures || c.To == c.From {
 		return false
 	}
 	return !slices.ContainsFunc(core.ImageChanges(c), func(i core.ImageChange) bool { return seen.Config.Images.Of(i.Component) == i.To })
 }
 
-func setImages(d *steps.Decision, c *statefile.ComponentUpgrade, seen core.Seen) steps.Result {
+func setImages(d *steps.Decision, c *clusterstate.ComponentUpgrade, seen core.Seen) steps.Result {
 	if stepIsLate(d, c) && c.Stopped == "" && c.Failures < maxFailures {
 		c.Since = d.In.Timestamp() // The component has not had its time yet, as after an agent's absence.
 	}
@@ -168,7 +168,7 @@ func setImages(d *steps.Decision, c *statefile.ComponentUpgrade, seen core.Seen)
 }
 
 // finishStep counts the images that have reached their target. A reverted step has none.
-func finishStep(d *steps.Decision, c *statefile.ComponentUpgrade, seen core.Seen) {
+func finishStep(d *steps.Decision, c *clusterstate.ComponentUpgrade, seen core.Seen) {
 	for _, i := range core.ImageChanges(c) {
 		if i.To == seen.Config.Targets.Of(i.Component) && i.To != i.From {
 			d.Next.Upgrade.Done++
@@ -181,7 +181,7 @@ func finishStep(d *steps.Decision, c *statefile.ComponentUpgrade, seen core.Seen
 
 // revertIfSuperseded turns an unfinished step back if Git lowers its target. After a failure, any
 // new target starts from the image that worked.
-func revertIfSuperseded(d *steps.Decision, c *statefile.ComponentUpgrade, seen core.Seen) {
+func revertIfSuperseded(d *steps.Decision, c *clusterstate.ComponentUpgrade, seen core.Seen) {
 	superseded := func(i core.ImageChange) bool {
 		target := seen.Config.Targets.Of(i.Component)
 		lowered := semver.Compare(imagename.ReleaseOf(target), imagename.ReleaseOf(i.To)) < 0
@@ -208,7 +208,7 @@ func revertIfSuperseded(d *steps.Decision, c *statefile.ComponentUpgrade, seen c
 }
 
 // awaitComponent returns the evidence that a step still lacks, or "".
-func awaitComponent(d *steps.Decision, c *statefile.ComponentUpgrade, seen core.Seen) (missing string) {
+func awaitComponent(d *steps.Decision, c *clusterstate.ComponentUpgrade, seen core.Seen) (missing string) {
 	missing = core.Unhealthy(d.In, d.Next, c.Machine)
 	for _, i := range core.ImageChanges(c) {
 		missing = cmp.Or(missing, awaitImage(d, c.Machine, i, seen))

@@ -11,7 +11,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/reconcile/engine/trial"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/health"
 )
 
@@ -93,7 +93,7 @@ func needsItsImage(d *steps.Decision, name string, seen core.Seen) diag.Message 
 }
 
 // keepImage is the remedy that separates a config from the image in Git, unless the machine's own image has failed.
-func keepImage(memory *statefile.MachineState) remedy.Remedy {
+func keepImage(memory *clusterstate.MachineState) remedy.Remedy {
 	if memory.FailedEntry != nil {
 		return remedy.Remedy{}
 	}
@@ -130,14 +130,14 @@ func awaitsImage(d *steps.Decision, name string, seen core.Seen) diag.Message {
 }
 
 // failedUpgrades returns the machines whose upgrade has stopped or has damaged their workloads.
-func failedUpgrades(s *statefile.State) (names []string) {
+func failedUpgrades(s *clusterstate.State) (names []string) {
 	for _, f := range core.Upgrades(s) {
 		if f.Node != nil && f.Node.Stopped != "" {
 			names = append(names, f.Node.Machine)
 		}
 	}
 	for _, f := range trial.Holding(s.Trial) {
-		upgraded := slices.ContainsFunc(f.Parts, func(p statefile.Part) bool { return p.Kind == statefile.PartTalos })
+		upgraded := slices.ContainsFunc(f.Parts, func(p clusterstate.Part) bool { return p.Kind == clusterstate.PartTalos })
 		if upgraded && f.Phase.Reported() {
 			names = append(names, f.Machine)
 		}
@@ -146,7 +146,7 @@ func failedUpgrades(s *statefile.State) (names []string) {
 }
 
 // stoppedWithConfig returns another machine whose upgrade has stopped after it booted an untested config, or "".
-func stoppedWithConfig(s *statefile.State, name string) string {
+func stoppedWithConfig(s *clusterstate.State, name string) string {
 	for _, f := range core.Upgrades(s) {
 		n := f.Node
 		if n == nil || n.Machine == name || n.Config == "" {
@@ -163,7 +163,7 @@ func stoppedWithConfig(s *statefile.State, name string) string {
 // a long wait, a config goes ahead unless it may have flags for the next version.
 func followsKubernetes(d *steps.Decision, name string, seen core.Seen) diag.Message {
 	u := d.Next.Upgrade
-	if u == nil || !u.Kubernetes || u.Order == statefile.ConfigFirst {
+	if u == nil || !u.Kubernetes || u.Order == clusterstate.ConfigFirst {
 		return diag.None
 	}
 	if !hasComponent(seen, behind) || mayRepairWorkloads(d, name) {
@@ -181,7 +181,7 @@ func followsKubernetes(d *steps.Decision, name string, seen core.Seen) diag.Mess
 
 // mayEndReportedHold ignores pods that have only just failed, because they may be starting after a boot.
 func mayEndReportedHold(d *steps.Decision, name string) bool {
-	reported := slices.ContainsFunc(trial.Holding(d.Next.Trial), func(f statefile.Finding) bool { return f.Phase.Reported() })
+	reported := slices.ContainsFunc(trial.Holding(d.Next.Trial), func(f clusterstate.Finding) bool { return f.Phase.Reported() })
 	return reported && mayRepairWorkloads(d, name)
 }
 
@@ -204,13 +204,13 @@ func interrupted(d *steps.Decision) bool {
 }
 
 // hasFailedInstall reports whether a machine's upgrade has stopped at its install.
-func hasFailedInstall(s *statefile.State, name string) bool {
+func hasFailedInstall(s *clusterstate.State, name string) bool {
 	n := core.FlightOf(s, name).Node
 	return n != nil && phaseOf(n) == installFailed
 }
 
 // stepNeedsConfig reports whether a Kubernetes step fails on a machine whose config Git has replaced.
-func stepNeedsConfig(d *steps.Decision, c *statefile.ComponentUpgrade, seen core.Seen) bool {
+func stepNeedsConfig(d *steps.Decision, c *clusterstate.ComponentUpgrade, seen core.Seen) bool {
 	if seen.Config.Active == "" || seen.Config.Wanted == "" || seen.Config.WantedSettings == seen.Config.ActiveSettings {
 		return false
 	}

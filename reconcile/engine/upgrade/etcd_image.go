@@ -7,7 +7,7 @@ import (
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // A config change that moves etcd to another release needs the same checks and snapshot as an upgrade.
@@ -16,7 +16,7 @@ const etcdImageOccasion = "etcd-image"
 
 // etcdChange returns the etcd releases before and after a machine's pending config change. They are
 // equal for the repair of a member that is down, which must not wait for etcd.
-func etcdChange(in *core.Input, next *statefile.State, name string) (from, to string) {
+func etcdChange(in *core.Input, next *clusterstate.State, name string) (from, to string) {
 	seen, _ := in.Observed(name)
 	changePending := seen.Config.EtcdChanges && seen.Config.Active != seen.Config.Wanted
 	if !changePending || core.RollingBack(next) {
@@ -31,7 +31,7 @@ func etcdChange(in *core.Input, next *statefile.State, name string) (from, to st
 }
 
 // EtcdImageObjection returns why a config change must not move a machine's etcd now, or diag.None.
-func EtcdImageObjection(in *core.Input, next *statefile.State, name string) diag.Message {
+func EtcdImageObjection(in *core.Input, next *clusterstate.State, name string) diag.Message {
 	from, to := etcdChange(in, next, name)
 	why := cmp.Or(EtcdObjection(in, name, from, to), etcdSnapshotObjection(in, from, to).Message)
 	needsSnapshot := minor(to) > minor(from) && steps.ActiveBackup(in.Cluster) != nil

@@ -5,7 +5,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 )
 
@@ -15,11 +15,11 @@ import (
 // recordFailedEntry notes an upgrade that ends after its reboot, before the machine is healthy.
 func (n node) recordFailedEntry() {
 	if n.phase() == booting || n.phase() == bootFailed {
-		n.Next.Machines[n.Machine].FailedEntry = &statefile.BootEntry{Version: n.Version, Schematic: n.Schematic, Image: n.Image}
+		n.Next.Machines[n.Machine].FailedEntry = &clusterstate.BootEntry{Version: n.Version, Schematic: n.Schematic, Image: n.Image}
 	}
 }
 
-func trackFailedEntry(memory *statefile.MachineState, seen core.Seen) {
+func trackFailedEntry(memory *clusterstate.MachineState, seen core.Seen) {
 	if memory.FailedEntry == nil {
 		return
 	}

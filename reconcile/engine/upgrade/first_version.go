@@ -8,7 +8,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 	"ichor.maesh.dev/talos/render"
@@ -19,7 +19,7 @@ import (
 // that are still on another version then take the one that has answered in the same way.
 
 // VersionIsConfig reports whether the Kubernetes version in Git reaches the machines as ordinary config. s may be nil.
-func VersionIsConfig(cluster *schema.TalosCluster, s *statefile.State, observed map[string]talos.Observation) bool {
+func VersionIsConfig(cluster *schema.TalosCluster, s *clusterstate.State, observed map[string]talos.Observation) bool {
 	if s == nil || s.Bootstrap == nil {
 		return false
 	}
@@ -30,7 +30,7 @@ func VersionIsConfig(cluster *schema.TalosCluster, s *statefile.State, observed 
 
 // JoinsLate reports whether a worker may have missed the correction of the first version. It takes the version
 // of the control planes as config, like a worker that is added. s may be nil.
-func JoinsLate(s *statefile.State, m *schema.TalosMachine) bool {
+func JoinsLate(s *clusterstate.State, m *schema.TalosMachine) bool {
 	if s == nil || s.Bootstrap == nil || !s.Bootstrap.LateWorkers || core.IsControlPlane(m) {
 		return false
 	}
@@ -49,7 +49,7 @@ func etcdIsEmpty(observed []talos.Observation) bool {
 }
 
 // followFirstVersion updates the record of a bootstrap with what the machines show.
-func followFirstVersion(record statefile.BootstrapRecord, cluster *schema.TalosCluster, observed []talos.Observation) statefile.BootstrapRecord {
+func followFirstVersion(record clusterstate.BootstrapRecord, cluster *schema.TalosCluster, observed []talos.Observation) clusterstate.BootstrapRecord {
 	declared := cluster.Spec.KubernetesVersion
 	if record.FirstKubernetes != "" && record.FirstKubernetes != declared {
 		record.FirstKubernetes = ""

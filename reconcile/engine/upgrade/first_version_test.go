@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/render"
 )
@@ -21,24 +21,24 @@ func TestVersionIsConfig_NeedsProofThatTheClusterIsNew(t *testing.T) {
 	hidden := empty
 	hidden.APIServer.Blocked = true
 	hidden.StaticPods = []talos.StaticPod{{Name: string(render.APIServer), Ready: true}}
-	awaits := &statefile.BootstrapRecord{AwaitsKubernetes: true}
+	awaits := &clusterstate.BootstrapRecord{AwaitsKubernetes: true}
 
 	for name, c := range map[string]struct {
-		record   *statefile.BootstrapRecord
+		record   *clusterstate.BootstrapRecord
 		observed talos.Observation
 		want     bool
 	}{
 		"new":                           {awaits, empty, true},
 		"lost state":                    {nil, empty, false},
-		"adopted":                       {&statefile.BootstrapRecord{Adopted: true}, empty, false},
-		"stored by an earlier release":  {&statefile.BootstrapRecord{}, empty, false},
+		"adopted":                       {&clusterstate.BootstrapRecord{Adopted: true}, empty, false},
+		"stored by an earlier release":  {&clusterstate.BootstrapRecord{}, empty, false},
 		"etcd is not known":             {awaits, etcd(0), false},
 		"etcd has objects":              {awaits, etcd(2 << 20), false},
 		"a server behind a firewall":    {awaits, hidden, false},
-		"the version that has answered": {&statefile.BootstrapRecord{FirstKubernetes: "v1.36.2"}, etcd(2 << 20), true},
-		"a later version":               {&statefile.BootstrapRecord{FirstKubernetes: "v1.36.1"}, etcd(2 << 20), false},
+		"the version that has answered": {&clusterstate.BootstrapRecord{FirstKubernetes: "v1.36.2"}, etcd(2 << 20), true},
+		"a later version":               {&clusterstate.BootstrapRecord{FirstKubernetes: "v1.36.1"}, etcd(2 << 20), false},
 	} {
-		got := VersionIsConfig(cluster, &statefile.State{Bootstrap: c.record}, map[string]talos.Observation{"cp-1": c.observed})
+		got := VersionIsConfig(cluster, &clusterstate.State{Bootstrap: c.record}, map[string]talos.Observation{"cp-1": c.observed})
 		require.Equal(t, c.want, got, name)
 	}
 }

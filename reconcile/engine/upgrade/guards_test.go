@@ -11,7 +11,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/machineconfig/talosrelease"
 	"ichor.maesh.dev/talos/render"
@@ -25,7 +25,7 @@ func decisionWith(gitVersion string) (*steps.Decision, *schema.TalosMachine) {
 	seen.Config.Images = render.Images{APIServer: "server:v1.35.0", Kubelet: "kubelet:v1.35.0"}
 	return steps.NewDecision(&core.Input{
 		Cluster: core.Cluster{Object: &schema.TalosCluster{Spec: schema.ClusterSpec{TalosVersion: gitVersion}}, Machines: []*schema.TalosMachine{m}},
-		State:   &statefile.State{}, Seen: map[string]core.Seen{"cp-1": seen},
+		State:   &clusterstate.State{}, Seen: map[string]core.Seen{"cp-1": seen},
 	}), m
 }
 
@@ -111,7 +111,7 @@ func TestAwaitComponent_ReadsRunningImage(t *testing.T) {
 		seen.Stage, seen.Ready, seen.Config.Images.Scheduler = "running", true, to
 		seen.StaticPods = []talos.StaticPod{{Name: "kube-scheduler", Image: running, Started: time.Unix(1, 0), Current: true, Ready: true}}
 		d.In.Seen["cp-1"] = seen
-		missing := awaitComponent(d, &statefile.ComponentUpgrade{Machine: "cp-1", Component: "kube-scheduler", To: to}, seen)
+		missing := awaitComponent(d, &clusterstate.ComponentUpgrade{Machine: "cp-1", Component: "kube-scheduler", To: to}, seen)
 		require.Equal(t, done, missing == "", "%q: %s", running, missing)
 	}
 }

@@ -5,7 +5,7 @@ import (
 
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 	"ichor.maesh.dev/talos/render"
 )
@@ -37,7 +37,7 @@ type imageHold struct {
 }
 
 // holdOf decodes the entry of a component.
-func holdOf(memory *statefile.MachineState, c render.Component) imageHold {
+func holdOf(memory *clusterstate.MachineState, c render.Component) imageHold {
 	tag, stored := memory.HeldImages[string(c)]
 	if !stored {
 		return imageHold{phase: imageUntracked}
@@ -86,7 +86,7 @@ func (h imageHold) next(running, target string) imageHold {
 }
 
 // trackImages updates the holds of a machine whose config is known. A hold lasts until the image in Git changes.
-func trackImages(memory *statefile.MachineState, seen core.Seen) {
+func trackImages(memory *clusterstate.MachineState, seen core.Seen) {
 	if seen.Config.Active == "" || seen.Config.Wanted == "" {
 		return
 	}
@@ -104,7 +104,7 @@ func trackImages(memory *statefile.MachineState, seen core.Seen) {
 }
 
 // Unpin removes the versions that may move to the desired images. A nil state holds none.
-func Unpin(running render.Versions, desired render.Images, s *statefile.State, name string) render.Versions {
+func Unpin(running render.Versions, desired render.Images, s *clusterstate.State, name string) render.Versions {
 	mayMove := func(c render.Component) bool {
 		if s == nil {
 			return true
@@ -121,7 +121,7 @@ func Unpin(running render.Versions, desired render.Images, s *statefile.State, n
 	return running
 }
 
-func holdsImage(memory *statefile.MachineState) bool {
+func holdsImage(memory *clusterstate.MachineState) bool {
 	return slices.ContainsFunc(patchableImages, func(c render.Component) bool { return holdOf(memory, c).phase == imageHeld })
 }
 

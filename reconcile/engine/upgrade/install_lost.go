@@ -6,13 +6,13 @@ import (
 
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // readLostInstall returns an install's intent with the outcome that the node's log shows, or what it
 // waits for. It precedes the reboot, which erases that log. If the log proves nothing, the intent is
 // unchanged, and the next boot shows what was installed.
-func (n node) readLostInstall(intent statefile.Intent) (_ statefile.Intent, wait string) {
+func (n node) readLostInstall(intent clusterstate.Intent) (_ clusterstate.Intent, wait string) {
 	limit := core.InstallTimeout(n.In.Timing)
 	wait = fmt.Sprintf("waiting for the installer on %s, whose result was lost", n.Machine)
 	switch boot := n.seen().BootID; {
@@ -35,9 +35,9 @@ func (n node) readLostInstall(intent statefile.Intent) (_ statefile.Intent, wait
 		}
 		return steps.NeverStarted(n.Decision, intent), ""
 	case result.Output == core.InstallerExited(0):
-		intent.Outcome = statefile.OutcomeOK
+		intent.Outcome = clusterstate.OutcomeOK
 	default:
-		intent.Outcome = statefile.OutcomeFailed
+		intent.Outcome = clusterstate.OutcomeFailed
 		intent.Message = result.Output + ", and its output was lost"
 	}
 	return intent, ""

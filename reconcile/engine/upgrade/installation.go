@@ -9,7 +9,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/reconcile/engine/trial"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/machineconfig/installation"
 	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
@@ -92,12 +92,12 @@ func recordSchematic(d *steps.Decision, name string, seen core.Seen) {
 func trackIdentity(d *steps.Decision, m *schema.TalosMachine, seen core.Seen) {
 	name := m.Metadata.Name
 	memory := d.Next.Machines[name]
-	if memory.BeforeUpgrade == (statefile.BootIdentity{}) || !core.ImagesCompared(seen) {
+	if memory.BeforeUpgrade == (clusterstate.BootIdentity{}) || !core.ImagesCompared(seen) {
 		return
 	}
 	installing := core.FlightOf(d.Next, name).Node != nil || memory.InstalledOn != ""
 	if !installing && deviation(d, name) == diag.None {
-		memory.BeforeUpgrade = statefile.BootIdentity{}
+		memory.BeforeUpgrade = clusterstate.BootIdentity{}
 	}
 }
 

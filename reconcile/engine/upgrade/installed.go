@@ -7,7 +7,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/admit"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/render"
 )
 
@@ -28,7 +28,7 @@ func (n node) setAside() steps.Result {
 }
 
 // awaitsBoot reports whether a machine was set aside between its install and its reboot.
-func awaitsBoot(memory *statefile.MachineState) bool {
+func awaitsBoot(memory *clusterstate.MachineState) bool {
 	return memory.DefaultEntry != nil && memory.DefaultEntry.Image != "" && memory.InstalledOn != "" && !memory.Removed
 }
 
@@ -58,7 +58,7 @@ func resumeInstalled(d *steps.Decision) steps.Result {
 				return r
 			}
 		}
-		n := &statefile.NodeUpgrade{Machine: name, Image: entry.Image, Version: entry.Version, Schematic: entry.Schematic,
+		n := &clusterstate.NodeUpgrade{Machine: name, Image: entry.Image, Version: entry.Version, Schematic: entry.Schematic,
 			Phase: core.UpgradeInstalled, Since: d.In.Timestamp(), BootID: memory.InstalledOn, Installs: 1, Config: memory.StagedDigest}
 		if n.Config != "" {
 			n.NeedsConfig = render.Installer{Schematic: n.Schematic}.SameSchematic(seen.Installation) != fact.Yes || len(refusedFlags(seen, n.Version)) > 0

@@ -9,7 +9,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/canary"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/render"
 )
@@ -24,10 +24,10 @@ const FactBeforeInstall = "beforeInstall"
 const factComponent = "component"
 
 // KeepsLock is true because an upgrade releases the lock itself, when it is no longer Active.
-func KeepsLock(*statefile.State, statefile.Intent, steps.Outcome) bool { return true }
+func KeepsLock(*clusterstate.State, clusterstate.Intent, steps.Outcome) bool { return true }
 
 // RecordIntent makes the changes that are stored together with an upgrade's intent.
-func RecordIntent(s *statefile.State, a core.Action, intent statefile.Intent) {
+func RecordIntent(s *clusterstate.State, a core.Action, intent clusterstate.Intent) {
 	n := core.FlightOf(s, intent.Machine).Node
 	switch kind := core.ActionKind(intent.Action); kind {
 	case core.ActForfeit:
@@ -55,7 +55,7 @@ func RecordIntent(s *statefile.State, a core.Action, intent statefile.Intent) {
 }
 
 // Resolvers find the outcome of an upgrade's calls. A refused call does not reach them.
-var Resolvers = map[core.ActionKind]func(*steps.Decision, statefile.Intent) steps.Outcome{
+var Resolvers = map[core.ActionKind]func(*steps.Decision, clusterstate.Intent) steps.Outcome{
 	core.ActForfeit:       resolveForfeit,
 	core.ActStage:         resolveStage,
 	core.ActInstall:       resolveInstall,
@@ -65,21 +65,21 @@ var Resolvers = map[core.ActionKind]func(*steps.Decision, statefile.Intent) step
 }
 
 // Resolve finds the outcome of an upgrade's intent and updates the next state.
-func Resolve(d *steps.Decision, intent statefile.Intent) steps.Outcome {
+func Resolve(d *steps.Decision, intent clusterstate.Intent) steps.Outcome {
 	resolver := Resolvers[core.ActionKind(intent.Action)]
 	switch f := core.FlightOf(d.Next, intent.Machine); {
 	case resolver == nil:
 		return steps.Waiting(diag.New("another version of Ichor must finish it"))
 	case f.Node == nil && f.Component == nil || d.Next.Machines[intent.Machine] == nil:
 		return steps.TimedOut("its upgrade has ended")
-	case intent.Outcome == statefile.OutcomeRefused:
+	case intent.Outcome == clusterstate.OutcomeRefused:
 		return resolveRefusal(d, intent)
 	}
 	return resolver(d, intent)
 }
 
 // ReportIntent keeps the upgrade's progress in the status while its intent is pending.
-func ReportIntent(d *steps.Decision, intent statefile.Intent, progress core.Verdict) core.Verdict {
+func ReportIntent(d *steps.Decision, intent clusterstate.Intent, progress core.Verdict) core.Verdict {
 	if d.Next.Upgrade == nil {
 		return progress
 	}
@@ -99,7 +99,7 @@ func ReportIntent(d *steps.Decision, intent statefile.Intent, progress core.Verd
 }
 
 // resolveRefusal returns to the phase before a call that provably did not begin.
-func resolveRefusal(d *steps.Decision, intent statefile.Intent) steps.Outcome {
+func resolveRefusal(d *steps.Decision, intent clusterstate.Intent) steps.Outcome {
 	outcome := steps.RefusedByMachine(intent)
 	refused := outcome.Failure != diag.None // Otherwise the agent withdrew it.
 	if refused && d.In.IntentAge(intent) < 4*d.In.Timing.Retry {
@@ -141,7 +141,7 @@ func resolveRefusal(d *steps.Decision, intent statefile.Intent) steps.Outcome {
 	return outcome
 }
 
-func resolveForfeit(d *steps.Decision, intent statefile.Intent) steps.Outcome {
+func resolveForfeit(d *steps.Decision, intent clusterstate.Intent) steps.Outcome {
 	switch seen, _ := d.In.Observed(intent.Machine); {
 	case seen.Etcd.Leader != 0 && !seen.Leads():
 		return steps.Done(diag.New("another member leads"))
@@ -151,22 +151,22 @@ func resolveForfeit(d *steps.Decision, intent statefile.Intent) steps.Outcome {
 	return steps.Waiting(diag.New("moving etcd leadership away from " + intent.Machine))
 }
 
-func resolveInstall(d *steps.Decision, intent statefile.Intent) steps.Outcome {
+func resolveInstall(d *steps.Decision, intent clusterstate.Intent) steps.Outcome {
 	n := node{Decision: d, NodeUpgrade: core.FlightOf(d.Next, intent.Machine).Node}
-	if intent.Outcome == "" || intent.Outcome == statefile.OutcomeUnknown {
+	if intent.Outcome == "" || intent.Outcome == clusterstate.OutcomeUnknown {
 		var wait string
 		if intent, wait = n.readLostInstall(intent); wait != "" {
 			return steps.Waiting(diag.New(wait))
 		}
 	}
 	switch intent.Outcome {
-	case statefile.OutcomeRefused:
+	case clusterstate.OutcomeRefused:
 		return resolveRefusal(d, intent)
-	case statefile.OutcomeOK:
+	case clusterstate.OutcomeOK:
 		n.Confirmed = true
 		n.setPhase(core.UpgradeInstalled)
 		return steps.Done(diag.New("the installer exited with code 0"))
-	case statefile.OutcomeFailed:
+	case clusterstate.OutcomeFailed:
 		return n.installFailed(intent)
 	}
 	if n.ReplacesDefault && !n.booted() { // The reboot would start the old default entry if the installer has not run.
@@ -178,7 +178,7 @@ func resolveInstall(d *steps.Decision, intent statefile.Intent) steps.Outcome {
 
 // installFailed stops the upgrade. Unless the installer failed early, it may have changed the default entry.
 // If it did fail early, a default entry that it was to replace is still there.
-func (n node) installFailed(intent statefile.Intent) steps.Outcome {
+func (n node) installFailed(intent clusterstate.Intent) steps.Outcome {
 	memory := n.Next.Machines[n.Machine]
 	v := core.Verdictf(reasonInstallFailed, "the install of %s on %s failed: %s", withDigest(n.Image, n.Pulled), n.Machine, intent.Message)
 	memory.DefaultEntry = nil
@@ -191,17 +191,17 @@ func (n node) installFailed(intent statefile.Intent) steps.Outcome {
 }
 
 // resolveLegacyUpgrade waits for the reboot, which follows even a failed install.
-func resolveLegacyUpgrade(d *steps.Decision, intent statefile.Intent) steps.Outcome {
+func resolveLegacyUpgrade(d *steps.Decision, intent clusterstate.Intent) steps.Outcome {
 	n := node{Decision: d, NodeUpgrade: core.FlightOf(d.Next, intent.Machine).Node}
 	outcome := resolveReboot(d, intent)
-	if intent.Outcome == statefile.OutcomeFailed && outcome.Result != steps.ResolveWait {
+	if intent.Outcome == clusterstate.OutcomeFailed && outcome.Result != steps.ResolveWait {
 		return n.installFailed(intent)
 	}
-	n.Confirmed = intent.Outcome == statefile.OutcomeOK
+	n.Confirmed = intent.Outcome == clusterstate.OutcomeOK
 	return outcome
 }
 
-func resolveReboot(d *steps.Decision, intent statefile.Intent) steps.Outcome {
+func resolveReboot(d *steps.Decision, intent clusterstate.Intent) steps.Outcome {
 	if seen, _ := d.In.Observed(intent.Machine); seen.Mode == talos.ModeMaintenance {
 		return steps.Done(diag.New("it is in maintenance mode"))
 	}
@@ -211,7 +211,7 @@ func resolveReboot(d *steps.Decision, intent statefile.Intent) steps.Outcome {
 	return steps.Waiting(diag.New("rebooting " + intent.Machine))
 }
 
-func resolveSetImage(d *steps.Decision, intent statefile.Intent) steps.Outcome {
+func resolveSetImage(d *steps.Decision, intent clusterstate.Intent) steps.Outcome {
 	component, c := render.Talos, core.FlightOf(d.Next, intent.Machine).Component
 	if c != nil {
 		component = render.Component(cmp.Or(intent.Facts[factComponent], c.Component))

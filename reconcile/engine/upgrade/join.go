@@ -10,7 +10,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 	"ichor.maesh.dev/talos/machineconfig/installdisk"
@@ -40,7 +40,7 @@ func JoinVersions(observed map[string]talos.Observation) (v Versions) {
 
 // OrOwn uses the versions that a machine ran, if it has lost only its config and no etcd member responds.
 // Git's versions could be an upgrade without its checks, or too old for the machine's data.
-func (v Versions) OrOwn(s *statefile.State, m *schema.TalosMachine, o talos.Observation) Versions {
+func (v Versions) OrOwn(s *clusterstate.State, m *schema.TalosMachine, o talos.Observation) Versions {
 	name := m.Metadata.Name
 	if v != (Versions{}) || s == nil || !core.OwnsData(s, name) || !installdisk.HasSystemData(o.Disks) {
 		return v

@@ -15,7 +15,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/virtualip"
 	"ichor.maesh.dev/reconcile/engine/waves"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 	"ichor.maesh.dev/talos/machineconfig/talosrelease"
 	"ichor.maesh.dev/talos/render"
@@ -52,7 +52,7 @@ func startKubernetes(d *steps.Decision, queue []change) steps.Result {
 }
 
 // prepareKubernetes creates the flights of the next step beside those that are running, or returns why it does not.
-func prepareKubernetes(d *steps.Decision, queue []change, running []statefile.Flight) steps.Result {
+func prepareKubernetes(d *steps.Decision, queue []change, running []clusterstate.Flight) steps.Result {
 	if v := kubernetesObjection(d, queue); !v.None() {
 		return steps.Result{Verdict: v}
 	}
@@ -128,7 +128,7 @@ func prepareKubernetes(d *steps.Decision, queue []change, running []statefile.Fl
 }
 
 // kubeletWave returns the machine of the first step. For a worker's kubelet, it adds the wave.
-func kubeletWave(d *steps.Decision, queue []change, running []statefile.Flight) []*schema.TalosMachine {
+func kubeletWave(d *steps.Decision, queue []change, running []clusterstate.Flight) []*schema.TalosMachine {
 	var machines []*schema.TalosMachine
 	for n, c := range queue {
 		if n == 0 || c.component == render.Kubelet && c.image != "" {

@@ -12,7 +12,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/effect"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 	"ichor.maesh.dev/talos/render"
@@ -22,7 +22,7 @@ import (
 // manual edits, so it follows an event, not a difference: an upgrade, a changed manifest or a restore.
 
 func requestSync(d *steps.Decision) {
-	d.Next.Manifests = &statefile.ManifestSync{Requested: d.In.Timestamp()}
+	d.Next.Manifests = &clusterstate.ManifestSync{Requested: d.In.Timestamp()}
 }
 
 // SyncManifests advances a pending sync once no upgrade is due. It holds up nothing, so that a fix
@@ -77,13 +77,13 @@ func SyncManifests(d *steps.Decision) steps.Result {
 	if result.Done {
 		d.Next.Manifests = nil
 		if result.Output != "" {
-			d.Next.Manifests = &statefile.ManifestSync{Unsynced: result.Output, Acknowledged: acknowledged}
+			d.Next.Manifests = &clusterstate.ManifestSync{Unsynced: result.Output, Acknowledged: acknowledged}
 		}
 		for _, name := range d.Wanted {
 			if markHandled(d, name, userManifests); !checkOnly {
 				markHandled(d, name, builtinManifests)
 				memory := d.Next.Machines[name]
-				memory.Deferred = slices.DeleteFunc(slices.Clone(memory.Deferred), func(r statefile.DeferredChange) bool {
+				memory.Deferred = slices.DeleteFunc(slices.Clone(memory.Deferred), func(r clusterstate.DeferredChange) bool {
 					return effect.Synced(policy, d.In.Seen[name].Active, r.Field)
 				})
 			}
@@ -131,7 +131,7 @@ func manifestChanged(d *steps.Decision, policy string) bool {
 	return slices.ContainsFunc(d.Wanted, func(name string) bool {
 		seen, _ := d.In.Observed(name)
 		memory := d.Next.Machines[name]
-		return seen.Config.Active == memory.ConfigDigest && slices.ContainsFunc(memory.Deferred, func(r statefile.DeferredChange) bool {
+		return seen.Config.Active == memory.ConfigDigest && slices.ContainsFunc(memory.Deferred, func(r clusterstate.DeferredChange) bool {
 			return r.Sync && effect.Synced(policy, seen.Active, r.Field) && effect.Hash(seen.Active, r.Field) != r.InEffect
 		})
 	})

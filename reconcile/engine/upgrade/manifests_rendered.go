@@ -6,7 +6,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // Which settings reach a manifest depends on the Talos release, so the agent compares what a
@@ -18,7 +18,7 @@ const (
 )
 
 // IsRendered reports whether a record belongs to TrackManifests rather than to a config field.
-func IsRendered(r statefile.DeferredChange) bool {
+func IsRendered(r clusterstate.DeferredChange) bool {
 	return r.Field == builtinManifests || r.Field == userManifests
 }
 
@@ -37,11 +37,11 @@ func TrackManifests(d *steps.Decision, name string) {
 	pending, off := seen.Config.Active != seen.Config.Wanted, d.In.Cluster.Object.Spec.Rollout.ManifestPolicy() == schema.ManifestsNone
 	for _, group := range []string{builtinManifests, userManifests} {
 		digest := renderedDigest(seen, group)
-		n := slices.IndexFunc(memory.Deferred, func(r statefile.DeferredChange) bool { return r.Field == group })
+		n := slices.IndexFunc(memory.Deferred, func(r clusterstate.DeferredChange) bool { return r.Field == group })
 		if n < 0 {
 			tracked := memory.Managed && !off
 			if tracked && pending && digest != "" {
-				memory.Deferred = append(slices.Clip(memory.Deferred), statefile.DeferredChange{Field: group, InEffect: digest})
+				memory.Deferred = append(slices.Clip(memory.Deferred), clusterstate.DeferredChange{Field: group, InEffect: digest})
 			}
 			continue
 		}
@@ -62,7 +62,7 @@ func confirmed(d *steps.Decision, name string) bool {
 func renderedChanged(d *steps.Decision, name, group string) bool {
 	seen, _ := d.In.Observed(name)
 	digest := renderedDigest(seen, group)
-	changed := slices.ContainsFunc(d.Next.Machines[name].Deferred, func(r statefile.DeferredChange) bool {
+	changed := slices.ContainsFunc(d.Next.Machines[name].Deferred, func(r clusterstate.DeferredChange) bool {
 		return r.Field == group && digest != "" && digest != r.InEffect
 	})
 	// After a boot, Talos downloads the user's manifests again.
@@ -80,7 +80,7 @@ func AwaitsSync(d *steps.Decision, name string) bool {
 func markHandled(d *steps.Decision, name, group string) {
 	memory := d.Next.Machines[name]
 	seen, _ := d.In.Observed(name)
-	if n := slices.IndexFunc(memory.Deferred, func(r statefile.DeferredChange) bool { return r.Field == group }); n >= 0 && renderedDigest(seen, group) != "" {
+	if n := slices.IndexFunc(memory.Deferred, func(r clusterstate.DeferredChange) bool { return r.Field == group }); n >= 0 && renderedDigest(seen, group) != "" {
 		memory.Deferred = slices.Clone(memory.Deferred)
 		memory.Deferred[n].InEffect = renderedDigest(seen, group)
 	}

@@ -15,7 +15,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/reconcile/engine/waves"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/render"
 )
 
@@ -36,7 +36,7 @@ const (
 // node is the state machine that upgrades Talos on one machine.
 type node struct {
 	*steps.Decision
-	*statefile.NodeUpgrade
+	*clusterstate.NodeUpgrade
 	// signed is nil unless an operation drives the upgrade.
 	signed *schema.NodeOperation
 }
@@ -44,7 +44,7 @@ type node struct {
 func newNode(d *steps.Decision, m *schema.TalosMachine, pulled string, signed bool) node {
 	seen, _ := d.In.Observed(m.Metadata.Name)
 	target := seen.Config.Installer
-	n := &statefile.NodeUpgrade{
+	n := &clusterstate.NodeUpgrade{
 		Machine: m.Metadata.Name, Image: target.Image, Version: target.Version, Schematic: target.Schematic,
 		Reinstall: core.RunsInstaller(seen, target), Phase: core.UpgradeDrain, Since: d.In.Timestamp(),
 		AddsKernelArgs: core.RunsInstaller(seen, target) && lacksKernelArgs(seen),
@@ -252,11 +252,11 @@ func (n node) finish() steps.Result {
 	memory := n.Next.Machines[n.Machine]
 	memory.DefaultEntry = nil
 	for _, op := range n.Next.Operations {
-		if op.Phase == statefile.OperationPaused && op.Target == n.Machine {
+		if op.Phase == clusterstate.OperationPaused && op.Target == n.Machine {
 			op.Reinstall = false // It has happened, so a resume must not repeat it.
 		}
 	}
-	memory.Deferred = slices.DeleteFunc(slices.Clone(memory.Deferred), func(c statefile.DeferredChange) bool { return effect.Of(c.Field) == effect.AtUpgrade })
+	memory.Deferred = slices.DeleteFunc(slices.Clone(memory.Deferred), func(c clusterstate.DeferredChange) bool { return effect.Of(c.Field) == effect.AtUpgrade })
 	if slices.Contains(n.Wanted, n.Machine) { // Only control planes render manifests.
 		requestSync(n.Decision)
 	}
@@ -265,7 +265,7 @@ func (n node) finish() steps.Result {
 		canary.ProveImage(n.Decision, n.Machine, render.Talos, n.Image)
 		memory.Upgrade = nil
 	} else if memory.Upgrade != nil {
-		memory.Upgrade = &statefile.UpgradeRequest{From: n.Image}
+		memory.Upgrade = &clusterstate.UpgradeRequest{From: n.Image}
 	}
 	return n.end()
 }

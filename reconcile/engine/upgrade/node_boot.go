@@ -8,7 +8,7 @@ import (
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/render"
 )
@@ -89,7 +89,7 @@ func (n node) reboot() steps.Result {
 }
 
 // rebootsBeforeInstall reports whether an upgrade's reboot only ends the boot of a failed install.
-func rebootsBeforeInstall(s *statefile.State, name string) bool {
+func rebootsBeforeInstall(s *clusterstate.State, name string) bool {
 	n, memory := core.FlightOf(s, name).Node, s.Machines[name]
 	switch {
 	case n.Installs > 0:

@@ -10,7 +10,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // The config is staged before the install. Talos then refuses it while nothing has changed, and an
@@ -93,7 +93,7 @@ func (n node) configOutdated() bool {
 	return digest != n.Config || objection != diag.None
 }
 
-func resolveStage(d *steps.Decision, intent statefile.Intent) steps.Outcome {
+func resolveStage(d *steps.Decision, intent clusterstate.Intent) steps.Outcome {
 	n := node{Decision: d, NodeUpgrade: core.FlightOf(d.Next, intent.Machine).Node}
 	switch view := n.seen().Config; {
 	case view.Active != "" && cmp.Or(view.Persistent, view.Active) == intent.Digest:
@@ -141,13 +141,13 @@ func (n node) configFailed() bool {
 func (n node) rollBackConfig() {
 	seen := n.seen()
 	cause := fmt.Sprintf("%s, after it booted with Talos %s", core.Unhealthy(n.In, n.Next, n.Machine), seen.TalosVersion)
-	rollback := &statefile.Rollback{Machine: n.Machine, Digest: seen.Config.Wanted, To: n.ConfigFrom, Cause: cause}
+	rollback := &clusterstate.Rollback{Machine: n.Machine, Digest: seen.Config.Wanted, To: n.ConfigFrom, Cause: cause}
 	// After the install, Git renders the same config with the new installer.
 	if seen.Config.Wanted != seen.Config.Active && !seen.Config.OnlyInstaller {
 		rollback.Digest = seen.Config.Active
 		rollback.Superseded = true
 	}
-	core.EditFlight(n.Next, n.Machine, func(f *statefile.Flight) { f.Rollback = rollback })
+	core.EditFlight(n.Next, n.Machine, func(f *clusterstate.Flight) { f.Rollback = rollback })
 }
 
 // yieldToRollback returns the zero Result unless the machine is rolled back on its way to a newer config.

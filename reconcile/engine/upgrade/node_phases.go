@@ -3,7 +3,7 @@ package upgrade
 import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // The Talos upgrade of one machine goes through these phases:
@@ -39,7 +39,7 @@ const (
 	stoppedEarly
 )
 
-func phaseOf(n *statefile.NodeUpgrade) nodePhase {
+func phaseOf(n *clusterstate.NodeUpgrade) nodePhase {
 	if n.Stopped != "" {
 		return failureOf(n)
 	}
@@ -54,7 +54,7 @@ func phaseOf(n *statefile.NodeUpgrade) nodePhase {
 	return finishing
 }
 
-func failureOf(n *statefile.NodeUpgrade) nodePhase {
+func failureOf(n *clusterstate.NodeUpgrade) nodePhase {
 	switch {
 	case n.Phase == core.UpgradeDrain:
 		return drainFailed

@@ -8,7 +8,7 @@ import (
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // stop ends the rollout at this machine.
@@ -48,7 +48,7 @@ func goBack(machine string) remedy.Remedy {
 func (n node) giveUp() steps.Result {
 	mayRunImage := n.phase() == bootFailed || n.phase() == bootedMaintenance
 	if memory := n.Next.Machines[n.Machine]; memory.Upgrade != nil && mayRunImage {
-		memory.Upgrade = &statefile.UpgradeRequest{From: n.Image}
+		memory.Upgrade = &clusterstate.UpgradeRequest{From: n.Image}
 	}
 	n.recordFailedEntry()
 	return n.end()

@@ -15,7 +15,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/trial"
 	"ichor.maesh.dev/reconcile/engine/virtualip"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/render"
 )
 
@@ -59,7 +59,7 @@ func talosQueue(d *steps.Decision) (queue []*schema.TalosMachine) {
 
 // awaited reports whether the queue waits for a machine that does not respond. If not, the machine
 // keeps its request and joins the queue when it returns.
-func awaited(d *steps.Decision, m *schema.TalosMachine, memory *statefile.MachineState) bool {
+func awaited(d *steps.Decision, m *schema.TalosMachine, memory *clusterstate.MachineState) bool {
 	if memory.Upgrade.From == "" && d.Next.Upgrade.Stage == "" {
 		return false // It is new, and probably needs no upgrade.
 	}

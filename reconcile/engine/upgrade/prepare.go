@@ -11,7 +11,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/handover"
 	"ichor.maesh.dev/reconcile/engine/steps"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/render"
 )
@@ -48,7 +48,7 @@ func awaitHandover(d *steps.Decision, name string, pending func(other string) bo
 }
 
 // unsettled returns a message if the machine would boot with a config other than its active one.
-func unsettled(s *statefile.State, name string, seen core.Seen) diag.Message {
+func unsettled(s *clusterstate.State, name string, seen core.Seen) diag.Message {
 	if steps.HasStaged(seen) {
 		return steps.StagedConfigWait(s, name)
 	}
@@ -146,7 +146,7 @@ func awaitPull(d *steps.Decision, job *core.Action) (string, steps.Result) {
 // has no active backup.
 func snapshot(d *steps.Decision, occasion string) steps.Result {
 	u, b := d.Next.Upgrade, steps.ActiveBackup(d.In.Cluster)
-	key := fmt.Sprintf("%s%d:%s", statefile.UpgradeSnapshotPrefix, u.Since.UnixMilli(), occasion)
+	key := fmt.Sprintf("%s%d:%s", clusterstate.UpgradeSnapshotPrefix, u.Since.UnixMilli(), occasion)
 	if b == nil || u.Snapshot == key {
 		return steps.Result{}
 	}

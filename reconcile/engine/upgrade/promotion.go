@@ -15,7 +15,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 )
 
@@ -137,7 +137,7 @@ func UndeclaredVersions(upstream, follower *schema.TalosCluster) (waits []string
 }
 
 // unproven returns why another cluster's record does not permit a version, or "".
-func unproven(in *core.Input, soaks *statefile.Soaks, stage, version string) string {
+func unproven(in *core.Input, soaks *clusterstate.Soaks, stage, version string) string {
 	if soaks == nil {
 		return "its agent has recorded no versions yet"
 	}
@@ -163,12 +163,12 @@ func unproven(in *core.Input, soaks *statefile.Soaks, stage, version string) str
 	return ""
 }
 
-func skipped(u *statefile.Upgrade, stage, version string) bool {
+func skipped(u *clusterstate.Upgrade, stage, version string) bool {
 	return u != nil && slices.Contains(strings.Split(u.SkippedSoaks, ","), stage+" "+version)
 }
 
 // skipSoak ends the wait of a version for the whole cluster.
-func skipSoak(u *statefile.Upgrade, stage, version string) {
+func skipSoak(u *clusterstate.Upgrade, stage, version string) {
 	if !skipped(u, stage, version) {
 		u.SkippedSoaks = strings.TrimPrefix(u.SkippedSoaks+","+stage+" "+version, ",")
 	}
@@ -177,7 +177,7 @@ func skipSoak(u *statefile.Upgrade, stage, version string) {
 // OnlySkipsSoak reports whether a signed upgrade is the override for Kubernetes, which has no
 // operation of its own. It reads only the state, so that the signer sees the same result. It ignores
 // whether Kubernetes still waits, or an override that arrives late would reinstall the machine.
-func OnlySkipsSoak(cluster core.Cluster, s *statefile.State, spec *schema.NodeOperation) bool {
+func OnlySkipsSoak(cluster core.Cluster, s *clusterstate.State, spec *schema.NodeOperation) bool {
 	if cluster.Object.Spec.Rollout.After == nil || !spec.SkipGates || s == nil {
 		return false
 	}

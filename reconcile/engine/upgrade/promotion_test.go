@@ -10,7 +10,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 func TestSoakWait(t *testing.T) {
@@ -47,10 +47,10 @@ func TestSoakWait(t *testing.T) {
 			cluster := &schema.TalosCluster{}
 			cluster.Spec.Rollout.After = &schema.AfterSpec{Cluster: "staging", Soak: schema.Duration(72 * time.Hour)}
 			d := &steps.Decision{In: &core.Input{Now: now, Timing: core.DefaultTiming(), Cluster: core.Cluster{Object: cluster}}, Wanted: []string{"a", "b"},
-				Next: &statefile.State{Upgrade: &statefile.Upgrade{SkippedSoaks: c.skipped},
-					Machines: map[string]*statefile.MachineState{"a": {TalosVersion: c.controlPlanes[0]}, "b": {TalosVersion: c.controlPlanes[1]}}}}
-			d.In.Promotion().Upstream = &core.Upstream{Soaks: &statefile.Soaks{ObservedAt: now.Add(-c.age), Healthy: !c.unhealthy,
-				Talos: statefile.Soak{Version: c.staging, Mixed: c.mixed, Millis: map[string]int64{"v1.13.10": c.soaked.Milliseconds()}}}}
+				Next: &clusterstate.State{Upgrade: &clusterstate.Upgrade{SkippedSoaks: c.skipped},
+					Machines: map[string]*clusterstate.MachineState{"a": {TalosVersion: c.controlPlanes[0]}, "b": {TalosVersion: c.controlPlanes[1]}}}}
+			d.In.Promotion().Upstream = &core.Upstream{Soaks: &clusterstate.Soaks{ObservedAt: now.Add(-c.age), Healthy: !c.unhealthy,
+				Talos: clusterstate.Soak{Version: c.staging, Mixed: c.mixed, Millis: map[string]int64{"v1.13.10": c.soaked.Milliseconds()}}}}
 			got := soakWait(d, stageTalos, "v1.13.10", "a").String()
 			require.Equal(t, c.want == "", got == "", got)
 			require.Contains(t, got, c.want)
@@ -62,9 +62,9 @@ func TestSoakWait_GitAndFailuresComeFirst(t *testing.T) {
 	cluster, staging := &schema.TalosCluster{}, &schema.TalosCluster{}
 	cluster.Spec.TalosVersion, cluster.Spec.Rollout.After = "v1.13.10", &schema.AfterSpec{Cluster: "staging"}
 	d := &steps.Decision{In: &core.Input{Timing: core.DefaultTiming(), Cluster: core.Cluster{Object: cluster}}, Wanted: []string{"a"},
-		Next: &statefile.State{Machines: map[string]*statefile.MachineState{"a": {TalosVersion: "v1.13.6"}}}}
+		Next: &clusterstate.State{Machines: map[string]*clusterstate.MachineState{"a": {TalosVersion: "v1.13.6"}}}}
 	// The record alone permits the version, because staging has soaked it and moved on.
-	upstream := &core.Upstream{Object: staging, Soaks: &statefile.Soaks{Talos: statefile.Soak{Version: "v1.14.0"}}}
+	upstream := &core.Upstream{Object: staging, Soaks: &clusterstate.Soaks{Talos: clusterstate.Soak{Version: "v1.14.0"}}}
 	d.In.Promotion().Upstream = upstream
 
 	staging.Spec.TalosVersion = "v1.13.9"
@@ -76,7 +76,7 @@ func TestSoakWait_GitAndFailuresComeFirst(t *testing.T) {
 }
 
 func TestCredit(t *testing.T) {
-	var record statefile.Soak
+	var record clusterstate.Soak
 	run := func(elapsed time.Duration, versions ...string) {
 		now := lowest(versions)
 		now.Millis = credit(record, now, 0)

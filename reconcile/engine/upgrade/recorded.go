@@ -4,17 +4,17 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/reconcile/engine/core"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // Format version 1 has no fields for these facts. The reason of a stopped machine is decoded in node_phases.go.
 
 // wasBehindGit reports whether a machine already needed an upgrade when its conditions were last updated.
-func wasBehindGit(memory *statefile.MachineState) bool {
+func wasBehindGit(memory *clusterstate.MachineState) bool {
 	return core.FindCondition(memory, core.ConditionUpgradePending) != nil
 }
 
 // hasEtcdImageSnapshot reports whether the last snapshot was taken for a new etcd image. u may be nil.
-func hasEtcdImageSnapshot(u *statefile.Upgrade) bool {
+func hasEtcdImageSnapshot(u *clusterstate.Upgrade) bool {
 	return u != nil && strings.HasSuffix(u.Snapshot, etcdImageOccasion)
 }

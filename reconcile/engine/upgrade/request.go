@@ -12,7 +12,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 )
 
@@ -52,13 +52,13 @@ func TrackRequests(d *steps.Decision) {
 }
 
 // nothingToInstall reports whether a machine shows that its request needs no install.
-func nothingToInstall(seen core.Seen, request *statefile.UpgradeRequest) bool {
+func nothingToInstall(seen core.Seen, request *clusterstate.UpgradeRequest) bool {
 	return core.ImagesCompared(seen) && (!NeedsInstall(seen, request) || onlyDropsExtensions(seen, request))
 }
 
 // onlyDropsExtensions reports a request that no change of image made and that could never run, as
 // for a machine that joined from a customized disk image.
-func onlyDropsExtensions(seen core.Seen, request *statefile.UpgradeRequest) bool {
+func onlyDropsExtensions(seen core.Seen, request *clusterstate.UpgradeRequest) bool {
 	target := seen.Config.Installer
 	return request != nil && request.From == "" && seen.TalosVersion == target.Version && target.LosesExtensions(seen.Installation)
 }
@@ -78,7 +78,7 @@ func requestChanges(d *steps.Decision, previous *core.Previous) {
 		}
 		if from := before.Target(spec).Image; from != after.Target(m.Spec).Image {
 			restart(d)
-			memory.Upgrade = cmp.Or(memory.Upgrade, &statefile.UpgradeRequest{From: from})
+			memory.Upgrade = cmp.Or(memory.Upgrade, &clusterstate.UpgradeRequest{From: from})
 			if n := core.FlightOf(d.Next, name).Node; n != nil && phaseOf(n).stopped() && phaseOf(n) != secondDrainFailed {
 				node{Decision: d, NodeUpgrade: n}.giveUp() // The machine need not respond.
 			}
@@ -94,7 +94,7 @@ func requestChanges(d *steps.Decision, previous *core.Previous) {
 }
 
 // enrolled includes a machine that is still installing its first config.
-func enrolled(memory *statefile.MachineState) bool {
+func enrolled(memory *clusterstate.MachineState) bool {
 	return (memory.Managed || memory.ConfigSentTo != "") && !memory.Removed
 }
 
@@ -114,7 +114,7 @@ func RequestTalos(d *steps.Decision, name string) {
 	if seen, _ := d.In.Observed(name); seen.Config.Installer.Image != "" && (!core.ImagesCompared(seen) || NeedsInstall(seen, nil)) {
 		current(d)
 		memory := d.Next.Machines[name]
-		memory.Upgrade = cmp.Or(memory.Upgrade, &statefile.UpgradeRequest{})
+		memory.Upgrade = cmp.Or(memory.Upgrade, &clusterstate.UpgradeRequest{})
 	}
 }
 
@@ -133,15 +133,15 @@ func NeedsRequest(d *steps.Decision, name string) bool {
 }
 
 // current returns the cluster's upgrade, which it creates if there is none.
-func current(d *steps.Decision) *statefile.Upgrade {
+func current(d *steps.Decision) *clusterstate.Upgrade {
 	if d.Next.Upgrade == nil {
-		d.Next.Upgrade = &statefile.Upgrade{Since: d.In.Timestamp()}
+		d.Next.Upgrade = &clusterstate.Upgrade{Since: d.In.Timestamp()}
 	}
 	return d.Next.Upgrade
 }
 
 // restart gives a new target its own count and its own snapshots.
-func restart(d *steps.Decision) *statefile.Upgrade {
+func restart(d *steps.Decision) *clusterstate.Upgrade {
 	u := current(d)
 	u.Since = d.In.Timestamp()
 	u.Done = 0

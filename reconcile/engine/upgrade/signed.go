@@ -11,7 +11,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 )
 
@@ -66,7 +66,7 @@ func sharedImageWait(d *steps.Decision, name string) diag.Message {
 
 // AdvanceSigned takes the next step of a signed upgrade, which holds the cluster lock. It returns
 // the zero Result once the machine runs the new installation.
-func AdvanceSigned(d *steps.Decision, m *schema.TalosMachine, op *statefile.OperationState, spec *schema.NodeOperation) steps.Result {
+func AdvanceSigned(d *steps.Decision, m *schema.TalosMachine, op *clusterstate.OperationState, spec *schema.NodeOperation) steps.Result {
 	current(d)
 	if drivenBy(d.Next, op.Digest) == nil {
 		if r := startSigned(d, m, op, spec); !r.None() || drivenBy(d.Next, op.Digest) == nil {
@@ -82,7 +82,7 @@ func AdvanceSigned(d *steps.Decision, m *schema.TalosMachine, op *statefile.Oper
 }
 
 // drivenBy returns the Talos upgrade that an operation drives, or nil.
-func drivenBy(s *statefile.State, operation string) *statefile.NodeUpgrade {
+func drivenBy(s *clusterstate.State, operation string) *clusterstate.NodeUpgrade {
 	for _, f := range s.AllFlights() {
 		if f.Node != nil && f.Node.Operation == operation {
 			return f.Node
@@ -92,13 +92,13 @@ func drivenBy(s *statefile.State, operation string) *statefile.NodeUpgrade {
 }
 
 // Installing reports whether an operation has sent the install that its machine is still working on.
-func Installing(s *statefile.State, operation string) bool {
+func Installing(s *clusterstate.State, operation string) bool {
 	n := drivenBy(s, operation)
 	return n != nil && n.Phase != core.UpgradeDrain && n.Phase != core.UpgradeInstall
 }
 
 // Arrived reports whether the machine has completed an operation's install while that was paused.
-func Arrived(d *steps.Decision, name string, op *statefile.OperationState, spec *schema.NodeOperation) bool {
+func Arrived(d *steps.Decision, name string, op *clusterstate.OperationState, spec *schema.NodeOperation) bool {
 	seen, _ := d.In.Observed(name)
 	installed := op.Sent[string(core.ActInstall)]+op.Sent[string(core.ActLegacyUpgrade)] > 0
 	if !installed || op.Reinstall || spec.Image != seen.Config.Installer.Image {
@@ -111,14 +111,14 @@ func Arrived(d *steps.Decision, name string, op *statefile.OperationState, spec 
 }
 
 // Describe returns an operation's installer with the digest that its machine pulled, if known.
-func Describe(s *statefile.State, op *statefile.OperationState, spec *schema.NodeOperation) string {
+func Describe(s *clusterstate.State, op *clusterstate.OperationState, spec *schema.NodeOperation) string {
 	if n := drivenBy(s, op.Digest); n != nil {
 		return withDigest(spec.Image, n.Pulled)
 	}
 	return spec.Image
 }
 
-func startSigned(d *steps.Decision, m *schema.TalosMachine, op *statefile.OperationState, spec *schema.NodeOperation) steps.Result {
+func startSigned(d *steps.Decision, m *schema.TalosMachine, op *clusterstate.OperationState, spec *schema.NodeOperation) steps.Result {
 	u, name := d.Next.Upgrade, m.Metadata.Name
 	if Arrived(d, name, op, spec) {
 		return steps.Result{}

@@ -9,7 +9,7 @@ import (
 
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 	"ichor.maesh.dev/talos/render"
 )
@@ -22,7 +22,7 @@ func soakInterval(t core.Timing) time.Duration { return 5 * t.Reread }
 
 // TrackSoaks adds the time for which the cluster was observed and healthy to the versions that it
 // runs. It must run after the status is written, because healthy assesses that.
-func TrackSoaks(d *steps.Decision, healthy func(*statefile.State) bool) {
+func TrackSoaks(d *steps.Decision, healthy func(*clusterstate.State) bool) {
 	p, was := d.In.Promotion(), d.Next.Soaks
 	if !p.Followed {
 		d.Next.Soaks = nil
@@ -32,7 +32,7 @@ func TrackSoaks(d *steps.Decision, healthy func(*statefile.State) bool) {
 	now.Healthy = healthy(d.Next)
 	if was != nil {
 		elapsed := d.In.ElapsedAtLeast(was.ObservedAt)
-		same := func(a, b statefile.Soak) bool { return a.Version == b.Version && a.Mixed == b.Mixed }
+		same := func(a, b clusterstate.Soak) bool { return a.Version == b.Version && a.Mixed == b.Mixed }
 		switch unobserved := p.SincePass > 2*(d.In.Timing.Steady+d.In.Timing.Observe); {
 		case unobserved || now.Healthy != was.Healthy || !same(now.Talos, was.Talos) || !same(now.Kubernetes, was.Kubernetes):
 			elapsed -= p.SincePass // The record is known to have held only until the previous pass.
@@ -50,7 +50,7 @@ func TrackSoaks(d *steps.Decision, healthy func(*statefile.State) bool) {
 
 // observeSoaks returns the versions of a record. An unreachable machine has its last known ones. A
 // machine that is ahead of Git also has the version in Git, so a reverted version gains no time.
-func observeSoaks(d *steps.Decision) *statefile.Soaks {
+func observeSoaks(d *steps.Decision) *clusterstate.Soaks {
 	var systems, releases []string
 	for _, m := range d.In.Cluster.Machines {
 		memory := d.Next.Machines[m.Metadata.Name]
@@ -69,25 +69,25 @@ func observeSoaks(d *steps.Decision) *statefile.Soaks {
 			}
 		}
 	}
-	return &statefile.Soaks{ObservedAt: d.In.Timestamp(), Talos: lowest(systems), Kubernetes: lowest(releases)}
+	return &clusterstate.Soaks{ObservedAt: d.In.Timestamp(), Talos: lowest(systems), Kubernetes: lowest(releases)}
 }
 
 // kubernetesOf returns the last known release of a control plane's API server or a worker's kubelet.
-func kubernetesOf(memory *statefile.MachineState) string {
+func kubernetesOf(memory *clusterstate.MachineState) string {
 	return imagename.ReleaseOf("image:" + memory.Kubernetes)
 }
 
 // lowest returns the lowest of the known versions, and whether there is another.
-func lowest(versions []string) statefile.Soak {
+func lowest(versions []string) clusterstate.Soak {
 	if versions = slices.DeleteFunc(versions, func(v string) bool { return v == "" }); len(versions) == 0 {
-		return statefile.Soak{}
+		return clusterstate.Soak{}
 	}
 	version := slices.MinFunc(versions, semver.Compare)
-	return statefile.Soak{Version: version, Mixed: slices.ContainsFunc(versions, func(v string) bool { return v != version })}
+	return clusterstate.Soak{Version: version, Mixed: slices.ContainsFunc(versions, func(v string) bool { return v != version })}
 }
 
 // credit returns the times of a record after it has held for elapsed.
-func credit(was, now statefile.Soak, elapsed time.Duration) map[string]int64 {
+func credit(was, now clusterstate.Soak, elapsed time.Duration) map[string]int64 {
 	millis := map[string]int64{}
 	maps.Copy(millis, was.Millis)
 	if elapsed > 0 && was.Version != "" && !was.Mixed {

@@ -5,7 +5,7 @@ import (
 
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // Suspend is the upgrade's turn in observe mode. It keeps the requests that are not fulfilled, and
@@ -55,7 +55,7 @@ func (n node) settled() bool {
 
 // componentSettled reports whether a step has worked or was not sent. If the machine has neither of
 // the step's images, as before a revert is sent, the step stays until the machine is healthy.
-func componentSettled(d *steps.Decision, c *statefile.ComponentUpgrade) bool {
+func componentSettled(d *steps.Decision, c *clusterstate.ComponentUpgrade) bool {
 	seen, _ := d.In.Observed(c.Machine)
 	if seen.Config.Wanted == "" {
 		return false

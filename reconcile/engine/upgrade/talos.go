@@ -13,7 +13,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/reconcile/engine/waves"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/render"
 )
 
@@ -26,7 +26,7 @@ func startTalos(d *steps.Decision, queue []*schema.TalosMachine) steps.Result {
 }
 
 // talosWave describes the workers that are upgraded together with first.
-func talosWave(d *steps.Decision, first *schema.TalosMachine, running []statefile.Flight) waves.Wave {
+func talosWave(d *steps.Decision, first *schema.TalosMachine, running []clusterstate.Flight) waves.Wave {
 	imageOf := func(m *schema.TalosMachine) string { return d.In.Seen[m.Metadata.Name].Config.Installer.Image }
 	return waves.Wave{
 		Change: func(m *schema.TalosMachine) canary.Change {
@@ -46,7 +46,7 @@ func talosWave(d *steps.Decision, first *schema.TalosMachine, running []statefil
 
 // prepareTalos creates the flights of the next machines beside those that are running, or returns why
 // it does not. An objection to any machine holds them all.
-func prepareTalos(d *steps.Decision, queue []*schema.TalosMachine, running []statefile.Flight) steps.Result {
+func prepareTalos(d *steps.Decision, queue []*schema.TalosMachine, running []clusterstate.Flight) steps.Result {
 	var pulls []change
 	for _, m := range queue {
 		if seen, _ := d.In.Observed(m.Metadata.Name); core.ImagesCompared(seen) && d.Eligible(m.Metadata.Name) {

@@ -9,7 +9,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // Values of statefile.Upgrade.Stage.
@@ -60,7 +60,7 @@ func advanceRequests(d *steps.Decision) steps.Result {
 	}
 	for _, f := range core.Upgrades(d.Next) {
 		if n := f.Node; n != nil && n.Operation != "" {
-			if op := core.OperationOf(d.Next, n.Operation); op != nil && op.Phase == statefile.OperationRunning {
+			if op := core.OperationOf(d.Next, n.Operation); op != nil && op.Phase == clusterstate.OperationRunning {
 				return steps.Result{}
 			}
 			n.Operation = ""
@@ -86,24 +86,24 @@ func advanceRequests(d *steps.Decision) steps.Result {
 func takeLock(d *steps.Decision, r steps.Result) {
 	if r.Active && r.Action != nil {
 		r.Action.Lock = core.LockUpgrade
-		d.Next.Lock = cmp.Or(d.Next.Lock, &statefile.Lock{Holder: core.LockUpgrade, Reason: "the upgrade of " + r.Action.Machine, Since: d.In.Timestamp()})
+		d.Next.Lock = cmp.Or(d.Next.Lock, &clusterstate.Lock{Holder: core.LockUpgrade, Reason: "the upgrade of " + r.Action.Machine, Since: d.In.Timestamp()})
 	}
 }
 
 // resume continues with one machine, even outside a window.
-func resume(d *steps.Decision, f statefile.Flight) steps.Result {
+func resume(d *steps.Decision, f clusterstate.Flight) steps.Result {
 	if f.Node != nil {
 		return node{Decision: d, NodeUpgrade: f.Node}.advance()
 	}
 	return advanceComponent(d, f.Component)
 }
 
-func setNode(s *statefile.State, name string, n *statefile.NodeUpgrade) {
-	core.EditFlight(s, name, func(f *statefile.Flight) { f.Node = n })
+func setNode(s *clusterstate.State, name string, n *clusterstate.NodeUpgrade) {
+	core.EditFlight(s, name, func(f *clusterstate.Flight) { f.Node = n })
 }
 
-func setComponent(s *statefile.State, name string, c *statefile.ComponentUpgrade) {
-	core.EditFlight(s, name, func(f *statefile.Flight) { f.Component = c })
+func setComponent(s *clusterstate.State, name string, c *clusterstate.ComponentUpgrade) {
+	core.EditFlight(s, name, func(f *clusterstate.Flight) { f.Component = c })
 }
 
 // start selects the next machine or wave. Talos goes first, unless it needs the newer Kubernetes.
@@ -180,7 +180,7 @@ func Interrupt(d *steps.Decision, name, why string) {
 	}
 }
 
-func enterStage(u *statefile.Upgrade, stage string, left int) {
+func enterStage(u *clusterstate.Upgrade, stage string, left int) {
 	if u.Stage != stage {
 		u.Stage = stage
 		u.Done = 0

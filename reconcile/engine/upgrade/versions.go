@@ -9,7 +9,7 @@ import (
 
 	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/reconcile/engine/core"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 	"ichor.maesh.dev/talos/machineconfig/talosrelease"
 	"ichor.maesh.dev/talos/render"
@@ -22,7 +22,7 @@ const (
 )
 
 // NeedsInstall reports whether a machine is known to be behind its target. request may be nil.
-func NeedsInstall(seen core.Seen, request *statefile.UpgradeRequest) bool {
+func NeedsInstall(seen core.Seen, request *clusterstate.UpgradeRequest) bool {
 	target := seen.Config.Installer
 	switch {
 	case target.Image == "" || seen.TalosVersion == "" || core.TalosAhead(seen):

@@ -10,12 +10,12 @@ import (
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/reconcile/engine/waves"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // matesOf returns the upgrades of the other machines.
-func matesOf(s *statefile.State, name string) []statefile.Flight {
-	return slices.DeleteFunc(core.Upgrades(s), func(f statefile.Flight) bool { return f.Machine() == name })
+func matesOf(s *clusterstate.State, name string) []clusterstate.Flight {
+	return slices.DeleteFunc(core.Upgrades(s), func(f clusterstate.Flight) bool { return f.Machine() == name })
 }
 
 // advanceWave gives each flight without a pending call its turn. It returns the zero Result once
@@ -44,7 +44,7 @@ func advanceWave(d *steps.Decision) steps.Result {
 		return last
 	}
 	r := waves.Together(d, core.LockUpgrade, wave, calls)
-	r.Verdict = core.Verdictf(reasonUpgrading, "upgrading %s", plural.List(xslices.Map(wave, statefile.Flight.Machine), 10))
+	r.Verdict = core.Verdictf(reasonUpgrading, "upgrading %s", plural.List(xslices.Map(wave, clusterstate.Flight.Machine), 10))
 	for _, f := range slices.Backward(wave) {
 		r.Verdict = cmp.Or(whilePaused(d, f, core.Stopped(f)), r.Verdict)
 	}
@@ -54,7 +54,7 @@ func advanceWave(d *steps.Decision) steps.Result {
 }
 
 // whilePaused offers to continue without a paused machine, which a Kubernetes upgrade cannot do for a control plane.
-func whilePaused(d *steps.Decision, f statefile.Flight, failure core.Verdict) core.Verdict {
+func whilePaused(d *steps.Decision, f clusterstate.Flight, failure core.Verdict) core.Verdict {
 	if m := d.In.Cluster.Machine(f.Machine()); f.Component != nil && m != nil && core.IsControlPlane(m) {
 		return failure
 	}
@@ -68,7 +68,7 @@ func refill(d *steps.Decision) {
 		return
 	}
 	started := func(name string) bool {
-		return slices.ContainsFunc(running, func(f statefile.Flight) bool { return f.Machine() == name })
+		return slices.ContainsFunc(running, func(f clusterstate.Flight) bool { return f.Machine() == name })
 	}
 	machines := slices.DeleteFunc(talosQueue(d), func(m *schema.TalosMachine) bool { return started(m.Metadata.Name) })
 	switch {

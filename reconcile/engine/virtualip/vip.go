@@ -8,7 +8,7 @@ import (
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/health"
 )
@@ -26,7 +26,7 @@ const Fact = "vip"
 
 // Move takes the virtual IP off a machine whose API server is about to restart. It is done at
 // once if there is nothing to gain.
-func Move(in *core.Input, next *statefile.State, controlPlanes []string, name string) steps.Progress {
+func Move(in *core.Input, next *clusterstate.State, controlPlanes []string, name string) steps.Progress {
 	seen, _ := in.Observed(name)
 	moves, vip := next.Machines[name].VIPMoves, HeldBy(seen)
 	if problems := core.Problems(seen); moves > 0 && len(problems) > 0 && !core.NeedsRepair(in, next, name) {
@@ -53,7 +53,7 @@ func Move(in *core.Input, next *statefile.State, controlPlanes []string, name st
 }
 
 // CountMove updates a machine's count of moves for a new intent. The next change starts again.
-func CountMove(s *statefile.State, intent statefile.Intent) {
+func CountMove(s *clusterstate.State, intent clusterstate.Intent) {
 	if memory := s.Machines[intent.Machine]; memory != nil && intent.Facts[Fact] != "" {
 		memory.VIPMoves++
 	} else if memory != nil && intent.Action != string(core.ActStage) { // The count also explains a kubelet that is restarting.
@@ -63,7 +63,7 @@ func CountMove(s *statefile.State, intent statefile.Intent) {
 
 // ResolveMove waits until the machine has released the address and another one holds it. While
 // both hold it, clients may still reach the old holder.
-func ResolveMove(d *steps.Decision, intent statefile.Intent) steps.Outcome {
+func ResolveMove(d *steps.Decision, intent clusterstate.Intent) steps.Outcome {
 	vip := intent.Facts[Fact]
 	holders := slices.DeleteFunc(core.ControlPlaneNames(d.In), func(name string) bool {
 		seen, _ := d.In.Observed(name)

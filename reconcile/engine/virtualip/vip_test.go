@@ -10,7 +10,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 )
 
@@ -29,8 +29,8 @@ func TestResolveVIPMove(t *testing.T) {
 		"never taken":    {nil, true, steps.TimedOut("no other machine has taken the virtual IP 10.0.0.10, so the endpoint may be interrupted")},
 	} {
 		t.Run(name, func(t *testing.T) {
-			intent := statefile.Intent{Machine: "a", At: time.Unix(0, 0), Facts: map[string]string{Fact: vip}}
-			in := &core.Input{Now: intent.At, State: &statefile.State{}, Seen: map[string]core.Seen{}, Cluster: core.Cluster{Object: &schema.TalosCluster{}}}
+			intent := clusterstate.Intent{Machine: "a", At: time.Unix(0, 0), Facts: map[string]string{Fact: vip}}
+			in := &core.Input{Now: intent.At, State: &clusterstate.State{}, Seen: map[string]core.Seen{}, Cluster: core.Cluster{Object: &schema.TalosCluster{}}}
 			in.Timing.Patience = time.Minute
 			if c.late {
 				in.Now = in.Now.Add(in.Timing.Patience)

@@ -17,7 +17,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/reconcile/healthgate"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // A wave is a group of workers that start a change together. The next wave starts when all have
@@ -36,7 +36,7 @@ type Wave struct {
 	// Drains is set if the change takes the machines down.
 	Drains bool
 	// Running are the flights of a wave that is being refilled.
-	Running []statefile.Flight
+	Running []clusterstate.Flight
 }
 
 // Next returns the first machine of a queue, which the caller has checked, and the workers
@@ -82,7 +82,7 @@ func Next(d *steps.Decision, w Wave, queue []*schema.TalosMachine) []*schema.Tal
 
 // MayRefill reports whether further workers may start beside the running ones. A drain that waits
 // for a disruption budget needs the other workers to come back.
-func MayRefill(d *steps.Decision, running []statefile.Flight) bool {
+func MayRefill(d *steps.Decision, running []clusterstate.Flight) bool {
 	if len(running) == 0 || len(d.Next.Proved) == 0 {
 		return false
 	}
@@ -90,11 +90,11 @@ func MayRefill(d *steps.Decision, running []statefile.Flight) bool {
 	if parallel, _ := spec.ParallelWorkers.Of(d.Workers().Total); len(running) >= parallel || len(healthgate.Of(spec)) > 0 || len(running) != len(core.Flights(d.Next)) {
 		return false
 	}
-	return !slices.ContainsFunc(running, func(f statefile.Flight) bool { return !onCourse(d, f) })
+	return !slices.ContainsFunc(running, func(f clusterstate.Flight) bool { return !onCourse(d, f) })
 }
 
 // onCourse reports whether a worker's flight advances without any sign of trouble.
-func onCourse(d *steps.Decision, f statefile.Flight) bool {
+func onCourse(d *steps.Decision, f clusterstate.Flight) bool {
 	name := f.Machine()
 	if m := d.In.Cluster.Machine(name); m == nil || !goesInWaves(d, m) {
 		return false
@@ -111,12 +111,12 @@ func onCourse(d *steps.Decision, f statefile.Flight) bool {
 }
 
 // drainsSlowly reports whether a drain, which may be nil, takes longer than usual.
-func drainsSlowly(in *core.Input, name string, e *statefile.Evacuation) bool {
+func drainsSlowly(in *core.Input, name string, e *clusterstate.Evacuation) bool {
 	return e != nil && !drain.Over(e) && in.Elapsed(e.Since) >= in.Timing.Patience
 }
 
 // missing reports whether a machine in flight does not respond, and no recent reboot explains that.
-func missing(d *steps.Decision, f statefile.Flight) bool {
+func missing(d *steps.Decision, f clusterstate.Flight) bool {
 	if _, responds := d.In.Observed(f.Machine()); responds {
 		return false
 	}
@@ -162,7 +162,7 @@ func waveSize(d *steps.Decision, c canary.Change, w Wave) int {
 	parallel, _ := spec.ParallelWorkers.Of(workers.Total) // An invalid limit is 0.
 	unavailable, _ := spec.MaxUnavailableWorkers.Of(workers.Total)
 	for _, name := range workers.DownOrCordoned {
-		if !slices.ContainsFunc(w.Running, func(f statefile.Flight) bool { return f.Machine() == name }) {
+		if !slices.ContainsFunc(w.Running, func(f clusterstate.Flight) bool { return f.Machine() == name }) {
 			unavailable--
 		}
 	}
@@ -199,13 +199,13 @@ func zoneOf(in *core.Input, m *schema.TalosMachine) string {
 
 // NewDrain returns the record of a drain that starts without checking the gates again, because
 // the first machine of its wave has just passed them.
-func NewDrain(d *steps.Decision, owner string) *statefile.Evacuation {
-	return &statefile.Evacuation{Owner: owner, Since: d.In.Timestamp()}
+func NewDrain(d *steps.Decision, owner string) *clusterstate.Evacuation {
+	return &clusterstate.Evacuation{Owner: owner, Since: d.In.Timestamp()}
 }
 
 // Together returns the result that plans one call for each of some flights of a wave. The calls of
 // a wave of one block all other work until they are resolved.
-func Together(d *steps.Decision, holder string, wave []statefile.Flight, calls []core.Action) steps.Result {
+func Together(d *steps.Decision, holder string, wave []clusterstate.Flight, calls []core.Action) steps.Result {
 	for n := range calls {
 		calls[n].InWave = calls[n].InWave || len(calls) > 1 || core.InWave(d.Next, calls[n].Machine) || core.InWave(d.In.State, calls[n].Machine)
 	}

@@ -10,13 +10,13 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 )
 
 // Talos learns of an uncordon after the API server, so a finished wave would shrink the next one.
 func TestWaveSize_PrefersTheNodesCordon(t *testing.T) {
-	in := &core.Input{State: &statefile.State{Proved: map[string]int{"config:a": 1}}, Seen: map[string]core.Seen{},
+	in := &core.Input{State: &clusterstate.State{Proved: map[string]int{"config:a": 1}}, Seen: map[string]core.Seen{},
 		Cluster: core.Cluster{Object: &schema.TalosCluster{}}, Kubernetes: &core.KubernetesView{}}
 	in.Cluster.Object.Spec.Rollout = schema.RolloutSpec{ParallelWorkers: "2", MaxUnavailableWorkers: "2"}
 	worker := &schema.TalosMachine{}

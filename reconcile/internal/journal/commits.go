@@ -12,7 +12,7 @@ import (
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/reconcile/revisions"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // maxOriginSearch is how many commits are searched for the last one that changed a cluster, if its history lacks that.
@@ -20,24 +20,24 @@ const maxOriginSearch = 1000
 
 // NewCommits returns an entry for each commit that has changed the cluster's files, and that the history
 // lacks, oldest first.
-func (t *Tracer) NewCommits(history []statefile.HistoryEntry, state *statefile.State) (entries []statefile.HistoryEntry) {
+func (t *Tracer) NewCommits(history []clusterstate.HistoryEntry, state *clusterstate.State) (entries []clusterstate.HistoryEntry) {
 	applied := t.Applied().Revision
 	steps := slices.Concat(t.missedSteps(history, state), t.Steps())
 	steps = xslices.Filter(unrecorded(steps, history), func(s revisions.Step) bool { return s.Touches })
 	for n, step := range steps {
-		e := statefile.HistoryEntry{Commit: DescribeCommit(step.Revision, t.Scrubber), Pull: step.Pull}
+		e := clusterstate.HistoryEntry{Commit: DescribeCommit(step.Revision, t.Scrubber), Pull: step.Pull}
 		switch {
 		case step.Unchecked:
-			e.CommitOutcome = statefile.CommitOutcome{Result: statefile.ResultSuperseded, Reason: statefile.ReasonNotChecked}
+			e.CommitOutcome = clusterstate.CommitOutcome{Result: clusterstate.ResultSuperseded, Reason: clusterstate.ReasonNotChecked}
 		case step.Refused():
-			e.CommitOutcome = statefile.CommitOutcome{Result: statefile.ResultFailure, Reason: "RevisionRefused", Message: t.Scrubber.Text(strings.Join(step.Findings, "; "))}
+			e.CommitOutcome = clusterstate.CommitOutcome{Result: clusterstate.ResultFailure, Reason: "RevisionRefused", Message: t.Scrubber.Text(strings.Join(step.Findings, "; "))}
 		case t.FilesOf(step.Revision) == "":
 			continue // A later commit has undone this removal of the cluster, so it would never get a result.
 		default:
 			e.Files = t.FilesOf(step.Revision)
 			e.Changes = t.describeChanges(step)
 			// Rendering is wasted on an entry that newer ones push out at once.
-			if len(steps)-n <= statefile.MaxHistory || e.Files == t.FilesOf(applied) {
+			if len(steps)-n <= clusterstate.MaxHistory || e.Files == t.FilesOf(applied) {
 				e.Changes.Settings, e.Changes.More = t.bounded(t.settingsOfStep(step, n > 0 && steps[n-1].Unchecked))
 			}
 		}
@@ -48,13 +48,13 @@ func (t *Tracer) NewCommits(history []statefile.HistoryEntry, state *statefile.S
 	case last == nil || last.Files != t.FilesOf(applied):
 		entries = append(entries, t.lastChange(applied))
 	case state.Revision.Refused == nil && status.LastCommit(all).Files == "": // The end of a refusal needs an answer too.
-		entries = append(entries, statefile.HistoryEntry{Commit: DescribeCommit(applied, t.Scrubber), Files: last.Files})
+		entries = append(entries, clusterstate.HistoryEntry{Commit: DescribeCommit(applied, t.Scrubber), Files: last.Files})
 	}
 	return entries
 }
 
 // unrecorded returns the steps after the one that the history has last recorded.
-func unrecorded(steps []revisions.Step, history []statefile.HistoryEntry) []revisions.Step {
+func unrecorded(steps []revisions.Step, history []clusterstate.HistoryEntry) []revisions.Step {
 	for _, e := range slices.Backward(history) {
 		if e.Upgrade != "" {
 			continue
@@ -74,7 +74,7 @@ func unrecorded(steps []revisions.Step, history []statefile.HistoryEntry) []revi
 // lastChange returns the entry of the commit that gave the cluster its applied files. It is for a new
 // history, and for one that has missed commits. It lists no settings, because the commit's parent may
 // have been refused for a secret in plain text.
-func (t *Tracer) lastChange(applied *gitsource.Revision) statefile.HistoryEntry {
+func (t *Tracer) lastChange(applied *gitsource.Revision) clusterstate.HistoryEntry {
 	files, commit := t.FilesOf(applied), applied
 	for range maxOriginSearch {
 		parent := t.parentOf(commit)
@@ -83,7 +83,7 @@ func (t *Tracer) lastChange(applied *gitsource.Revision) statefile.HistoryEntry 
 		}
 		commit = parent
 	}
-	return statefile.HistoryEntry{Commit: DescribeCommit(commit, t.Scrubber), Files: files}
+	return clusterstate.HistoryEntry{Commit: DescribeCommit(commit, t.Scrubber), Files: files}
 }
 
 // isBroken reports whether a commit has a file that stops the cluster, which its digest need not show.
@@ -94,7 +94,7 @@ func (t *Tracer) isBroken(commit *gitsource.Revision) bool {
 }
 
 // InheritsRefusal reports whether the newest commit is refused only for the mistake of an earlier one.
-func (t *Tracer) InheritsRefusal(refused *statefile.RefusedRevision) bool {
+func (t *Tracer) InheritsRefusal(refused *clusterstate.RefusedRevision) bool {
 	steps := t.Steps()
 	if refused == nil || len(steps) == 0 {
 		return false
@@ -152,7 +152,7 @@ func (t *Tracer) FilesOf(commit *gitsource.Revision) string {
 }
 
 // DescribeCommit returns a commit for people, without secrets.
-func DescribeCommit(commit *gitsource.Revision, scrubber *scrub.Scrubber) statefile.Commit {
+func DescribeCommit(commit *gitsource.Revision, scrubber *scrub.Scrubber) clusterstate.Commit {
 	text := func(s string) string { return printable.Truncate(printable.Text(scrubber.Text(s)), 120) }
-	return statefile.Commit{Hash: commit.Commit, Subject: text(commit.Subject), Author: text(commit.Author)}
+	return clusterstate.Commit{Hash: commit.Commit, Subject: text(commit.Subject), Author: text(commit.Author)}
 }

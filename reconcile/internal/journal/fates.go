@@ -9,13 +9,13 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/reconcile/revisions"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // FatesOf returns what the applied commit has left of each commit that has yet to land.
-func (t *Tracer) FatesOf(history []statefile.HistoryEntry) map[string]status.Fate {
+func (t *Tracer) FatesOf(history []clusterstate.HistoryEntry) map[string]status.Fate {
 	// A commit that was passed over has no fate, but it may have undone another.
-	applied := xslices.Filter(history, func(e statefile.HistoryEntry) bool { return e.Files != "" || e.WasPassedOver() })
+	applied := xslices.Filter(history, func(e clusterstate.HistoryEntry) bool { return e.Files != "" || e.WasPassedOver() })
 	newest := applied[len(applied)-1]
 	if t.fatesAt == newest.Hash {
 		return t.fates
@@ -26,9 +26,9 @@ func (t *Tracer) FatesOf(history []statefile.HistoryEntry) map[string]status.Fat
 	for n := 1; n < len(applied); n++ {
 		lines[n] = sync.OnceValue(func() revisions.Lines { return t.linesBetween(applied[n-1].Hash, applied[n].Hash) })
 	}
-	for n := len(applied) - 2; n > 0 && applied[n].Result != statefile.ResultSuccess; n-- {
+	for n := len(applied) - 2; n > 0 && applied[n].Result != clusterstate.ResultSuccess; n-- {
 		e := applied[n]
-		if !e.LandedAt.IsZero() || e.Result == statefile.ResultObserved || e.WasPassedOver() {
+		if !e.LandedAt.IsZero() || e.Result == clusterstate.ResultObserved || e.WasPassedOver() {
 			continue
 		}
 		fate := t.fateOf(applied[n-1].Hash, e.Hash, newest.Hash)

@@ -9,6 +9,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/trial"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // origin is what brought the change of a held commit. That commit is the one that was applied when
@@ -27,7 +28,7 @@ type origin struct {
 
 // TraceHolds finds the origin of each commit that has a finding. It does so before the status shows
 // the hold, because a reader sees the state sooner than the heartbeat.
-func (t *Tracer) TraceHolds(state *statefile.State, history []statefile.HistoryEntry) {
+func (t *Tracer) TraceHolds(state *clusterstate.State, history []clusterstate.HistoryEntry) {
 	known := t.origins
 	t.origins = map[string]origin{}
 	for _, commit := range trial.SuspectCommits(state.Trial) {
@@ -45,7 +46,7 @@ func (t *Tracer) TraceHolds(state *statefile.State, history []statefile.HistoryE
 }
 
 // originOf returns the zero origin if the clone or the history no longer has the commit.
-func (t *Tracer) originOf(hash string, history []statefile.HistoryEntry) origin {
+func (t *Tracer) originOf(hash string, history []clusterstate.HistoryEntry) origin {
 	commit, err := t.Source.At(hash)
 	if err != nil {
 		return origin{}
@@ -92,13 +93,13 @@ func commitsOf(edits []edit) []string {
 
 // filesBefore returns the files that were applied before the push of the held ones, and those that had last
 // succeeded then. If none had, as after an adoption, good are the first ones that were applied.
-func filesBefore(history []statefile.HistoryEntry, held string) (previous, good string) {
+func filesBefore(history []clusterstate.HistoryEntry, held string) (previous, good string) {
 	var lastGood string
-	applied := xslices.Filter(history, func(e statefile.HistoryEntry) bool { return e.Files != "" })
+	applied := xslices.Filter(history, func(e clusterstate.HistoryEntry) bool { return e.Files != "" })
 	for n, e := range applied {
 		if e.Files == held {
 			previous, good = filesBeforePush(applied[:n], cmp.Or(e.Tip, e.Hash)), lastGood
-		} else if lastGood == "" || e.Result == statefile.ResultSuccess {
+		} else if lastGood == "" || e.Result == clusterstate.ResultSuccess {
 			lastGood = e.Files
 		}
 	}
@@ -106,7 +107,7 @@ func filesBefore(history []statefile.HistoryEntry, held string) (previous, good 
 }
 
 // filesBeforePush returns the files of the last entry that did not arrive with tip, or "".
-func filesBeforePush(applied []statefile.HistoryEntry, tip string) string {
+func filesBeforePush(applied []clusterstate.HistoryEntry, tip string) string {
 	for _, e := range slices.Backward(applied) {
 		if e.Tip == "" || e.Tip != tip {
 			return e.Files
@@ -117,7 +118,7 @@ func filesBeforePush(applied []statefile.HistoryEntry, tip string) string {
 
 // ExplainHolds tells a decision which commits its advice is to name, and which of them Git has reverted.
 // read returns the stored history.
-func (t *Tracer) ExplainHolds(state *statefile.State, in *core.Input, read func() ([]statefile.HistoryEntry, error)) {
+func (t *Tracer) ExplainHolds(state *clusterstate.State, in *core.Input, read func() ([]clusterstate.HistoryEntry, error)) {
 	if t.origins == nil && len(trial.SuspectCommits(state.Trial)) > 0 {
 		// Without the history, the advice names the held commit itself until the next pass.
 		if history, err := read(); err == nil {
@@ -137,7 +138,7 @@ func (t *Tracer) ExplainHolds(state *statefile.State, in *core.Input, read func(
 }
 
 // HeldCommits returns the commits that the status shows as held, if their files are known.
-func (t *Tracer) HeldCommits(state *statefile.State) (held []status.HeldCommit) {
+func (t *Tracer) HeldCommits(state *clusterstate.State) (held []status.HeldCommit) {
 	for _, commit := range trial.HeldCommits(state) {
 		if digest := t.origins[commit].files; digest != "" {
 			held = append(held, status.HeldCommit{Hash: commit, Files: digest})

@@ -8,6 +8,7 @@ import (
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/reconcile/revisions"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/secretbundle"
 )
 
@@ -21,7 +22,7 @@ type Tracer struct {
 	Applied func() *revisions.Contents
 	Steps   func() []revisions.Step
 	// Recorded returns the cluster's history.
-	Recorded func() []statefile.HistoryEntry
+	Recorded func() []clusterstate.HistoryEntry
 	// Bundle and Identities render configs. While Identities returns nil, no settings are described.
 	Bundle     func() *secretbundle.Bundle
 	Identities func() *sealed.Identities

@@ -6,7 +6,7 @@ import (
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/reconcile/revisions"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // maxMissedCommits is how many commits are validated again to complete a history.
@@ -14,7 +14,7 @@ const maxMissedCommits = 200
 
 // missedSteps returns the steps between the history's last applied commit and the current selection. They are
 // missing if a process has ended after it stored the state, and before it stored the history.
-func (t *Tracer) missedSteps(history []statefile.HistoryEntry, state *statefile.State) []revisions.Step {
+func (t *Tracer) missedSteps(history []clusterstate.HistoryEntry, state *clusterstate.State) []revisions.Step {
 	last := status.LastApplied(history)
 	steps := t.Steps()
 	if last == nil || slices.ContainsFunc(steps, func(s revisions.Step) bool { return s.Revision.Commit == last.Hash }) {

@@ -5,12 +5,12 @@ import (
 
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/reconcile/revisions"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // mainlineOf returns the parent through which the cluster has reached a commit, which must have one.
 func (t *Tracer) mainlineOf(commit *gitsource.Revision) string {
-	recorded := func(e statefile.HistoryEntry) bool { return e.Pull && e.Hash == commit.Commit }
+	recorded := func(e clusterstate.HistoryEntry) bool { return e.Pull && e.Hash == commit.Commit }
 	current := func(s revisions.Step) bool { return s.Pull && s.Revision.Commit == commit.Commit }
 	if len(commit.Parents) > 1 && (slices.ContainsFunc(t.Recorded(), recorded) || slices.ContainsFunc(t.Steps(), current)) {
 		return commit.Parents[1]
@@ -19,13 +19,13 @@ func (t *Tracer) mainlineOf(commit *gitsource.Revision) string {
 }
 
 // PullsOf returns the value of Progress.Pulls.
-func PullsOf(history []statefile.HistoryEntry) *[]string {
+func PullsOf(history []clusterstate.HistoryEntry) *[]string {
 	var pulls []string
 	for _, e := range history {
 		if e.Pull {
 			pulls = append(pulls, e.Hash)
 		}
-		if e.Result == statefile.ResultSuccess && e.Files != "" {
+		if e.Result == clusterstate.ResultSuccess && e.Files != "" {
 			pulls = nil
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/reconcile/revisions"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/machineconfig/meaning"
 	"ichor.maesh.dev/talos/machineconfig/noderestriction"
 	"ichor.maesh.dev/talos/render"
@@ -55,10 +56,10 @@ func (t *Tracer) bounded(lines []string) (shown []string, more int) {
 
 // describeChanges returns what a commit has changed since the one that was applied before it.
 // It leaves out the settings, and so renders nothing.
-func (t *Tracer) describeChanges(step revisions.Step) *statefile.Changes {
+func (t *Tracer) describeChanges(step revisions.Step) *clusterstate.Changes {
 	change := t.changeBetween(step.Base.Commit, step.Revision.Commit)
 	before, after := t.Commits.LoadToCompare(step.Base), t.Commits.Load(step.Revision)
-	return &statefile.Changes{Machines: plural.List(change.Machines(), maxNamedMachines), Upgrade: t.describeUpgrade(before, after, change)}
+	return &clusterstate.Changes{Machines: plural.List(change.Machines(), maxNamedMachines), Upgrade: t.describeUpgrade(before, after, change)}
 }
 
 // settingsOfStep returns the settings for describeChanges. afterUnchecked is set if they include those of commits that were passed over.

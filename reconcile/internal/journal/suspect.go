@@ -7,6 +7,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/revisions"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // maxSuspectSearch is how many commits are searched for the ones to revert.
@@ -31,10 +32,10 @@ type unproved struct {
 
 // Suspects returns the commits that may cause a failure, or nil. They are published before any
 // failure, because a reader sees the state sooner than the heartbeat.
-func (t *Tracer) Suspects(history []statefile.HistoryEntry) *statefile.Suspects {
+func (t *Tracer) Suspects(history []clusterstate.HistoryEntry) *statefile.Suspects {
 	var found statefile.Suspects
 	for _, e := range t.unprovedEdits(history) {
-		landed := slices.ContainsFunc(history, func(h statefile.HistoryEntry) bool { return h.Hash == e.commit && !h.LandedAt.IsZero() })
+		landed := slices.ContainsFunc(history, func(h clusterstate.HistoryEntry) bool { return h.Hash == e.commit && !h.LandedAt.IsZero() })
 		if parts := t.partsOf(e.Change); len(parts) > 0 && !landed {
 			found.Commits = append(found.Commits, statefile.SuspectCommit{Commit: e.commit, Parts: parts})
 		}
@@ -47,11 +48,11 @@ func (t *Tracer) Suspects(history []statefile.HistoryEntry) *statefile.Suspects 
 }
 
 // partsOf returns the value of SuspectCommit.Parts.
-func (t *Tracer) partsOf(change revisions.Change) map[statefile.PartKind][]string {
+func (t *Tracer) partsOf(change revisions.Change) map[clusterstate.PartKind][]string {
 	all := t.Applied().Cluster(t.Cluster).Machines
-	parts := map[statefile.PartKind][]string{}
-	for kind, names := range map[statefile.PartKind][]string{
-		statefile.PartConfig: change.Config, statefile.PartTalos: change.Talos, statefile.PartKubernetes: change.Kubernetes,
+	parts := map[clusterstate.PartKind][]string{}
+	for kind, names := range map[clusterstate.PartKind][]string{
+		clusterstate.PartConfig: change.Config, clusterstate.PartTalos: change.Talos, clusterstate.PartKubernetes: change.Kubernetes,
 	} {
 		switch {
 		case len(names) == 0:
@@ -65,7 +66,7 @@ func (t *Tracer) partsOf(change revisions.Change) map[statefile.PartKind][]strin
 }
 
 // unprovedEdits returns the edits since the last success, the newest first.
-func (t *Tracer) unprovedEdits(history []statefile.HistoryEntry) []edit {
+func (t *Tracer) unprovedEdits(history []clusterstate.HistoryEntry) []edit {
 	if t.Applied() == nil {
 		return nil
 	}
@@ -81,9 +82,9 @@ func (t *Tracer) unprovedEdits(history []statefile.HistoryEntry) []edit {
 }
 
 // lastGoodFiles returns the files that last succeeded, or "".
-func lastGoodFiles(history []statefile.HistoryEntry) string {
+func lastGoodFiles(history []clusterstate.HistoryEntry) string {
 	for _, e := range slices.Backward(history) {
-		if e.Result == statefile.ResultSuccess && e.Files != "" {
+		if e.Result == clusterstate.ResultSuccess && e.Files != "" {
 			return e.Files
 		}
 	}

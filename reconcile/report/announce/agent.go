@@ -9,7 +9,7 @@ import (
 	"ichor.maesh.dev/problem/notice"
 	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/reconcile/report/status"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // Obstacle is a reason that keeps the agent from part of its work.
@@ -24,7 +24,7 @@ func IsObstacle(why string) bool { return reason.Status.Of(why).Severity >= reas
 
 // Agent announces the agent's own problems, each once for all clusters. The zero value has none.
 type Agent struct {
-	problems []statefile.TrackedProblem
+	problems []clusterstate.TrackedProblem
 	// reasons are those of problems, by ID.
 	reasons map[string]string
 }
@@ -35,7 +35,7 @@ func (a *Agent) Observe(obstacles map[string]Obstacle, now time.Time) (messages 
 	for _, why := range slices.Sorted(maps.Keys(obstacles)) {
 		list = append(list, a.finding(why, obstacles[why]))
 	}
-	never := func(statefile.TrackedProblem) bool { return false }
+	never := func(clusterstate.TrackedProblem) bool { return false }
 	t := newTracker(a.problems, now)
 	opened := t.observe(list, never)
 	if resolved := t.resolve(never); len(resolved) > 0 {

@@ -9,25 +9,25 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/reconcile/report/status"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // bench is a state that a test changes. The real assessment and history are derived from it.
 type bench struct {
 	t       *testing.T
 	now     time.Time
-	state   *statefile.State
-	history []statefile.HistoryEntry
-	notices *statefile.Notices
+	state   *clusterstate.State
+	history []clusterstate.HistoryEntry
+	notices *clusterstate.Notices
 	blocked bool
 }
 
 func newBench(t *testing.T) *bench {
 	b := &bench{t: t, now: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)}
-	b.state = &statefile.State{
-		Cluster: statefile.ClusterIdentity{Name: "prod"}, Revision: statefile.RevisionState{Applied: "first"}, Writer: statefile.Writer{Since: b.now},
-		Machines: map[string]*statefile.MachineState{"cp-1": {Managed: true, MemberID: "1"}, "w-1": {Managed: true}, "w-2": {Managed: true}},
-		Backups:  map[string]*statefile.BackupState{"daily": {}},
+	b.state = &clusterstate.State{
+		Cluster: clusterstate.ClusterIdentity{Name: "prod"}, Revision: clusterstate.RevisionState{Applied: "first"}, Writer: clusterstate.Writer{Since: b.now},
+		Machines: map[string]*clusterstate.MachineState{"cp-1": {Managed: true, MemberID: "1"}, "w-1": {Managed: true}, "w-2": {Managed: true}},
+		Backups:  map[string]*clusterstate.BackupState{"daily": {}},
 	}
 	for name := range b.state.Machines {
 		b.machine(name, "Ready")
@@ -37,8 +37,8 @@ func newBench(t *testing.T) *bench {
 	return b
 }
 
-func (b *bench) condition(reason string) statefile.Condition {
-	return statefile.Condition{Status: reason == "Ready" || reason == "Succeeded", Reason: reason, Message: "why", Since: b.now}
+func (b *bench) condition(reason string) clusterstate.Condition {
+	return clusterstate.Condition{Status: reason == "Ready" || reason == "Succeeded", Reason: reason, Message: "why", Since: b.now}
 }
 
 func (b *bench) cluster(reason string) { b.state.Ready = b.condition(reason) }
@@ -55,10 +55,10 @@ func (b *bench) machine(name, reason string) {
 	}
 }
 
-func (b *bench) commit(hash string) { b.state.Revision = statefile.RevisionState{Applied: hash} }
+func (b *bench) commit(hash string) { b.state.Revision = clusterstate.RevisionState{Applied: hash} }
 
 func (b *bench) refuse(hash, finding string) {
-	b.state.Revision.Refused = &statefile.RefusedRevision{Commit: hash, Findings: []string{finding}}
+	b.state.Revision.Refused = &clusterstate.RefusedRevision{Commit: hash, Findings: []string{finding}}
 }
 
 // expect observes for a while, and checks the priorities and titles of the messages. Every
@@ -69,7 +69,7 @@ func (b *bench) expect(d time.Duration, want ...string) {
 	for end := b.now.Add(d); b.now.Before(end); b.now = b.now.Add(max(20*time.Second, d/200)) {
 		c, applied := status.StatusOf(b.state, nil), b.state.Revision.Applied
 		if last := status.LastCommit(b.history); last == nil || c.Revision.Refused == nil && last.Files != applied {
-			b.history = status.AddCommits(b.history, []statefile.HistoryEntry{{Commit: c.Commit(applied), Files: applied}}, applied, b.now)
+			b.history = status.AddCommits(b.history, []clusterstate.HistoryEntry{{Commit: c.Commit(applied), Files: applied}}, applied, b.now)
 		}
 		b.history = status.AdvanceHistory(b.history, &c, status.Applied{Files: applied}, b.now)
 		c.History, c.Sync.LastSuccessful = b.history, status.LastSuccess(b.history, c.Commit(applied), applied)
@@ -179,12 +179,12 @@ func TestOutage_MachineOfAnOldFailureFailsAgain(t *testing.T) {
 	b := newBench(t)
 	b.commit("bad")
 	b.machine("w-1", "RolloutStopped")
-	b.state.Machines["w-1"].Unhealthy = &statefile.Unhealthy{}
+	b.state.Machines["w-1"].Unhealthy = &clusterstate.Unhealthy{}
 	b.expect(time.Hour, "high prod: commit bad failed (RolloutStopped)")
 	b.state.Machines["w-1"].Unhealthy = nil
 	b.expect(time.Hour)
 	b.machine("w-1", "RolloutStopped")
-	b.state.Machines["w-1"].Unhealthy = &statefile.Unhealthy{}
+	b.state.Machines["w-1"].Unhealthy = &clusterstate.Unhealthy{}
 	b.expect(time.Hour, "high prod: w-1 is not healthy (NotReady)")
 }
 
@@ -214,20 +214,20 @@ func TestBackup_WorseIsAnnouncedAndEtcdExplainsIt(t *testing.T) {
 
 func TestOperation_PauseEndsWithTheOperation(t *testing.T) {
 	b := newBench(t)
-	op := &statefile.OperationState{Name: "reboot-1", Kind: "node", Action: "reboot", Phase: statefile.OperationPaused, Pause: 1, StartedAt: b.now}
-	b.state.Operations = []*statefile.OperationState{op}
+	op := &clusterstate.OperationState{Name: "reboot-1", Kind: "node", Action: "reboot", Phase: clusterstate.OperationPaused, Pause: 1, StartedAt: b.now}
+	b.state.Operations = []*clusterstate.OperationState{op}
 	b.expect(time.Hour, "high prod: operation reboot-1 is paused (OperationPaused)")
-	op.Phase = statefile.OperationRunning
+	op.Phase = clusterstate.OperationRunning
 	b.expect(time.Hour)
-	op.Phase, op.Pause = statefile.OperationPaused, 2
+	op.Phase, op.Pause = clusterstate.OperationPaused, 2
 	b.expect(time.Hour, "high prod: operation reboot-1 is paused (OperationPaused)")
-	op.Phase, op.FinishedAt = statefile.OperationCompleted, b.now
+	op.Phase, op.FinishedAt = clusterstate.OperationCompleted, b.now
 	b.expect(time.Hour, "normal Resolved: prod: operation reboot-1 is Completed")
 }
 
 func TestOperation_PauseHidesNoLaterOutage(t *testing.T) {
 	b := newBench(t)
-	b.state.Operations = []*statefile.OperationState{{Name: "reboot-1", Target: "w-1", Phase: statefile.OperationPaused}}
+	b.state.Operations = []*clusterstate.OperationState{{Name: "reboot-1", Target: "w-1", Phase: clusterstate.OperationPaused}}
 	b.expect(time.Minute, "high prod: operation reboot-1 is paused (OperationPaused)")
 	b.machine("w-1", "Unreachable")
 	b.expect(time.Hour, "high prod: w-1 is unreachable (Unreachable)")
@@ -236,13 +236,13 @@ func TestOperation_PauseHidesNoLaterOutage(t *testing.T) {
 func TestCA_AnnouncedAtEachStage(t *testing.T) {
 	const day = 24 * time.Hour
 	b := newBench(t)
-	b.state.Authorities = statefile.Authorities{"os": {NotAfter: b.now.Add(100 * day)}}
+	b.state.Authorities = clusterstate.Authorities{"os": {NotAfter: b.now.Add(100 * day)}}
 	b.expect(9 * day)
 	b.expect(60*day, "normal prod: the os CA expires within 90 days (ExpiringCA)")
 	b.expect(23*day, "high prod: the os CA expires within 30 days (ExpiringCA)")
 	b.expect(7*day, "high prod: the os CA expires within 7 days (ExpiringCA)")
 	b.expect(7*day, "high prod: the os CA has expired (ExpiringCA)")
-	b.state.Authorities = statefile.Authorities{"os": {NotAfter: b.now.Add(1000 * day)}}
+	b.state.Authorities = clusterstate.Authorities{"os": {NotAfter: b.now.Add(1000 * day)}}
 	b.expect(day, "normal Resolved: prod: the os CA has expired")
 }
 

@@ -11,14 +11,14 @@ import (
 	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/report/status"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // Observation is a cluster after a pass.
 type Observation struct {
 	// Status is assessed, and has the history and the reverts.
 	Status *status.ClusterStatus
-	State  *statefile.State
+	State  *clusterstate.State
 	// Current is unset if the pass did not reach the machines, so that only Git's side is known.
 	Current bool
 	Now     time.Time
@@ -26,16 +26,16 @@ type Observation struct {
 
 // Cluster returns what has been announced after an observation, and the messages to send. before is
 // nil if nothing was ever announced, and is not modified.
-func Cluster(before *statefile.Notices, o Observation) (*statefile.Notices, []notice.Message) {
-	c, after := o.Status, &statefile.Notices{}
+func Cluster(before *clusterstate.Notices, o Observation) (*clusterstate.Notices, []notice.Message) {
+	c, after := o.Status, &clusterstate.Notices{}
 	var events []event
 	after.Events, events = newEvents(before, o)
 	if c.Reason == "NoCluster" {
 		return after, eventMessages(c.Name, events)
 	}
 	t := newTracker(cmp.Or(before, after).Problems, o.Now)
-	opened := t.observe(findings(o), func(p statefile.TrackedProblem) bool { return !o.Current || p.Incident != "" && mayBeHidden(p, c) })
-	resolved := t.resolve(func(p statefile.TrackedProblem) bool {
+	opened := t.observe(findings(o), func(p clusterstate.TrackedProblem) bool { return !o.Current || p.Incident != "" && mayBeHidden(p, c) })
+	resolved := t.resolve(func(p clusterstate.TrackedProblem) bool {
 		return slices.ContainsFunc(events, func(e event) bool { return e.ends(p) })
 	})
 	after.Problems = t.problems
@@ -94,10 +94,10 @@ func blameCommit(f *finding, c *status.ClusterStatus) {
 	if f.ID != status.RefusedID {
 		applied := status.LastApplied(c.History)
 		// A later commit may have changed no machine, and a hold stays open while its correction is pending.
-		if decided := lastDecided(c); f.Reason == core.WorkloadsRegressed || decided != nil && decided.Result == statefile.ResultFailure {
+		if decided := lastDecided(c); f.Reason == core.WorkloadsRegressed || decided != nil && decided.Result == clusterstate.ResultFailure {
 			applied = decided
 		}
-		if applied == nil || applied.Result == statefile.ResultSuccess {
+		if applied == nil || applied.Result == clusterstate.ResultSuccess {
 			return
 		}
 		commit, f.Occurrence = applied.Commit, applied.Hash
@@ -109,9 +109,9 @@ func blameCommit(f *finding, c *status.ClusterStatus) {
 }
 
 // lastDecided returns the newest applied commit that has succeeded or failed, or nil.
-func lastDecided(c *status.ClusterStatus) *statefile.HistoryEntry {
+func lastDecided(c *status.ClusterStatus) *clusterstate.HistoryEntry {
 	for n, e := range slices.Backward(c.History) {
-		if e.Files != "" && (e.Result == statefile.ResultSuccess || e.Result == statefile.ResultFailure) {
+		if e.Files != "" && (e.Result == clusterstate.ResultSuccess || e.Result == clusterstate.ResultFailure) {
 			return &c.History[n]
 		}
 	}
@@ -119,13 +119,13 @@ func lastDecided(c *status.ClusterStatus) *statefile.HistoryEntry {
 }
 
 // mayBeHidden reports whether a problem that the assessment no longer lists may not be over.
-func mayBeHidden(p statefile.TrackedProblem, c *status.ClusterStatus) bool {
+func mayBeHidden(p clusterstate.TrackedProblem, c *status.ClusterStatus) bool {
 	switch status.ProblemKind(p.Kind) {
 	case status.KindChange: // A fix is being rolled out.
-		return c.Sync.Result != statefile.ResultSuccess && c.Sync.Result != statefile.ResultObserved
+		return c.Sync.Result != clusterstate.ResultSuccess && c.Sync.Result != clusterstate.ResultObserved
 	case status.KindOperation:
 		op := operationOf(p.ID, c)
-		return op != nil && op.Phase != string(statefile.OperationShutDown)
+		return op != nil && op.Phase != string(clusterstate.OperationShutDown)
 	case status.KindBackup:
 		return slices.ContainsFunc(c.Backups, func(b status.BackupStatus) bool {
 			return status.BackupID(b.Name) == p.ID && !b.Ready && !b.Suspended && b.Reason != "DrillFailed"
@@ -144,6 +144,6 @@ func mayBeHidden(p statefile.TrackedProblem, c *status.ClusterStatus) bool {
 // operationOf returns the unfinished operation that a problem is about, or nil.
 func operationOf(id string, c *status.ClusterStatus) *status.OperationStatus {
 	return xslices.Find(c.Operations, func(op status.OperationStatus) bool {
-		return status.OperationID(op.Name) == id && !statefile.OperationPhase(op.Phase).Over()
+		return status.OperationID(op.Name) == id && !clusterstate.OperationPhase(op.Phase).Over()
 	})
 }

@@ -12,7 +12,7 @@ import (
 	"ichor.maesh.dev/problem/notice"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // maxEventAge keeps an agent whose notifications were off from sending weeks of events.
@@ -32,12 +32,12 @@ type event struct {
 	endsID   string
 }
 
-func (e event) ends(p statefile.TrackedProblem) bool {
+func (e event) ends(p clusterstate.TrackedProblem) bool {
 	return e.endsID != "" && e.endsID == p.ID || string(e.endsKind) == p.Kind
 }
 
 // newEvents returns the keys to remember, and the events that have not been announced.
-func newEvents(before *statefile.Notices, o Observation) (keys []string, fresh []event) {
+func newEvents(before *clusterstate.Notices, o Observation) (keys []string, fresh []event) {
 	c, oldest := o.Status, o.Now.Add(-maxEventAge)
 	var known []string
 	if before != nil {
@@ -65,19 +65,19 @@ func newEvents(before *statefile.Notices, o Observation) (keys []string, fresh [
 }
 
 func historyEvents(c *status.ClusterStatus) (events []event) {
-	finishedWith := func(e statefile.HistoryEntry, upgrade bool) int {
-		return slices.IndexFunc(c.History, func(other statefile.HistoryEntry) bool {
-			return (other.Upgrade != "") == upgrade && other.Result == statefile.ResultSuccess && other.FinishedAt.Equal(e.FinishedAt)
+	finishedWith := func(e clusterstate.HistoryEntry, upgrade bool) int {
+		return slices.IndexFunc(c.History, func(other clusterstate.HistoryEntry) bool {
+			return (other.Upgrade != "") == upgrade && other.Result == clusterstate.ResultSuccess && other.FinishedAt.Equal(e.FinishedAt)
 		})
 	}
 	for _, e := range c.History {
 		id := fmt.Sprint(e.Hash, e.Upgrade, e.StartedAt.UnixMilli())
 		done := event{key: "succeeded " + id, at: e.FinishedAt, lines: []string{describeCommit(e.Commit)}, endsKind: status.KindChange}
 		switch {
-		case e.Result == statefile.ResultPending && e.Upgrade != "":
+		case e.Result == clusterstate.ResultPending && e.Upgrade != "":
 			events = append(events, event{key: "started " + id, at: e.StartedAt, title: "the upgrade to " + e.Upgrade + " has started",
 				lines: []string{"From: " + runningVersions(c), describeCommit(e.Commit)}})
-		case e.Result != statefile.ResultSuccess:
+		case e.Result != clusterstate.ResultSuccess:
 		case e.Upgrade == "":
 			done.title = fmt.Sprintf("commit %.12s succeeded", e.Hash)
 			if n := finishedWith(e, true); n >= 0 {
@@ -128,13 +128,13 @@ func deletionEvents(o Observation) []event {
 
 func operationEvents(c *status.ClusterStatus) (events []event) {
 	for _, op := range c.Operations {
-		if op.Phase == string(statefile.OperationSkipped) {
+		if op.Phase == string(clusterstate.OperationSkipped) {
 			continue
 		}
 		e := event{key: op.Digest + op.File, at: status.ParseTime(op.FinishedAt), priority: notice.Normal, silent: !destructive(op),
 			lines: []string{describeOperation(op)}}
-		switch phase := statefile.OperationPhase(op.Phase); {
-		case phase == statefile.OperationRefused:
+		switch phase := clusterstate.OperationPhase(op.Phase); {
+		case phase == clusterstate.OperationRefused:
 			e.key, e.at = "refused "+e.key+op.FailureReason, status.ParseTime(cmp.Or(op.FinishedAt, op.FirstSeen))
 			e.title = fmt.Sprintf("operation %s was refused (%s)", op.Name, op.FailureReason)
 			e.lines = append(e.lines, "Cause: "+printable.Truncate(op.Message, maxCause))

@@ -9,7 +9,7 @@ import (
 
 	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/reconcile/report/status"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 const (
@@ -40,12 +40,12 @@ type finding struct {
 
 // tracker follows the problems of a cluster or of the agent through one observation.
 type tracker struct {
-	problems []statefile.TrackedProblem
+	problems []clusterstate.TrackedProblem
 	index    map[string]int
 	now      time.Time
 }
 
-func newTracker(before []statefile.TrackedProblem, now time.Time) *tracker {
+func newTracker(before []clusterstate.TrackedProblem, now time.Time) *tracker {
 	t := &tracker{problems: slices.Clone(before), index: map[string]int{}, now: now}
 	for n := range t.problems {
 		p := &t.problems[n]
@@ -60,11 +60,11 @@ func newTracker(before []statefile.TrackedProblem, now time.Time) *tracker {
 	return t
 }
 
-func (t *tracker) of(f finding) *statefile.TrackedProblem { return &t.problems[t.index[f.ID]] }
+func (t *tracker) of(f finding) *clusterstate.TrackedProblem { return &t.problems[t.index[f.ID]] }
 
 // observe records the findings, and returns those that one new message covers, worst first. A
 // problem without a finding ends, unless unknown reports that it may only be hidden.
-func (t *tracker) observe(findings []finding, unknown func(statefile.TrackedProblem) bool) []finding {
+func (t *tracker) observe(findings []finding, unknown func(clusterstate.TrackedProblem) bool) []finding {
 	present := map[string]bool{}
 	for _, f := range findings {
 		present[f.ID] = true
@@ -116,7 +116,7 @@ func (t *tracker) record(f finding) {
 			since = start
 		}
 		t.index[f.ID] = len(t.problems)
-		t.problems = append(t.problems, statefile.TrackedProblem{ID: f.ID, Kind: string(f.Kind), Since: since, Episodes: 1})
+		t.problems = append(t.problems, clusterstate.TrackedProblem{ID: f.ID, Kind: string(f.Kind), Since: since, Episodes: 1})
 	}
 	p := t.of(f)
 	if p.Ended.IsZero() {
@@ -181,7 +181,7 @@ type incident struct {
 // resolve forgets what is over, and returns the announced problems among that, worst first. It must
 // be the tracker's last step. An incident ends as a whole, unless its worst part ends long before
 // the rest. If proved reports that an event has ended one of its problems, the others need not settle.
-func (t *tracker) resolve(proved func(statefile.TrackedProblem) bool) (resolved []statefile.TrackedProblem) {
+func (t *tracker) resolve(proved func(clusterstate.TrackedProblem) bool) (resolved []clusterstate.TrackedProblem) {
 	incidents := map[string]incident{}
 	for _, p := range t.problems {
 		i := incidents[p.Incident]
@@ -191,7 +191,7 @@ func (t *tracker) resolve(proved func(statefile.TrackedProblem) bool) (resolved 
 		i.unsettled, i.proved = i.unsettled || !t.goneFor(p, settleTime(p)), i.proved || proved(p)
 		incidents[p.Incident] = i
 	}
-	var kept []statefile.TrackedProblem
+	var kept []clusterstate.TrackedProblem
 	for _, p := range t.problems {
 		i, longGone := incidents[p.Incident], t.goneFor(p, max(grace, settleTime(p)))
 		switch open := i.worstOpen != reason.None; {
@@ -208,20 +208,20 @@ func (t *tracker) resolve(proved func(statefile.TrackedProblem) bool) (resolved 
 		}
 	}
 	t.problems = kept
-	slices.SortStableFunc(resolved, func(a, b statefile.TrackedProblem) int {
+	slices.SortStableFunc(resolved, func(a, b clusterstate.TrackedProblem) int {
 		return status.CompareProblems(status.Problem{Kind: status.ProblemKind(a.Kind), Severity: severityOf(a)},
 			status.Problem{Kind: status.ProblemKind(b.Kind), Severity: severityOf(b)})
 	})
 	return resolved
 }
 
-func (t *tracker) goneFor(p statefile.TrackedProblem, d time.Duration) bool {
+func (t *tracker) goneFor(p clusterstate.TrackedProblem, d time.Duration) bool {
 	return !p.Ended.IsZero() && t.now.Sub(p.Ended) >= d
 }
 
 // settleTime returns how long a problem must be gone. One that keeps returning must stay away for
 // longer than it has before.
-func settleTime(p statefile.TrackedProblem) time.Duration {
+func settleTime(p clusterstate.TrackedProblem) time.Duration {
 	switch status.ProblemKind(p.Kind) {
 	case status.KindChange, status.KindOperation, status.KindBackup, status.KindCertificate:
 		return 0
@@ -232,7 +232,7 @@ func settleTime(p statefile.TrackedProblem) time.Duration {
 	return min(memory, max(settle, 2*time.Duration(p.GapSeconds)*time.Second))
 }
 
-func severityOf(p statefile.TrackedProblem) (s reason.Severity) {
+func severityOf(p clusterstate.TrackedProblem) (s reason.Severity) {
 	_ = s.UnmarshalText([]byte(p.Severity)) // It cannot fail.
 	return s
 }

@@ -14,7 +14,7 @@ import (
 	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/report/status"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // The limits keep the end of a message within what receivers accept.
@@ -72,9 +72,9 @@ func adviceFor(p status.Problem) string {
 }
 
 // recoveryMessage describes the end of some problems. end is the zero value unless an event ended them.
-func recoveryMessage(cluster string, resolved []statefile.TrackedProblem, end event, left []statefile.TrackedProblem) notice.Message {
+func recoveryMessage(cluster string, resolved []clusterstate.TrackedProblem, end event, left []clusterstate.TrackedProblem) notice.Message {
 	m := notice.Message{Cluster: cluster, Title: "Resolved: " + about(cluster, cmp.Or(end.title, resolved[0].Title)), Lines: end.lines, Priority: notice.Normal}
-	was := xslices.Map(resolved, func(p statefile.TrackedProblem) string { return p.Title })
+	was := xslices.Map(resolved, func(p clusterstate.TrackedProblem) string { return p.Title })
 	m.Lines = appendList(m.Lines, "Was", was)
 	open := 0
 	for _, p := range left {
@@ -104,7 +104,7 @@ func appendList(lines []string, label string, items []string) []string {
 	return append(lines, label+": "+plural.Clauses(items, maxListed))
 }
 
-func describeCommit(c statefile.Commit) string {
+func describeCommit(c clusterstate.Commit) string {
 	return fmt.Sprintf("Commit: %s, by %s", cmp.Or(c.Subject, c.Hash), cmp.Or(c.Author, "an unknown author"))
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // Actions of the events that are logged. Only Resolved is also audited.
@@ -26,16 +27,16 @@ type Event struct {
 	// Audited means that the embedded event belongs in the audit log, whose format is fixed.
 	Audited bool
 	// From and To are the Ready conditions of ClusterChanged and MachineChanged.
-	From, To statefile.Condition
+	From, To clusterstate.Condition
 	// Op is the new state of the operation of OperationChanged.
-	Op *statefile.OperationState
+	Op *clusterstate.OperationState
 	// Revision is set for RevisionRefused and DocumentsIgnored.
-	Revision *statefile.RevisionState
+	Revision *clusterstate.RevisionState
 }
 
 // Between returns the events that lead from prev to next, in a stable order. resolved are the
 // intents that next no longer has, because no state holds their outcomes. Nil ones are ignored.
-func Between(prev, next *statefile.State, resolved ...*core.ResolvedIntent) []Event {
+func Between(prev, next *clusterstate.State, resolved ...*core.ResolvedIntent) []Event {
 	var events []Event
 	for _, r := range resolved {
 		if r == nil {
@@ -56,7 +57,7 @@ func Between(prev, next *statefile.State, resolved ...*core.ResolvedIntent) []Ev
 	}
 	events = appendStatus(events, ClusterChanged, "", prev.Ready, next.Ready)
 	for _, name := range slices.Sorted(maps.Keys(next.Machines)) {
-		var from statefile.Condition
+		var from clusterstate.Condition
 		if m := prev.Machines[name]; m != nil {
 			from = m.Ready
 		}
@@ -72,7 +73,7 @@ func Between(prev, next *statefile.State, resolved ...*core.ResolvedIntent) []Ev
 	return events
 }
 
-func appendStatus(events []Event, action, machine string, from, to statefile.Condition) []Event {
+func appendStatus(events []Event, action, machine string, from, to clusterstate.Condition) []Event {
 	if from.Reason == to.Reason && from.Message == to.Message {
 		return events
 	}

@@ -12,29 +12,30 @@ import (
 
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
-func busyState() *statefile.State {
-	return &statefile.State{
-		Origin:    statefile.OriginLost,
-		Bootstrap: &statefile.BootstrapRecord{Machine: "cp-1", Adopted: true},
-		Ready:     statefile.Condition{Reason: "MachinesNotReady", Message: "1 of 3"},
-		Machines: map[string]*statefile.MachineState{
-			"w-2":  {Ready: statefile.Condition{Reason: "NeedsApproval", Message: "wiped"}},
-			"w-1":  {Ready: statefile.Condition{Reason: "Unreachable", Message: "timeout"}},
-			"cp-1": {Ready: statefile.Condition{Status: true, Reason: "Ready", Message: "fine"}},
+func busyState() *clusterstate.State {
+	return &clusterstate.State{
+		Origin:    clusterstate.OriginLost,
+		Bootstrap: &clusterstate.BootstrapRecord{Machine: "cp-1", Adopted: true},
+		Ready:     clusterstate.Condition{Reason: "MachinesNotReady", Message: "1 of 3"},
+		Machines: map[string]*clusterstate.MachineState{
+			"w-2":  {Ready: clusterstate.Condition{Reason: "NeedsApproval", Message: "wiped"}},
+			"w-1":  {Ready: clusterstate.Condition{Reason: "Unreachable", Message: "timeout"}},
+			"cp-1": {Ready: clusterstate.Condition{Status: true, Reason: "Ready", Message: "fine"}},
 		},
-		Operations: []*statefile.OperationState{{Name: "reboot", Digest: "d1", File: "reboot.yaml", Source: "git", Kind: "node", Action: "reboot",
-			Target: "w-1", Signer: "alice", AcceptedAt: time.Unix(1, 0), Phase: statefile.OperationRunning, Step: "drain", Message: "draining"}},
-		Revision: statefile.RevisionState{Applied: "c1", NotYet: []string{"a", "b"}, Refused: &statefile.RefusedRevision{Commit: "c2", Findings: []string{"bad"}}},
+		Operations: []*clusterstate.OperationState{{Name: "reboot", Digest: "d1", File: "reboot.yaml", Source: "git", Kind: "node", Action: "reboot",
+			Target: "w-1", Signer: "alice", AcceptedAt: time.Unix(1, 0), Phase: clusterstate.OperationRunning, Step: "drain", Message: "draining"}},
+		Revision: clusterstate.RevisionState{Applied: "c1", NotYet: []string{"a", "b"}, Refused: &clusterstate.RefusedRevision{Commit: "c2", Findings: []string{"bad"}}},
 	}
 }
 
-var resolved = &core.ResolvedIntent{Intent: statefile.Intent{Action: "Reboot", Machine: "w-1", Operation: "d1", Nonce: "n"}, Outcome: "it rebooted"}
+var resolved = &core.ResolvedIntent{Intent: clusterstate.Intent{Action: "Reboot", Machine: "w-1", Operation: "d1", Nonce: "n"}, Outcome: "it rebooted"}
 
 func TestAudit_KeepsReleasedFormat(t *testing.T) {
 	var got []string
-	for _, e := range Audit(Between(&statefile.State{}, busyState(), resolved)) {
+	for _, e := range Audit(Between(&clusterstate.State{}, busyState(), resolved)) {
 		details, err := json.Marshal(e.Details)
 		require.NoError(t, err)
 		got = append(got, fmt.Sprintf("%s|%s|%s|%s|%s", e.Action, e.Machine, e.Operation, e.Message, details))
@@ -52,19 +53,19 @@ func TestAudit_KeepsReleasedFormat(t *testing.T) {
 
 func TestBetween_OperationPhases(t *testing.T) {
 	for _, c := range []struct {
-		from, to statefile.OperationPhase
+		from, to clusterstate.OperationPhase
 		want     []string
 	}{
-		{"", statefile.OperationPending, nil},
-		{"", statefile.OperationSkipped, []string{"OperationsSkipped"}},
-		{"", statefile.OperationRefused, []string{"OperationRefused"}},
-		{statefile.OperationRunning, statefile.OperationPending, []string{"OperationPutBack"}},
-		{statefile.OperationRunning, statefile.OperationPaused, []string{"OperationPaused"}},
-		{statefile.OperationPaused, statefile.OperationRunning, []string{"OperationResumed"}},
-		{statefile.OperationRunning, statefile.OperationShutDown, []string{"OperationResting"}},
+		{"", clusterstate.OperationPending, nil},
+		{"", clusterstate.OperationSkipped, []string{"OperationsSkipped"}},
+		{"", clusterstate.OperationRefused, []string{"OperationRefused"}},
+		{clusterstate.OperationRunning, clusterstate.OperationPending, []string{"OperationPutBack"}},
+		{clusterstate.OperationRunning, clusterstate.OperationPaused, []string{"OperationPaused"}},
+		{clusterstate.OperationPaused, clusterstate.OperationRunning, []string{"OperationResumed"}},
+		{clusterstate.OperationRunning, clusterstate.OperationShutDown, []string{"OperationResting"}},
 	} {
-		state := func(phase statefile.OperationPhase) *statefile.State {
-			return &statefile.State{Operations: []*statefile.OperationState{{Digest: "d", Phase: phase}}}
+		state := func(phase clusterstate.OperationPhase) *clusterstate.State {
+			return &clusterstate.State{Operations: []*clusterstate.OperationState{{Digest: "d", Phase: phase}}}
 		}
 		var got []string
 		for _, e := range Between(state(c.from), state(c.to), nil) {
@@ -79,7 +80,7 @@ func TestBetween_ReportsOnlyChanges(t *testing.T) {
 	next.Ready.Since, next.Operations[0].Message = time.Unix(2, 0), "still draining"
 	require.Empty(t, Between(prev, next, nil))
 
-	next.Machines["w-1"].Ready = statefile.Condition{Status: true, Reason: "Ready"}
+	next.Machines["w-1"].Ready = clusterstate.Condition{Status: true, Reason: "Ready"}
 	require.Equal(t, []Event{{Event: statefile.Event{Action: MachineChanged, Machine: "w-1"},
 		From: prev.Machines["w-1"].Ready, To: next.Machines["w-1"].Ready}}, Between(prev, next, nil))
 }
@@ -92,7 +93,7 @@ func TestLog(t *testing.T) {
 		}
 		return a
 	}}))
-	Log(log, "prod", Between(&statefile.State{}, busyState(), resolved))
+	Log(log, "prod", Between(&clusterstate.State{}, busyState(), resolved))
 	require.Equal(t, `level=INFO msg=resolved action=Reboot machine=w-1 outcome="it rebooted"
 level=INFO msg=cluster ready=false reason=MachinesNotReady message="1 of 3"
 level=INFO msg=machine machine=cp-1 ready=true reason=Ready message=fine

@@ -9,7 +9,7 @@ import (
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/reconcile/engine/core"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // Log writes the events of a cluster to the agent's log.
@@ -34,7 +34,7 @@ func Log(log *slog.Logger, cluster string, events []Event) {
 }
 
 // LogStatus logs a Ready condition at the level of its reason, with the remedy if it needs a person.
-func LogStatus(log *slog.Logger, msg, cluster, machine string, c statefile.Condition, args ...any) {
+func LogStatus(log *slog.Logger, msg, cluster, machine string, c clusterstate.Condition, args ...any) {
 	info := reason.Status.Of(c.Reason)
 	args = append(args, "reason", c.Reason, "message", c.Message)
 	hasRemedy := c.Diagnosis != diag.None
@@ -44,14 +44,14 @@ func LogStatus(log *slog.Logger, msg, cluster, machine string, c statefile.Condi
 	log.Log(context.Background(), info.Severity.Level(), msg, args...)
 }
 
-func logOperation(log *slog.Logger, op *statefile.OperationState) {
+func logOperation(log *slog.Logger, op *clusterstate.OperationState) {
 	args := []any{"operation", op.Name, "digest", core.Short(op.Digest), "phase", op.Phase, "what", strings.TrimSpace(op.Kind + " " + op.Action),
 		"target", op.Target, "message", op.Message}
 	if op.Step != "" {
 		args = append(args, "step", op.Step)
 	}
 	switch op.Phase {
-	case statefile.OperationRefused, statefile.OperationPaused, statefile.OperationSkipped:
+	case clusterstate.OperationRefused, clusterstate.OperationPaused, clusterstate.OperationSkipped:
 		log.Warn("operation", append(args, "reason", cmp.Or(op.Refusal, op.FailureReason))...)
 	default:
 		log.Info("operation", args...)

@@ -9,6 +9,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/ops"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // maxNamed limits how many operations one event names.
@@ -16,20 +17,20 @@ const maxNamed = 20
 
 // operationEvents returns an audited event for each acceptance, refusal, step, pause and end, and
 // one OperationChanged for each operation that has moved on.
-func operationEvents(prev, next *statefile.State) []Event {
-	known := map[string]*statefile.OperationState{}
+func operationEvents(prev, next *clusterstate.State) []Event {
+	known := map[string]*clusterstate.OperationState{}
 	for _, op := range prev.Operations {
 		known[op.Digest+" "+op.File] = op
 	}
 	var events []Event
 	var skipped []string
 	for _, op := range next.Operations {
-		old := cmp.Or(known[op.Digest+" "+op.File], &statefile.OperationState{})
+		old := cmp.Or(known[op.Digest+" "+op.File], &clusterstate.OperationState{})
 		phaseChanged := old.Phase != op.Phase || old.Pause != op.Pause || old.Refusal != op.Refusal
 		if phaseChanged || old.Step != op.Step {
 			events = append(events, Event{Event: statefile.Event{Action: OperationChanged, Operation: op.Digest, Message: op.Message}, Op: op})
 		}
-		if op.Phase == statefile.OperationSkipped && old.Phase != op.Phase {
+		if op.Phase == clusterstate.OperationSkipped && old.Phase != op.Phase {
 			skipped = append(skipped, op.Name)
 			continue
 		}
@@ -57,28 +58,28 @@ func operationEvents(prev, next *statefile.State) []Event {
 }
 
 // phaseAction names the event for entering a phase. It returns "" if another event covers that.
-func phaseAction(old, op *statefile.OperationState) string {
+func phaseAction(old, op *clusterstate.OperationState) string {
 	word := string(op.Phase)
 	switch op.Phase {
-	case statefile.OperationSkipped:
+	case clusterstate.OperationSkipped:
 		return ""
-	case statefile.OperationPending:
-		if old.Phase != statefile.OperationRunning {
+	case clusterstate.OperationPending:
+		if old.Phase != clusterstate.OperationRunning {
 			return ""
 		}
 		word = "PutBack"
-	case statefile.OperationRunning:
+	case clusterstate.OperationRunning:
 		word = "Started"
-		if old.Phase == statefile.OperationPaused {
+		if old.Phase == clusterstate.OperationPaused {
 			word = "Resumed"
 		}
-	case statefile.OperationShutDown:
+	case clusterstate.OperationShutDown:
 		word = "Resting"
 	}
 	return "Operation" + word
 }
 
-func operationEvent(op *statefile.OperationState, action, message string) Event {
+func operationEvent(op *clusterstate.OperationState, action, message string) Event {
 	details := map[string]string{"name": op.Name, "kind": strings.TrimSpace(op.Kind + " " + op.Action)}
 	for key, value := range map[string]string{"signer": op.Signer, "step": op.Step, "refusal": op.Refusal, "target": op.Target} {
 		if value != "" {

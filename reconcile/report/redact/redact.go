@@ -6,12 +6,12 @@ import (
 
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/problem/diag"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // Messages removes secrets from the state's free text. Identifiers that later decisions
 // compare, such as hostnames and volume IDs, stay unchanged; reconcile/state_fields_test.go lists them.
-func Messages(s *statefile.State, scrubber *scrub.Scrubber) {
+func Messages(s *clusterstate.State, scrubber *scrub.Scrubber) {
 	redactText := func(fields ...*string) {
 		for _, field := range fields {
 			*field = scrubber.String(*field)
@@ -24,7 +24,7 @@ func Messages(s *statefile.State, scrubber *scrub.Scrubber) {
 			}
 		}
 	}
-	redactDrain := func(e *statefile.Evacuation) {
+	redactDrain := func(e *clusterstate.Evacuation) {
 		if e != nil {
 			redactText(&e.Undrained, &e.Skipped)
 		}

@@ -9,6 +9,7 @@ import (
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // DefaultMaxAge is how long a status stays valid without confirmation by an agent.
@@ -77,7 +78,7 @@ func (f Freshness) tooOld(maxAge time.Duration) bool {
 }
 
 // FreshnessOf returns the age of a state at the reader's time now.
-func FreshnessOf(s *statefile.State, h statefile.Heartbeat, now time.Time) *Freshness {
+func FreshnessOf(s *clusterstate.State, h statefile.Heartbeat, now time.Time) *Freshness {
 	now = now.Add(-h.Skew)
 	confirmed := h.ObservedAt
 	if h.Current {
@@ -140,7 +141,7 @@ func (c ClusterStatus) Expire(maxAge time.Duration) ClusterStatus {
 		unknown(&m.Ready, &m.Reason, &m.Message)
 		m.Healthy, m.Volumes = false, nil
 		m.HealthUnknown = true
-		m.Conditions = append([]statefile.Condition{{Type: "Ready", Reason: m.Reason, Message: m.Message}}, m.otherConditions()...)
+		m.Conditions = append([]clusterstate.Condition{{Type: "Ready", Reason: m.Reason, Message: m.Message}}, m.otherConditions()...)
 	}
 	for n := range c.Backups {
 		b := &c.Backups[n]

@@ -10,7 +10,7 @@ import (
 	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/engine/core"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // Health is whether a cluster works, regardless of whether it matches Git.
@@ -38,9 +38,9 @@ func (c *ClusterStatus) Assess() {
 	c.Sync.Failed = c.failedCommit()
 	c.Sync.WaitingFor = ""
 	switch c.Sync.Result {
-	case statefile.ResultSuccess:
+	case clusterstate.ResultSuccess:
 		c.Sync.LastSuccessful = new(c.Sync.Attempted)
-	case statefile.ResultPending:
+	case clusterstate.ResultPending:
 		c.Sync.WaitingFor = c.wait().Reason
 		if c.stale() {
 			c.Sync.Result = resultUnknown
@@ -151,13 +151,13 @@ func (c *ClusterStatus) health() Health {
 // poweredOn reports whether machines have returned from a cluster shutdown.
 func (c *ClusterStatus) poweredOn() bool {
 	return slices.ContainsFunc(c.Operations, func(op OperationStatus) bool {
-		return op.Phase == string(statefile.OperationShutDown) && op.Step == statefile.ShutdownReturning
+		return op.Phase == string(clusterstate.OperationShutDown) && op.Step == clusterstate.ShutdownReturning
 	})
 }
 
 // allShutDown reports whether a shutdown has left no machine, whatever reason the cluster shows.
 func (c *ClusterStatus) allShutDown() bool {
-	off := slices.ContainsFunc(c.Operations, func(op OperationStatus) bool { return op.Phase == string(statefile.OperationShutDown) })
+	off := slices.ContainsFunc(c.Operations, func(op OperationStatus) bool { return op.Phase == string(clusterstate.OperationShutDown) })
 	return off && !c.poweredOn() && !c.anyMember(func(m MachineStatus) bool { return m.Healthy })
 }
 
@@ -209,7 +209,7 @@ func isMember(removed bool, why string) bool {
 
 // down returns why the machine is down although Ichor did not take it down, or nil. A status that
 // is observed without the state lacks that condition, so it is then derived from the machine's reason.
-func (m MachineStatus) down() *statefile.Condition {
+func (m MachineStatus) down() *clusterstate.Condition {
 	if recorded := m.condition(core.ConditionDown); recorded != nil {
 		return recorded
 	}
@@ -217,7 +217,7 @@ func (m MachineStatus) down() *statefile.Condition {
 	if m.Healthy || m.excused || !m.member() || !info.Is(reason.Down) && (!m.Managed || info.Is(reason.Degrades)) {
 		return nil
 	}
-	derived := &statefile.Condition{Reason: "NotReady"}
+	derived := &clusterstate.Condition{Reason: "NotReady"}
 	derived.SetMessage(m.Diagnose())
 	if info.Is(reason.Down) {
 		derived.Reason, derived.Since = m.Reason, m.since()
@@ -225,9 +225,9 @@ func (m MachineStatus) down() *statefile.Condition {
 	return derived
 }
 
-func (m MachineStatus) condition(kind string) *statefile.Condition {
+func (m MachineStatus) condition(kind string) *clusterstate.Condition {
 	conditions := m.otherConditions()
-	if n := slices.IndexFunc(conditions, func(c statefile.Condition) bool { return c.Type == kind && c.Status }); n >= 0 {
+	if n := slices.IndexFunc(conditions, func(c clusterstate.Condition) bool { return c.Type == kind && c.Status }); n >= 0 {
 		return &conditions[n]
 	}
 	return nil

@@ -5,14 +5,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 func TestAssess_OnlyMachineIsShutDown(t *testing.T) {
 	c := ClusterStatus{
 		Reason:     "MachinesNotReady",
 		Machines:   []MachineStatus{{Name: "cp-1", Reason: "ShutDown", Managed: true, EtcdMember: "1", excused: true}},
-		Operations: []OperationStatus{{Target: "cp-1", Phase: string(statefile.OperationShutDown)}},
+		Operations: []OperationStatus{{Target: "cp-1", Phase: string(clusterstate.OperationShutDown)}},
 	}
 	c.Assess()
 	require.Equal(t, "Suspended", c.Health.Status)

@@ -6,10 +6,11 @@ import (
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // WithoutRecord returns the status of a cluster in Git that has no state, with the reason for that.
-func WithoutRecord(name string, why statefile.Condition) ClusterStatus {
+func WithoutRecord(name string, why clusterstate.Condition) ClusterStatus {
 	c := ClusterStatus{
 		Name: name, Seal: "not checked: the state has not been read",
 		Machines: []MachineStatus{}, Backups: []BackupStatus{}, Operations: []OperationStatus{},
@@ -20,7 +21,7 @@ func WithoutRecord(name string, why statefile.Condition) ClusterStatus {
 
 // Unreadable returns the status of a cluster whose state has never been read.
 func Unreadable(name string, err error) ClusterStatus {
-	why := statefile.Condition{Reason: "StateUnavailable"}
+	why := clusterstate.Condition{Reason: "StateUnavailable"}
 	why.SetMessage(diag.New(err.Error()))
 	c := WithoutRecord(name, why)
 	c.Freshness = &Freshness{}
@@ -28,7 +29,7 @@ func Unreadable(name string, err error) ClusterStatus {
 }
 
 // Block records why the agent's last pass has ended before a decision, which the state cannot show.
-func (c *ClusterStatus) Block(why statefile.Condition) {
+func (c *ClusterStatus) Block(why clusterstate.Condition) {
 	c.Ready = false
 	c.Reason = why.Reason
 	c.Message = why.Message
@@ -54,7 +55,7 @@ func (c *ClusterStatus) forgetHealth() {
 
 // BlockedBy returns what an agent publishes after a failed pass at a commit, or nil. A failure that may pass is left
 // out if an earlier pass has worked, because that status still holds until it expires.
-func BlockedBy(why statefile.Condition, commit string, hasWorked bool) *statefile.Blocked {
+func BlockedBy(why clusterstate.Condition, commit string, hasWorked bool) *statefile.Blocked {
 	info := reason.Status.Of(why.Reason)
 	if !info.Is(reason.StopsAgent) || hasWorked && !info.Is(reason.NeedsOperator) {
 		return nil
@@ -65,7 +66,7 @@ func BlockedBy(why statefile.Condition, commit string, hasWorked bool) *statefil
 // addBlock adds what a running agent has published about a cluster that it cannot manage.
 func (c *ClusterStatus) addBlock(b *statefile.Blocked) {
 	c.blockedAt = b.Commit
-	c.Block(statefile.Condition{Reason: b.Reason, Message: b.Message, Diagnosis: b.Diagnosis})
+	c.Block(clusterstate.Condition{Reason: b.Reason, Message: b.Message, Diagnosis: b.Diagnosis})
 }
 
 // HasReached reports whether the verdict is about a commit or a later one.
@@ -73,11 +74,11 @@ func (c *ClusterStatus) HasReached(commit string) bool {
 	if commit == c.Revision.Applied || commit == c.blockedAt {
 		return commit != ""
 	}
-	return c.OutcomeOf(commit).Result != statefile.ResultPending
+	return c.OutcomeOf(commit).Result != clusterstate.ResultPending
 }
 
 // notStarted is the reason of a cluster that only the reader's checkout knows.
-func notStarted() (why statefile.Condition) {
+func notStarted() (why clusterstate.Condition) {
 	why.Reason = "Starting"
 	why.SetMessage(diag.New("it has no state yet, so no agent or run has read it; if it uses another state, name the clusters of this one"))
 	return why

@@ -1,11 +1,11 @@
 package status
 
-import "ichor.maesh.dev/statefile"
+import "ichor.maesh.dev/statefile/clusterstate"
 
 // CheckoutStatus describes a commit in the reader's checkout that has not reached the cluster, or one
 // that is too old for a remedy.
 type CheckoutStatus struct {
-	Head statefile.Commit `json:"head"`
+	Head clusterstate.Commit `json:"head"`
 	// Unpushed means that the commit is not on the branch that the agent watches.
 	Unpushed bool `json:"unpushed"`
 	// Due means that the cluster should have the commit: it is not known to be off the agent's branch.

@@ -9,7 +9,7 @@ import (
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // needEtcd are the reasons that a fault of all of etcd explains.
@@ -51,7 +51,7 @@ func link(list []Problem, root Problem, follows func(Problem) bool) {
 // interruptedRestore returns the problem of a restore that has paused after it began to wipe machines, or nil.
 func (c *ClusterStatus) interruptedRestore(list []Problem) *Problem {
 	op := xslices.Find(c.Operations, func(op OperationStatus) bool {
-		return op.WayOut != "" && op.Phase == string(statefile.OperationPaused)
+		return op.WayOut != "" && op.Phase == string(clusterstate.OperationPaused)
 	})
 	if op == nil {
 		return nil

@@ -6,21 +6,21 @@ import (
 	"time"
 
 	"ichor.maesh.dev/reconcile/engine/core"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // stepGates is the step of a cluster or an operation that waits for health gates.
 const stepGates = "gates"
 
 // deadlinesOf returns the first deadline of each step of s that a decision has timed, or nil.
-func deadlinesOf(s *statefile.State, waits core.Waits) (list []statefile.Deadline) {
+func deadlinesOf(s *clusterstate.State, waits core.Waits) (list []clusterstate.Deadline) {
 	for _, wait := range waits.Steps {
 		deadline, shown := deadlineFor(s, wait)
 		if !shown || !wait.Running() || wait.Since.IsZero() {
 			continue
 		}
 		deadline.At = wait.Deadline().UTC()
-		n := slices.IndexFunc(list, func(d statefile.Deadline) bool { return d.Subject == deadline.Subject && d.Step == deadline.Step })
+		n := slices.IndexFunc(list, func(d clusterstate.Deadline) bool { return d.Subject == deadline.Subject && d.Step == deadline.Step })
 		if n < 0 {
 			list = append(list, deadline)
 		} else if deadline.At.Before(list[n].At) {
@@ -31,24 +31,24 @@ func deadlinesOf(s *statefile.State, waits core.Waits) (list []statefile.Deadlin
 }
 
 // deadlineFor names the step of a wait as readers know it.
-func deadlineFor(s *statefile.State, wait core.Wait) (_ statefile.Deadline, shown bool) {
+func deadlineFor(s *clusterstate.State, wait core.Wait) (_ clusterstate.Deadline, shown bool) {
 	switch wait.Kind {
 	case core.ForGate:
-		return statefile.Deadline{Step: stepGates}, true
+		return clusterstate.Deadline{Step: stepGates}, true
 	case core.ForWorkloads:
-		return statefile.Deadline{Subject: wait.Machine, Step: core.ReasonCheckingWorkloads}, true
+		return clusterstate.Deadline{Subject: wait.Machine, Step: core.ReasonCheckingWorkloads}, true
 	case core.ForStep:
 		if step := workOf(core.FlightOf(s, wait.Machine)).Step; step != "" {
-			return statefile.Deadline{Subject: wait.Machine, Step: step}, true
+			return clusterstate.Deadline{Subject: wait.Machine, Step: step}, true
 		}
-		op := core.FindOperation(s, func(op *statefile.OperationState) bool {
-			return op.Phase == statefile.OperationRunning && op.Target == wait.Machine && op.Step != ""
+		op := core.FindOperation(s, func(op *clusterstate.OperationState) bool {
+			return op.Phase == clusterstate.OperationRunning && op.Target == wait.Machine && op.Step != ""
 		})
 		if op != nil {
-			return statefile.Deadline{Subject: op.Digest, Step: op.Step}, true
+			return clusterstate.Deadline{Subject: op.Digest, Step: op.Step}, true
 		}
 	}
-	return statefile.Deadline{}, false
+	return clusterstate.Deadline{}, false
 }
 
 // MachineDeadline returns when the step of a machine times out, or the zero time if that is not known.

@@ -10,6 +10,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 )
 
@@ -61,12 +62,12 @@ type BackupRequestStatus struct {
 }
 
 // DetailsOf returns what an agent publishes about a cluster in addition to its state.
-func DetailsOf(in *core.Input, waits core.Waits) *statefile.Details {
-	details := &statefile.Details{Backups: map[string]statefile.BackupSettings{}, Volumes: volumesOf(in), Deadlines: deadlinesOf(in.State, waits)}
+func DetailsOf(in *core.Input, waits core.Waits) *clusterstate.Details {
+	details := &clusterstate.Details{Backups: map[string]clusterstate.BackupSettings{}, Volumes: volumesOf(in), Deadlines: deadlinesOf(in.State, waits)}
 	details.Versions = declaredVersions(in)
 	details.LacksBackup = len(in.Cluster.Backups) == 0
 	for _, b := range in.Cluster.Backups {
-		settings := statefile.BackupSettings{Schedule: b.Spec.Cron(), DrillSchedule: b.Spec.DrillCron(), Suspended: b.Spec.Suspend}
+		settings := clusterstate.BackupSettings{Schedule: b.Spec.Cron(), DrillSchedule: b.Spec.DrillCron(), Suspended: b.Spec.Suspend}
 		settings.Retention.KeepLast, settings.Retention.KeepDaily, settings.Retention.KeepWeekly = b.Spec.Kept()
 		details.Backups[b.Metadata.Name] = settings
 	}
@@ -77,11 +78,11 @@ func DetailsOf(in *core.Input, waits core.Waits) *statefile.Details {
 	if !etcd.Known {
 		return details
 	}
-	details.Etcd = &statefile.EtcdSummary{Members: []statefile.EtcdMemberSummary{}}
+	details.Etcd = &clusterstate.EtcdSummary{Members: []clusterstate.EtcdMemberSummary{}}
 	leader := in.Seen[etcd.Source].Etcd.Leader
 	for _, m := range etcd.Members {
 		name := etcd.Machine[m.ID]
-		member := statefile.EtcdMemberSummary{
+		member := clusterstate.EtcdMemberSummary{
 			ID: core.HexID(m.ID), Machine: name, Leader: m.ID == leader, Learner: m.Learner,
 			Healthy: etcd.Joined[name] && etcd.Member[name].ID == m.ID,
 		}
@@ -95,29 +96,29 @@ func DetailsOf(in *core.Input, waits core.Waits) *statefile.Details {
 	}
 	slices.Sort(details.Etcd.Alarms)
 	details.Etcd.Alarms = slices.Compact(details.Etcd.Alarms)
-	slices.SortStableFunc(details.Etcd.Members, func(a, b statefile.EtcdMemberSummary) int { return cmp.Compare(a.Machine, b.Machine) })
+	slices.SortStableFunc(details.Etcd.Members, func(a, b clusterstate.EtcdMemberSummary) int { return cmp.Compare(a.Machine, b.Machine) })
 	return details
 }
 
 // declaredVersions returns the versions in Git of the machines that run others.
-func declaredVersions(in *core.Input) map[string]statefile.Versions {
-	var versions map[string]statefile.Versions
+func declaredVersions(in *core.Input) map[string]clusterstate.Versions {
+	var versions map[string]clusterstate.Versions
 	for name := range in.Seen {
 		seen, _ := in.Observed(name)
 		if !core.ImagesCompared(seen) || seen.Config.Upgrade == "" {
 			continue
 		}
 		if versions == nil {
-			versions = map[string]statefile.Versions{}
+			versions = map[string]clusterstate.Versions{}
 		}
 		targets := seen.Config.Targets
-		versions[name] = statefile.Versions{Talos: seen.Config.Installer.Version, Kubernetes: imagename.ReleaseOf(cmp.Or(targets.APIServer, targets.Kubelet))}
+		versions[name] = clusterstate.Versions{Talos: seen.Config.Installer.Version, Kubernetes: imagename.ReleaseOf(cmp.Or(targets.APIServer, targets.Kubelet))}
 	}
 	return versions
 }
 
 // addPending keeps only the versions that differ, because the state can be newer than the details.
-func (m *MachineStatus) addPending(declared statefile.Versions) {
+func (m *MachineStatus) addPending(declared clusterstate.Versions) {
 	if declared.Talos != m.TalosVersion {
 		m.PendingTalosVersion = declared.Talos
 	}
@@ -126,15 +127,15 @@ func (m *MachineStatus) addPending(declared statefile.Versions) {
 	}
 }
 
-func volumesOf(in *core.Input) map[string][]statefile.VolumeSummary {
-	var volumes map[string][]statefile.VolumeSummary
+func volumesOf(in *core.Input) map[string][]clusterstate.VolumeSummary {
+	var volumes map[string][]clusterstate.VolumeSummary
 	for name := range in.Seen {
 		seen, _ := in.Observed(name)
 		for _, v := range seen.Volumes {
 			if volumes == nil {
-				volumes = map[string][]statefile.VolumeSummary{}
+				volumes = map[string][]clusterstate.VolumeSummary{}
 			}
-			volumes[name] = append(volumes[name], statefile.VolumeSummary{
+			volumes[name] = append(volumes[name], clusterstate.VolumeSummary{
 				ID: v.ID, Ready: v.Ready, Phase: v.Phase, Message: printable.Truncate(v.Message, 300), Disk: v.Disk, Size: int64(v.Size),
 			})
 		}
@@ -157,7 +158,7 @@ func AddHeartbeat(c *ClusterStatus, h statefile.Heartbeat) {
 	c.Assess()
 }
 
-func addDetails(c *ClusterStatus, details *statefile.Details) {
+func addDetails(c *ClusterStatus, details *clusterstate.Details) {
 	if details == nil {
 		return
 	}
@@ -180,7 +181,7 @@ func addDetails(c *ClusterStatus, details *statefile.Details) {
 		b := &c.Backups[n]
 		for k := range b.Snapshots {
 			if s := &b.Snapshots[k]; !s.Unavailable {
-				label := statefile.LabelOf(details.Snapshots[b.Name], s.Name)
+				label := clusterstate.LabelOf(details.Snapshots[b.Name], s.Name)
 				s.PreUpgrade, s.TalosVersion, s.KubernetesVersion = label.PreUpgrade, label.TalosVersion, label.KubernetesVersion
 			}
 		}
@@ -191,7 +192,7 @@ func addDetails(c *ClusterStatus, details *statefile.Details) {
 }
 
 // AddProblemDetails adds only the details that problems need. details may be nil. Call Assess afterwards.
-func AddProblemDetails(c *ClusterStatus, details *statefile.Details) {
+func AddProblemDetails(c *ClusterStatus, details *clusterstate.Details) {
 	if details != nil {
 		c.workloads = details.Workloads
 		c.lacksBackup = details.LacksBackup
@@ -199,7 +200,7 @@ func AddProblemDetails(c *ClusterStatus, details *statefile.Details) {
 }
 
 // leading returns the flight that stands for its work in a status: a stopped one, or else the first.
-func leading(s *statefile.State, part func(statefile.Flight) statefile.Flight) (lead statefile.Flight) {
+func leading(s *clusterstate.State, part func(clusterstate.Flight) clusterstate.Flight) (lead clusterstate.Flight) {
 	for _, f := range s.AllFlights() {
 		if f = part(f); lead.Machine() == "" || core.Stopped(lead).None() && !core.Stopped(f).None() {
 			lead = f
@@ -208,22 +209,22 @@ func leading(s *statefile.State, part func(statefile.Flight) statefile.Flight) (
 	return lead
 }
 
-func rolloutStatus(s *statefile.State) *RolloutStatus {
-	r := leading(s, func(f statefile.Flight) statefile.Flight { return statefile.Flight{Rollout: f.Rollout} }).Rollout
+func rolloutStatus(s *clusterstate.State) *RolloutStatus {
+	r := leading(s, func(f clusterstate.Flight) clusterstate.Flight { return clusterstate.Flight{Rollout: f.Rollout} }).Rollout
 	if r == nil {
 		return nil
 	}
 	return &RolloutStatus{Machine: r.Machine, Phase: converge.DescribePhase(r.Phase), Since: OptionalTime(r.Since), Stopped: r.Stopped}
 }
 
-func upgradeStatus(s *statefile.State) *UpgradeStatus {
+func upgradeStatus(s *clusterstate.State) *UpgradeStatus {
 	u := s.Upgrade
 	if u == nil {
 		return nil
 	}
 	status := &UpgradeStatus{Stage: u.Stage, Done: u.Done, Left: u.Left, Reason: u.Reason, Since: OptionalTime(u.Since)}
-	f := leading(s, func(f statefile.Flight) statefile.Flight {
-		return statefile.Flight{Node: f.Node, Component: f.Component}
+	f := leading(s, func(f clusterstate.Flight) clusterstate.Flight {
+		return clusterstate.Flight{Node: f.Node, Component: f.Component}
 	})
 	if n := f.Node; n != nil {
 		status.Machine, status.Target, status.Stopped = n.Machine, n.Version, n.Stopped
@@ -233,7 +234,7 @@ func upgradeStatus(s *statefile.State) *UpgradeStatus {
 	return status
 }
 
-func rotationStatus(r *statefile.CARotation) *RotationStatus {
+func rotationStatus(r *clusterstate.CARotation) *RotationStatus {
 	if r == nil {
 		return nil
 	}
@@ -241,7 +242,7 @@ func rotationStatus(r *statefile.CARotation) *RotationStatus {
 }
 
 // backupRequests returns the newest finished and the oldest unfinished request for a backup.
-func backupRequests(operations []*statefile.OperationState, name string) (last, pending *BackupRequestStatus) {
+func backupRequests(operations []*clusterstate.OperationState, name string) (last, pending *BackupRequestStatus) {
 	for _, op := range operations {
 		if op.Kind != string(schema.OperationEtcdBackup) || op.Target != name || op.AcceptedAt.IsZero() {
 			continue

@@ -10,11 +10,12 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 )
 
 func TestDetails(t *testing.T) {
-	in := &core.Input{State: &statefile.State{Backups: map[string]*statefile.BackupState{"nightly": {}}}, Seen: map[string]core.Seen{}}
+	in := &core.Input{State: &clusterstate.State{Backups: map[string]*clusterstate.BackupState{"nightly": {}}}, Seen: map[string]core.Seen{}}
 	in.Cluster.Backups = []*schema.TalosEtcdBackup{{Metadata: schema.ObjectMeta{Name: "nightly"}, Spec: schema.BackupSpec{Suspend: true, Retention: &schema.Retention{KeepDaily: new(7), KeepWeekly: new(0)}}}}
 	members := []talos.EtcdMember{{ID: 2, Name: "cp-1"}, {ID: 1, Name: "cp-2"}, {ID: 3, Name: "cp-3"}}
 	for _, m := range members {
@@ -30,12 +31,12 @@ func TestDetails(t *testing.T) {
 	}
 	status := StatusOf(in.State, nil)
 	AddHeartbeat(&status, statefile.Heartbeat{Progress: statefile.Progress{Details: DetailsOf(in, core.Waits{})}})
-	require.Equal(t, []statefile.EtcdMemberSummary{
+	require.Equal(t, []clusterstate.EtcdMemberSummary{
 		{ID: core.HexID(2), Machine: "cp-1", Healthy: true}, {ID: core.HexID(1), Machine: "cp-2", Healthy: true, Leader: true}, {ID: core.HexID(3), Machine: "cp-3"},
 	}, status.Etcd.Members)
 	b := status.Backups[0]
 	require.Equal(t, "0 * * * *", b.Schedule)
-	require.Equal(t, &statefile.BackupRetention{KeepLast: 24, KeepDaily: 7}, b.Retention)
+	require.Equal(t, &clusterstate.BackupRetention{KeepLast: 24, KeepDaily: 7}, b.Retention)
 	require.True(t, b.Suspended)
 
 	status.Freshness = &Freshness{}
@@ -43,13 +44,13 @@ func TestDetails(t *testing.T) {
 }
 
 func TestBackupRequests(t *testing.T) {
-	request := func(name, target string, phase statefile.OperationPhase) *statefile.OperationState {
-		return &statefile.OperationState{Name: name, Kind: "etcd-backup", Target: target, Phase: phase, AcceptedAt: time.Unix(1, 0)}
+	request := func(name, target string, phase clusterstate.OperationPhase) *clusterstate.OperationState {
+		return &clusterstate.OperationState{Name: name, Kind: "etcd-backup", Target: target, Phase: phase, AcceptedAt: time.Unix(1, 0)}
 	}
-	last, pending := backupRequests([]*statefile.OperationState{
-		request("old", "nightly", statefile.OperationCompleted), request("last", "nightly", statefile.OperationCompleted),
-		request("other", "hourly", statefile.OperationRunning), request("next", "nightly", statefile.OperationRunning),
-		request("later", "nightly", statefile.OperationPending), {Name: "forged", Kind: "etcd-backup", Target: "nightly", Phase: statefile.OperationRefused},
+	last, pending := backupRequests([]*clusterstate.OperationState{
+		request("old", "nightly", clusterstate.OperationCompleted), request("last", "nightly", clusterstate.OperationCompleted),
+		request("other", "hourly", clusterstate.OperationRunning), request("next", "nightly", clusterstate.OperationRunning),
+		request("later", "nightly", clusterstate.OperationPending), {Name: "forged", Kind: "etcd-backup", Target: "nightly", Phase: clusterstate.OperationRefused},
 	}, "nightly")
 	require.Equal(t, "last", last.Operation)
 	require.Equal(t, "next", pending.Operation)

@@ -6,12 +6,12 @@ import (
 
 	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // The bounds of a cluster's history.
 const (
-	maxHistory = statefile.MaxHistory
+	maxHistory = clusterstate.MaxHistory
 	maxCause   = 1000
 )
 
@@ -31,7 +31,7 @@ type Applied struct {
 
 // AddCommits returns the history with the entries of new commits, oldest first. tip is the applied commit.
 // It does not modify its arguments.
-func AddCommits(history, commits []statefile.HistoryEntry, tip string, now time.Time) []statefile.HistoryEntry {
+func AddCommits(history, commits []clusterstate.HistoryEntry, tip string, now time.Time) []clusterstate.HistoryEntry {
 	h := recorder{slices.Clone(history), now}
 	for _, e := range commits {
 		if !isApplied(e) {
@@ -49,13 +49,13 @@ func AddCommits(history, commits []statefile.HistoryEntry, tip string, now time.
 
 // AdvanceHistory returns the history after an observation. It does not modify its argument, which must have
 // the applied files. A pending entry has no cause, so that the history changes only when a result does.
-func AdvanceHistory(history []statefile.HistoryEntry, c *ClusterStatus, applied Applied, now time.Time) []statefile.HistoryEntry {
+func AdvanceHistory(history []clusterstate.HistoryEntry, c *ClusterStatus, applied Applied, now time.Time) []clusterstate.HistoryEntry {
 	h := recorder{slices.Clone(history), now}
 	if applied.Files != "" {
 		result := c.OutcomeOf(c.Revision.Applied)
 		h.markReverted(applied.Fates)
 		h.land(c, result.Result, applied.Fates)
-		if result.Result == statefile.ResultFailure {
+		if result.Result == clusterstate.ResultFailure {
 			h.fail(c, result)
 		} else {
 			h.settle(h.last(isApplied), result)
@@ -82,9 +82,9 @@ func AdvanceHistory(history []statefile.HistoryEntry, c *ClusterStatus, applied 
 
 // LastSuccess returns the newest commit that succeeded, or nil. That is the applied commit if it
 // has the files of a successful one.
-func LastSuccess(history []statefile.HistoryEntry, applied statefile.Commit, files string) *statefile.Commit {
+func LastSuccess(history []clusterstate.HistoryEntry, applied clusterstate.Commit, files string) *clusterstate.Commit {
 	h := recorder{entries: history}
-	switch e := h.last(func(e statefile.HistoryEntry) bool { return isApplied(e) && e.Result == statefile.ResultSuccess }); {
+	switch e := h.last(func(e clusterstate.HistoryEntry) bool { return isApplied(e) && e.Result == clusterstate.ResultSuccess }); {
 	case e == nil:
 		return nil
 	case e == h.last(isApplied) && e.Files == files:
@@ -95,23 +95,23 @@ func LastSuccess(history []statefile.HistoryEntry, applied statefile.Commit, fil
 }
 
 // LastApplied returns the newest entry of a commit that was accepted, or nil.
-func LastApplied(history []statefile.HistoryEntry) *statefile.HistoryEntry {
+func LastApplied(history []clusterstate.HistoryEntry) *clusterstate.HistoryEntry {
 	return (&recorder{entries: history}).last(isApplied)
 }
 
 // LastCommit returns the newest entry of a commit, or nil.
-func LastCommit(history []statefile.HistoryEntry) *statefile.HistoryEntry {
-	return (&recorder{entries: history}).last(func(e statefile.HistoryEntry) bool { return e.Upgrade == "" })
+func LastCommit(history []clusterstate.HistoryEntry) *clusterstate.HistoryEntry {
+	return (&recorder{entries: history}).last(func(e clusterstate.HistoryEntry) bool { return e.Upgrade == "" })
 }
 
-func isApplied(e statefile.HistoryEntry) bool { return e.Files != "" }
+func isApplied(e clusterstate.HistoryEntry) bool { return e.Files != "" }
 
 type recorder struct {
-	entries []statefile.HistoryEntry
+	entries []clusterstate.HistoryEntry
 	now     time.Time
 }
 
-func (h *recorder) last(matches func(statefile.HistoryEntry) bool) *statefile.HistoryEntry {
+func (h *recorder) last(matches func(clusterstate.HistoryEntry) bool) *clusterstate.HistoryEntry {
 	for n, e := range slices.Backward(h.entries) {
 		if matches(e) {
 			return &h.entries[n]
@@ -120,18 +120,18 @@ func (h *recorder) last(matches func(statefile.HistoryEntry) bool) *statefile.Hi
 	return nil
 }
 
-func (h *recorder) add(e statefile.HistoryEntry) *statefile.HistoryEntry {
-	e.StartedAt, e.Result = h.now, statefile.ResultPending
+func (h *recorder) add(e clusterstate.HistoryEntry) *clusterstate.HistoryEntry {
+	e.StartedAt, e.Result = h.now, clusterstate.ResultPending
 	h.entries = append(h.entries, e)
 	return &h.entries[len(h.entries)-1]
 }
 
 // settle records a result. A success is final, and a failure lasts until a retry has succeeded.
-func (h *recorder) settle(e *statefile.HistoryEntry, o statefile.CommitOutcome) {
-	if o.Result != statefile.ResultPending && e.Result != statefile.ResultSuccess && e.Result != o.Result {
+func (h *recorder) settle(e *clusterstate.HistoryEntry, o clusterstate.CommitOutcome) {
+	if o.Result != clusterstate.ResultPending && e.Result != clusterstate.ResultSuccess && e.Result != o.Result {
 		o.Message = printable.Truncate(o.Message, maxCause)
 		e.CommitOutcome, e.FinishedAt = o, h.now
-		if o.Result == statefile.ResultFailure {
+		if o.Result == clusterstate.ResultFailure {
 			e.LandedAt = time.Time{} // A fault can show late.
 		}
 	}
@@ -144,46 +144,46 @@ func (h *recorder) noteRefusal(c *ClusterStatus, commit string, inherited bool) 
 	case newest != nil && !isApplied(*newest) && inherited:
 		newest.Tip = commit
 	default:
-		h.settle(h.add(statefile.HistoryEntry{Commit: c.Commit(commit)}), c.OutcomeOf(commit))
+		h.settle(h.add(clusterstate.HistoryEntry{Commit: c.Commit(commit)}), c.OutcomeOf(commit))
 	}
 }
 
-func (h *recorder) supersede(e *statefile.HistoryEntry) {
-	if e != nil && e.Result == statefile.ResultPending {
-		h.settle(e, statefile.CommitOutcome{Result: statefile.ResultSuperseded})
+func (h *recorder) supersede(e *clusterstate.HistoryEntry) {
+	if e != nil && e.Result == clusterstate.ResultPending {
+		h.settle(e, clusterstate.CommitOutcome{Result: clusterstate.ResultSuperseded})
 	}
 }
 
 // followUpgrade keeps one entry for each pair of target versions that an upgrade has worked on.
 func (h *recorder) followUpgrade(c *ClusterStatus, applied Applied) {
-	e := h.last(func(e statefile.HistoryEntry) bool { return e.Upgrade != "" })
+	e := h.last(func(e clusterstate.HistoryEntry) bool { return e.Upgrade != "" })
 	if e != nil && e.Upgrade != applied.Versions {
 		h.supersede(e)
 		e = nil
 	}
 	switch u := c.Upgrade; {
 	case u == nil && e != nil && c.Ready:
-		h.settle(e, statefile.CommitOutcome{Result: statefile.ResultSuccess})
+		h.settle(e, clusterstate.CommitOutcome{Result: clusterstate.ResultSuccess})
 	case u == nil || u.Stage == "":
-	case e == nil || e.Result == statefile.ResultSuccess || e.Result == statefile.ResultSuperseded:
+	case e == nil || e.Result == clusterstate.ResultSuccess || e.Result == clusterstate.ResultSuperseded:
 		if u.Reason != "" {
 			h.add(h.newUpgrade(applied))
 			h.followUpgrade(c, applied)
 		}
 	case c.fails(u.Reason):
-		h.settle(e, outcome(statefile.ResultFailure, u.Reason, c.Message))
+		h.settle(e, outcome(clusterstate.ResultFailure, u.Reason, c.Message))
 	}
 }
 
 // newUpgrade returns the entry of an upgrade, with the changes that wait for it and the newest of their commits.
-func (h *recorder) newUpgrade(applied Applied) statefile.HistoryEntry {
-	upgrade := statefile.HistoryEntry{Commit: h.last(isApplied).Commit, Upgrade: applied.Versions}
+func (h *recorder) newUpgrade(applied Applied) clusterstate.HistoryEntry {
+	upgrade := clusterstate.HistoryEntry{Commit: h.last(isApplied).Commit, Upgrade: applied.Versions}
 	var phrases []string
 	for _, e := range h.open() {
 		if e.Changes != nil && len(e.Changes.Upgrade) > 0 && applied.Fates[e.Hash] == Kept {
 			phrases = append(phrases, e.Changes.Upgrade...)
 			upgrade.Commit = e.Commit
-			upgrade.Changes = &statefile.Changes{Machines: e.Changes.Machines, Upgrade: phrases}
+			upgrade.Changes = &clusterstate.Changes{Machines: e.Changes.Machines, Upgrade: phrases}
 		}
 	}
 	return upgrade

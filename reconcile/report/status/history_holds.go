@@ -9,18 +9,18 @@ import (
 	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // HeldCommit is a commit that the status shows as held, and the digest of the cluster's files at it.
 type HeldCommit struct{ Hash, Files string }
 
 // entryOfHeld returns the entry of the commit that made a held change, or else the one with its files, or nil.
-func (h *recorder) entryOfHeld(c *ClusterStatus, held HeldCommit) *statefile.HistoryEntry {
-	if e := h.last(func(e statefile.HistoryEntry) bool { return isApplied(e) && e.Hash == c.originOf(held.Hash) }); e != nil {
+func (h *recorder) entryOfHeld(c *ClusterStatus, held HeldCommit) *clusterstate.HistoryEntry {
+	if e := h.last(func(e clusterstate.HistoryEntry) bool { return isApplied(e) && e.Hash == c.originOf(held.Hash) }); e != nil {
 		return e
 	}
-	return h.last(func(e statefile.HistoryEntry) bool { return e.Files == held.Files })
+	return h.last(func(e clusterstate.HistoryEntry) bool { return e.Files == held.Files })
 }
 
 // failHeld records the failure of the commits that are held beyond the timeout, although newer ones have followed.
@@ -31,7 +31,7 @@ func (h *recorder) failHeld(c *ClusterStatus, commits []HeldCommit) {
 	}
 	for _, held := range commits {
 		e := h.entryOfHeld(c, held)
-		if e != nil && e.Result == statefile.ResultSuperseded {
+		if e != nil && e.Result == clusterstate.ResultSuperseded {
 			h.settle(e, c.failureBy(*p))
 		}
 	}
@@ -48,7 +48,7 @@ func (h *recorder) startHolds(c *ClusterStatus, commits []HeldCommit) {
 		if len(c.findings) > 0 {
 			cause += "; " + c.findings[0].Message
 		}
-		e.Hold = &statefile.Hold{Commit: held.Hash, Cause: printable.Truncate(cause, maxCause), StartedAt: c.worseSince()}
+		e.Hold = &clusterstate.Hold{Commit: held.Hash, Cause: printable.Truncate(cause, maxCause), StartedAt: c.worseSince()}
 	}
 }
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/reconcile/engine/core"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // A result is that of all that a commit declares, so only the newest commit can succeed. A commit lands
@@ -25,16 +25,16 @@ const (
 )
 
 // open returns the applied commits since the last success that have not landed, oldest first.
-func (h *recorder) open() []*statefile.HistoryEntry {
-	return slices.DeleteFunc(h.sinceSuccess(), func(e *statefile.HistoryEntry) bool { return !e.LandedAt.IsZero() })
+func (h *recorder) open() []*clusterstate.HistoryEntry {
+	return slices.DeleteFunc(h.sinceSuccess(), func(e *clusterstate.HistoryEntry) bool { return !e.LandedAt.IsZero() })
 }
 
 // sinceSuccess returns the applied commits since the last success, oldest first.
-func (h *recorder) sinceSuccess() (entries []*statefile.HistoryEntry) {
+func (h *recorder) sinceSuccess() (entries []*clusterstate.HistoryEntry) {
 	for n, e := range h.entries {
 		switch {
 		case !isApplied(e):
-		case e.Result == statefile.ResultSuccess:
+		case e.Result == clusterstate.ResultSuccess:
 			entries = nil
 		default:
 			entries = append(entries, &h.entries[n])
@@ -47,8 +47,8 @@ func (h *recorder) sinceSuccess() (entries []*statefile.HistoryEntry) {
 func (h *recorder) markReverted(fates map[string]Fate) {
 	newest := h.last(isApplied)
 	for _, e := range h.open() {
-		if e != newest && fates[e.Hash] == Reverted && e.Result == statefile.ResultSuperseded && e.Reason == "" {
-			e.Reason = statefile.ReasonReverted
+		if e != newest && fates[e.Hash] == Reverted && e.Result == clusterstate.ResultSuperseded && e.Reason == "" {
+			e.Reason = clusterstate.ReasonReverted
 			e.Message = fmt.Sprintf("it was reverted before it had landed, by commit %.12s or an earlier one", newest.Hash)
 			e.FinishedAt = h.now
 		}
@@ -56,23 +56,23 @@ func (h *recorder) markReverted(fates map[string]Fate) {
 }
 
 // land records the commits whose change has taken effect. outcome is that of the applied commit.
-func (h *recorder) land(c *ClusterStatus, outcome statefile.Result, fates map[string]Fate) {
+func (h *recorder) land(c *ClusterStatus, outcome clusterstate.Result, fates map[string]Fate) {
 	for _, e := range h.open() {
-		corrected := e.Result == statefile.ResultFailure && fates[e.Hash] != Kept
-		if e.WasReverted() || corrected || e.Result == statefile.ResultObserved || !c.hasLanded(e.Changes, outcome) {
+		corrected := e.Result == clusterstate.ResultFailure && fates[e.Hash] != Kept
+		if e.WasReverted() || corrected || e.Result == clusterstate.ResultObserved || !c.hasLanded(e.Changes, outcome) {
 			continue
 		}
 		e.LandedAt = h.now
-		if e.Result == statefile.ResultFailure && e != h.last(isApplied) { // A retry has succeeded.
-			e.CommitOutcome = statefile.CommitOutcome{Result: statefile.ResultSuperseded}
+		if e.Result == clusterstate.ResultFailure && e != h.last(isApplied) { // A retry has succeeded.
+			e.CommitOutcome = clusterstate.CommitOutcome{Result: clusterstate.ResultSuperseded}
 		}
 	}
 }
 
 // hasLanded reports whether some changes, which may be unknown, are in effect.
-func (c *ClusterStatus) hasLanded(changes *statefile.Changes, outcome statefile.Result) bool {
+func (c *ClusterStatus) hasLanded(changes *clusterstate.Changes, outcome clusterstate.Result) bool {
 	switch {
-	case outcome == statefile.ResultSuccess:
+	case outcome == clusterstate.ResultSuccess:
 		return true
 	case changes == nil:
 		return false
@@ -80,12 +80,12 @@ func (c *ClusterStatus) hasLanded(changes *statefile.Changes, outcome statefile.
 		return true
 	}
 	// A config does not wait for the upgrade of a later commit.
-	return len(changes.Upgrade) == 0 && outcome == statefile.ResultPending && c.awaitsOnlyUpgrade()
+	return len(changes.Upgrade) == 0 && outcome == clusterstate.ResultPending && c.awaitsOnlyUpgrade()
 }
 
 // awaitsOnlyUpgrade reports whether the machines are healthy, and have all that Git declares but its versions.
 func (c *ClusterStatus) awaitsOnlyUpgrade() bool {
-	defersConfig := func(condition statefile.Condition) bool {
+	defersConfig := func(condition clusterstate.Condition) bool {
 		return condition.Status && condition.Type != core.ConditionUpgradePending && slices.Contains(core.NotInEffect, condition.Type)
 	}
 	lacksConfig := c.anyMember(func(m MachineStatus) bool {
@@ -95,7 +95,7 @@ func (c *ClusterStatus) awaitsOnlyUpgrade() bool {
 }
 
 // fail records the failure of the commits that are behind that of the applied one.
-func (h *recorder) fail(c *ClusterStatus, failure statefile.CommitOutcome) {
+func (h *recorder) fail(c *ClusterStatus, failure clusterstate.CommitOutcome) {
 	suspects := c.suspectsOfFailure()
 	if h.failCommits(suspects, failure) {
 		return
@@ -110,7 +110,7 @@ func (h *recorder) fail(c *ClusterStatus, failure statefile.CommitOutcome) {
 }
 
 // failCommits reports whether the history has any of the commits.
-func (h *recorder) failCommits(commits []string, failure statefile.CommitOutcome) (found bool) {
+func (h *recorder) failCommits(commits []string, failure clusterstate.CommitOutcome) (found bool) {
 	for _, e := range h.sinceSuccess() {
 		if slices.Contains(commits, e.Hash) {
 			h.settle(e, failure)

@@ -8,7 +8,7 @@ import (
 
 	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/reconcile/engine/core"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // isHold reports whether a problem is that workloads are worse, before or after the timeout.
@@ -17,7 +17,7 @@ func isHold(p Problem) bool {
 }
 
 // heldCommit returns the commit that made the first change which the workloads hold, or nil.
-func (c *ClusterStatus) heldCommit() *statefile.Commit {
+func (c *ClusterStatus) heldCommit() *clusterstate.Commit {
 	if len(c.held) == 0 {
 		return nil
 	}
@@ -70,7 +70,7 @@ func (c *ClusterStatus) describeHold(p *Problem) {
 		p.Title = fmt.Sprintf("commit %.12s is held", c.originOf(c.held[0]))
 	}
 	p.Since = earlier(p.Since, OptionalTime(c.worseSince())) // The condition is raised minutes later.
-	if len(c.held) > 0 && c.appliedOutcome().Result == statefile.ResultFailure {
+	if len(c.held) > 0 && c.appliedOutcome().Result == clusterstate.ResultFailure {
 		return // A machine that goes down is timed again, but the commit has already failed.
 	}
 	for _, name := range p.Machines {

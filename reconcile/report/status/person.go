@@ -5,7 +5,7 @@ import (
 
 	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/reconcile/engine/core"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // NeedsWatching reports whether a cluster can advance at any moment, so that it is polled often.
@@ -26,7 +26,7 @@ func NeedsWatching(plan core.Plan) bool {
 }
 
 // onlyPersonHelps reports whether something waits for a person, and nothing else can advance.
-func onlyPersonHelps(s *statefile.State, waits core.Waits) bool {
+func onlyPersonHelps(s *clusterstate.State, waits core.Waits) bool {
 	if waits.Any(core.Time) {
 		return false
 	}
@@ -52,7 +52,7 @@ func onlyPersonHelps(s *statefile.State, waits core.Waits) bool {
 func needsPerson(why string) bool { return reason.Status.Of(why).Is(reason.NeedsOperator) }
 
 // quietPeriodRuns reports whether a machine is ready, and has yet to stay so for long enough.
-func quietPeriodRuns(s *statefile.State) bool {
+func quietPeriodRuns(s *clusterstate.State) bool {
 	for _, m := range s.Machines {
 		if m.Unhealthy != nil && !m.Unhealthy.QuietSince.IsZero() {
 			return true

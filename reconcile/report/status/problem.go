@@ -9,6 +9,7 @@ import (
 	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // Problem is one thing that is wrong with a cluster.
@@ -38,7 +39,7 @@ type Problem struct {
 	// AtDeadline says what happens then, or is "".
 	AtDeadline string `json:"atDeadline,omitempty"`
 	// Workloads are the first few that a hold is about, the one with the most failing pods first.
-	Workloads []statefile.FailingWorkload `json:"workloads,omitempty"`
+	Workloads []clusterstate.FailingWorkload `json:"workloads,omitempty"`
 	// Changed has the settings of the suspected commits, or is nil.
 	Changed *statefile.ChangedSettings `json:"changed,omitempty"`
 	// Occurrence changes if the problem happens again before it has been resolved.
@@ -100,8 +101,8 @@ func CompareProblems(a, b Problem) int {
 
 // AdvanceStarts returns when each problem without a start of its own was first seen, or nil if
 // there is none. before may be nil, and is not modified.
-func AdvanceStarts(before *statefile.Starts, c *ClusterStatus, now time.Time) *statefile.Starts {
-	starts := statefile.Starts{}
+func AdvanceStarts(before *clusterstate.Starts, c *ClusterStatus, now time.Time) *clusterstate.Starts {
+	starts := clusterstate.Starts{}
 	for _, p := range c.Problems {
 		if p.Since != "" {
 			continue

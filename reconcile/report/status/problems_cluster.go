@@ -11,7 +11,7 @@ import (
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/problem/remedy"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // AgentProblem returns the problem of an agent that cannot do part of its work. cluster may be "".
@@ -74,7 +74,7 @@ func OperationID(name string) string { return "operation/" + name }
 
 func (c *ClusterStatus) pausedOperations() (list []Problem) {
 	for _, op := range c.Operations {
-		if op.Phase != string(statefile.OperationPaused) {
+		if op.Phase != string(clusterstate.OperationPaused) {
 			continue
 		}
 		why := diag.Load(cmp.Or(op.FailureReason, op.Message), op.diagnosis)
@@ -101,7 +101,7 @@ func (c *ClusterStatus) interruptedOperations() (list []Problem) {
 	}
 	info := reason.Status.Of(reasonInterrupted)
 	for _, op := range c.Operations {
-		if op.Phase != string(statefile.OperationRunning) {
+		if op.Phase != string(clusterstate.OperationRunning) {
 			continue
 		}
 		list = append(list, Problem{ID: OperationID(op.Name), Kind: KindOperation, Severity: info.Severity, Reason: info.Name,

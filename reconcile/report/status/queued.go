@@ -6,7 +6,7 @@ import (
 
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // QueuedOperation is an operation file with a signature that nothing has verified.
@@ -31,14 +31,14 @@ func (c *ClusterStatus) AddQueued(queued []QueuedOperation, now time.Time) {
 		}
 		c.Operations = append(c.Operations, OperationStatus{
 			Name: op.Metadata.Name, Digest: digest, Kind: string(op.Spec.Kind), Action: op.Spec.Type().Action, Target: op.Spec.TargetName(),
-			Reason: op.Spec.Reason, Phase: string(statefile.OperationPending), Message: c.queuedMessage(op),
+			Reason: op.Spec.Reason, Phase: string(clusterstate.OperationPending), Message: c.queuedMessage(op),
 			Source: op.From, File: op.Source.File, ExpiresAt: OptionalTime(op.Spec.ExpiresAt), Steps: []OperationStepStatus{},
 			Cancellable: op.Spec.Type().Target != schema.TargetOperation,
 		})
 		for n, b := range c.Backups {
 			if op.Spec.EtcdBackup != nil && op.Spec.TargetName() == b.Name && b.PendingRequest == nil {
 				c.Backups[n].PendingRequest = &BackupRequestStatus{Operation: op.Metadata.Name, Digest: digest,
-					Phase: string(statefile.OperationPending), RequestedAt: OptionalTime(op.Spec.CreatedAt)}
+					Phase: string(clusterstate.OperationPending), RequestedAt: OptionalTime(op.Spec.CreatedAt)}
 			}
 		}
 	}

@@ -16,11 +16,13 @@ import (
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 // StatusReader reads cluster status from a state backend. It writes nothing and needs no agent.
 type StatusReader struct {
-	Store statefile.Store
+	Store objectstore.Store
 	// Sealer returns the verifier of a cluster's state. Its error is why integrity is not checked.
 	Sealer func(cluster string) (*statefile.Sealer, error)
 	// Now is the reader's clock; nil means time.Now.
@@ -33,7 +35,7 @@ type StatusReader struct {
 	History bool
 	// Observe, if set, updates the state of a cluster from its machines if no agent or run is doing so.
 	// It and Checkout are called for several clusters at once.
-	Observe func(ctx context.Context, stored *statefile.State) (*statefile.State, *statefile.Details, error)
+	Observe func(ctx context.Context, stored *clusterstate.State) (*clusterstate.State, *clusterstate.Details, error)
 	// Grace is for a reader that follows another process. For this long, it relies on an agent that
 	// may be restarting, and on a finished run if the machines cannot be observed.
 	Grace time.Duration
@@ -132,7 +134,7 @@ func (r StatusReader) cluster(ctx context.Context, name string, sealer *statefil
 		return ClusterStatus{}, err
 	}
 	state, err := handle.Peek(ctx)
-	if errors.Is(err, statefile.ErrNotFound) {
+	if errors.Is(err, objectstore.ErrNotFound) {
 		return r.blockedCluster(ctx, name, err)
 	}
 	if err != nil {
@@ -194,7 +196,7 @@ func (r StatusReader) blockedCluster(ctx context.Context, name string, notFound 
 	c := WithoutRecord(name, notStarted())
 	h.Current = true // The heartbeat confirms the reason.
 	h.Problem = ""
-	c.Freshness = FreshnessOf(&statefile.State{}, h, r.Now())
+	c.Freshness = FreshnessOf(&clusterstate.State{}, h, r.Now())
 	c.Lease = LeaseStatus{Holder: h.Lease.Holder, Token: h.Lease.Token}
 	AddHeartbeat(&c, h)
 	c.addBlock(h.Blocked)

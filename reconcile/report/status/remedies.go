@@ -11,10 +11,11 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // RunnerOf returns what applies the commits of a branch, which may be nil.
-func RunnerOf(runner statefile.Runner, branch *statefile.Branch) remedy.Runner {
+func RunnerOf(runner statefile.Runner, branch *clusterstate.Branch) remedy.Runner {
 	switch {
 	case runner == statefile.RunnerApply:
 		return remedy.NoAgent

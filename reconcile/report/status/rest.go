@@ -8,6 +8,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/trial"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/exclusion"
 )
 
@@ -23,7 +24,7 @@ func RestOfBlocked(why string, limits Limits) Rest {
 }
 
 // RestOf returns what a foreground run waits for after a decision.
-func RestOf(c ClusterStatus, s *statefile.State, waits core.Waits, limits Limits) Rest {
+func RestOf(c ClusterStatus, s *clusterstate.State, waits core.Waits, limits Limits) Rest {
 	rest := restOfWork(c, s, waits, limits)
 	if rest.For == core.Person && quietPeriodRuns(s) {
 		// Stopped work continues once its machine is healthy, which takes a whole quiet period.
@@ -32,7 +33,7 @@ func RestOf(c ClusterStatus, s *statefile.State, waits core.Waits, limits Limits
 	return rest
 }
 
-func restOfWork(c ClusterStatus, s *statefile.State, waits core.Waits, limits Limits) Rest {
+func restOfWork(c ClusterStatus, s *clusterstate.State, waits core.Waits, limits Limits) Rest {
 	if c.Reason == "Paused" && backupRuns(s) {
 		return limits.ForOwnWork()
 	}
@@ -49,7 +50,7 @@ func restOfWork(c ClusterStatus, s *statefile.State, waits core.Waits, limits Li
 	if workAdvances(s) {
 		return limits.ForOwnWork()
 	}
-	if c.Sync.Result == statefile.ResultFailure {
+	if c.Sync.Result == clusterstate.ResultFailure {
 		if workMayResume(c, s, waits) {
 			return limits.ForCleanup()
 		}
@@ -86,8 +87,8 @@ func restOfWork(c ClusterStatus, s *statefile.State, waits core.Waits, limits Li
 }
 
 // awaitsDowngrade reports whether a machine has failed with a reverted version, and nothing else is due.
-func awaitsDowngrade(c ClusterStatus, s *statefile.State) bool {
-	pending := core.FindOperation(s, func(op *statefile.OperationState) bool { return op.Phase == statefile.OperationPending })
+func awaitsDowngrade(c ClusterStatus, s *clusterstate.State) bool {
+	pending := core.FindOperation(s, func(op *clusterstate.OperationState) bool { return op.Phase == clusterstate.OperationPending })
 	if pending != nil || slices.ContainsFunc(s.AllFlights(), unfinished) || c.anyMember(MachineStatus.outOfSync) {
 		return false
 	}
@@ -95,7 +96,7 @@ func awaitsDowngrade(c ClusterStatus, s *statefile.State) bool {
 }
 
 // restOfPending is RestOf for work that is due, while nothing is in flight.
-func restOfPending(c ClusterStatus, s *statefile.State, waits core.Waits, limits Limits) Rest {
+func restOfPending(c ClusterStatus, s *clusterstate.State, waits core.Waits, limits Limits) Rest {
 	if waits.Runs(core.ForGateHold) {
 		return limits.ForOwnWork()
 	}
@@ -132,15 +133,15 @@ func (c *ClusterStatus) onlyLacksExcluded() bool {
 	return c.Reason == "MachinesNotReady" && !awaited
 }
 
-func backupRuns(s *statefile.State) bool {
-	return core.FindOperation(s, func(op *statefile.OperationState) bool {
-		return op.Kind == string(schema.OperationEtcdBackup) && op.Phase == statefile.OperationRunning
+func backupRuns(s *clusterstate.State) bool {
+	return core.FindOperation(s, func(op *clusterstate.OperationState) bool {
+		return op.Kind == string(schema.OperationEtcdBackup) && op.Phase == clusterstate.OperationRunning
 	}) != nil
 }
 
 // workAdvances reports whether an operation, a rollout or an upgrade is in a step that has a deadline.
-func workAdvances(s *statefile.State) bool {
-	if core.FindOperation(s, func(op *statefile.OperationState) bool { return op.Phase == statefile.OperationRunning }) != nil {
+func workAdvances(s *clusterstate.State) bool {
+	if core.FindOperation(s, func(op *clusterstate.OperationState) bool { return op.Phase == clusterstate.OperationRunning }) != nil {
 		return true
 	}
 	if s.Observing {
@@ -150,14 +151,14 @@ func workAdvances(s *statefile.State) bool {
 }
 
 // workMayResume reports whether a retry, a rollback, an uncordon or an operation can follow without a person.
-func workMayResume(c ClusterStatus, s *statefile.State, waits core.Waits) bool {
+func workMayResume(c ClusterStatus, s *clusterstate.State, waits core.Waits) bool {
 	for _, f := range s.AllFlights() {
 		if !s.Observing && unfinished(f) && !waits.NeedsPerson(f.Machine()) {
 			return true
 		}
 	}
 	for _, op := range s.Operations {
-		if op.Phase == statefile.OperationPending && !heldByPerson(c, s, op) {
+		if op.Phase == clusterstate.OperationPending && !heldByPerson(c, s, op) {
 			return true
 		}
 		if c.backFromShutdown(s, op) {
@@ -168,15 +169,15 @@ func workMayResume(c ClusterStatus, s *statefile.State, waits core.Waits) bool {
 }
 
 // backFromShutdown reports whether a node shutdown has only its uncordon and its completion left.
-func (c *ClusterStatus) backFromShutdown(s *statefile.State, op *statefile.OperationState) bool {
-	if op.Phase != statefile.OperationShutDown || s.Observing {
+func (c *ClusterStatus) backFromShutdown(s *clusterstate.State, op *clusterstate.OperationState) bool {
+	if op.Phase != clusterstate.OperationShutDown || s.Observing {
 		return false
 	}
 	return c.anyMember(func(m MachineStatus) bool { return m.Name == op.Target && m.Ready })
 }
 
 // heldByPerson reports whether a pending operation waits for a paused machine or a paused operation.
-func heldByPerson(c ClusterStatus, s *statefile.State, op *statefile.OperationState) bool {
+func heldByPerson(c ClusterStatus, s *clusterstate.State, op *clusterstate.OperationState) bool {
 	for _, m := range c.Machines {
 		if m.Name != op.Target {
 			continue
@@ -189,12 +190,12 @@ func heldByPerson(c ClusterStatus, s *statefile.State, op *statefile.OperationSt
 		}
 	}
 	first := activity.Check(s, activity.Holds, activity.Of(op.Kind, op.Action), op).Operation
-	return first != nil && first.Phase == statefile.OperationPaused
+	return first != nil && first.Phase == clusterstate.OperationPaused
 }
 
 // preparing reports whether the next step waits for a background call, a health gate or the
 // workloads, within their deadlines.
-func preparing(s *statefile.State, waits core.Waits) bool {
+func preparing(s *clusterstate.State, waits core.Waits) bool {
 	for _, wait := range s.GateWaits {
 		if awaitsGates(wait) {
 			return true
@@ -204,15 +205,15 @@ func preparing(s *statefile.State, waits core.Waits) bool {
 }
 
 // awaitsGates is false once a gate has timed out, or all have passed. A later step may still keep the record.
-func awaitsGates(wait *statefile.GateWait) bool {
-	if slices.ContainsFunc(wait.Gates, func(g statefile.GateStatus) bool { return g.Blocked }) {
+func awaitsGates(wait *clusterstate.GateWait) bool {
+	if slices.ContainsFunc(wait.Gates, func(g clusterstate.GateStatus) bool { return g.Blocked }) {
 		return false
 	}
-	return len(wait.Gates) == 0 || slices.ContainsFunc(wait.Gates, func(g statefile.GateStatus) bool { return g.Message != "" })
+	return len(wait.Gates) == 0 || slices.ContainsFunc(wait.Gates, func(g clusterstate.GateStatus) bool { return g.Message != "" })
 }
 
 // unfinished reports whether a flight has a rollback, or a change that has not stopped.
-func unfinished(f statefile.Flight) bool {
+func unfinished(f clusterstate.Flight) bool {
 	switch {
 	case f.Rollout != nil && f.Rollout.Stopped == "":
 		return true
@@ -225,19 +226,19 @@ func unfinished(f statefile.Flight) bool {
 }
 
 // inFlight reports whether the agent has started something that it should not abandon.
-func inFlight(s *statefile.State) bool {
+func inFlight(s *clusterstate.State) bool {
 	if !s.Observing && slices.ContainsFunc(s.AllFlights(), unfinished) {
 		return true
 	}
-	return len(s.Cordons) > 0 || slices.ContainsFunc(s.Operations, func(op *statefile.OperationState) bool {
-		return op.Phase == statefile.OperationPending || op.Phase == statefile.OperationRunning
+	return len(s.Cordons) > 0 || slices.ContainsFunc(s.Operations, func(op *clusterstate.OperationState) bool {
+		return op.Phase == clusterstate.OperationPending || op.Phase == clusterstate.OperationRunning
 	})
 }
 
 // OperationsAtRest reports whether the state has all the given operations, and no work in flight.
-func OperationsAtRest(s *statefile.State, digests []string) bool {
+func OperationsAtRest(s *clusterstate.State, digests []string) bool {
 	for _, digest := range digests {
-		if core.FindOperation(s, func(op *statefile.OperationState) bool { return op.Digest == digest }) == nil {
+		if core.FindOperation(s, func(op *clusterstate.OperationState) bool { return op.Digest == digest }) == nil {
 			return false
 		}
 	}
@@ -252,7 +253,7 @@ func OperationsAtRest(s *statefile.State, digests []string) bool {
 }
 
 // upgradeRemains reports whether a machine has yet to be upgraded. A manifest sync follows the last one.
-func upgradeRemains(s *statefile.State) bool {
+func upgradeRemains(s *clusterstate.State) bool {
 	for _, m := range s.Machines {
 		if m.Upgrade != nil {
 			return true

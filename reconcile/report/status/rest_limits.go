@@ -6,7 +6,7 @@ import (
 	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/recovery"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // Rest is what a foreground run waits for, and for how long it does so without progress.
@@ -46,7 +46,7 @@ func (l Limits) ownWork() time.Duration {
 }
 
 // beforeStall is how long a wait may last before it is a problem. A step that has a timeout gets that time in addition.
-func (l Limits) beforeStall(s *statefile.State, waits core.Waits) Rest {
+func (l Limits) beforeStall(s *clusterstate.State, waits core.Waits) Rest {
 	limit := l.withoutProgress()
 	if core.Restoring(s) != nil || s.Ready.Reason == "Locked" {
 		return Rest{core.OwnWork, limit + recovery.DefaultTiming().All} // One step transfers the whole snapshot.

@@ -6,17 +6,17 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/reconcile/engine/core"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 func TestRestOf_IgnoresTheWorkBehindAClusterShutdown(t *testing.T) {
 	limits := Limits{Timing: core.DefaultTiming()}
-	state := &statefile.State{Operations: []*statefile.OperationState{{Name: "defragment", Phase: statefile.OperationRunning}}}
+	state := &clusterstate.State{Operations: []*clusterstate.OperationState{{Name: "defragment", Phase: clusterstate.OperationRunning}}}
 	for step, want := range map[string]Rest{
-		statefile.ShutdownOff:       limits.forStabilizing(),
-		statefile.ShutdownReturning: limits.ForRecovery(),
+		clusterstate.ShutdownOff:       limits.forStabilizing(),
+		clusterstate.ShutdownReturning: limits.ForRecovery(),
 	} {
-		c := ClusterStatus{Reason: "ShutDown", Operations: []OperationStatus{{Phase: string(statefile.OperationShutDown), Step: step}}}
+		c := ClusterStatus{Reason: "ShutDown", Operations: []OperationStatus{{Phase: string(clusterstate.OperationShutDown), Step: step}}}
 		require.Equal(t, want, RestOf(c, state, core.Waits{}, limits), step)
 	}
 }

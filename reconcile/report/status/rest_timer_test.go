@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/reconcile/engine/core"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 func TestRestTimer(t *testing.T) {
@@ -29,7 +29,7 @@ func TestRestTimer(t *testing.T) {
 		timer := NewRestTimer(limits.Timing)
 		for n := range c.passes + 1 {
 			call := core.Action{Kind: core.ActEvict, Machine: c.machines[n%len(c.machines)]}
-			timer.NoteProgress(core.Plan{Next: &statefile.State{}, Actions: []core.Action{call}})
+			timer.NoteProgress(core.Plan{Next: &clusterstate.State{}, Actions: []core.Action{call}})
 			timer.Enter(c.rests[n%len(c.rests)], time.Unix(0, 0).Add(time.Duration(n)*c.interval))
 			require.Equal(t, n == c.passes, timer.Expired(), "%s: pass %d", name, n)
 		}

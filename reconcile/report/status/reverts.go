@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/reconcile/engine/core"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // maxReverts is how many undone manual changes a cluster's history keeps.
@@ -15,7 +15,7 @@ const maxReverts = 20
 // AdvanceReverts returns the undone manual changes after an observation. It does not modify its
 // argument. An entry starts when the rollout reaches a drifted machine, covers the machines that
 // have the same change, and succeeds once none of them has it.
-func AdvanceReverts(reverts []statefile.HistoryEntry, c *ClusterStatus, now time.Time) []statefile.HistoryEntry {
+func AdvanceReverts(reverts []clusterstate.HistoryEntry, c *ClusterStatus, now time.Time) []clusterstate.HistoryEntry {
 	reverts = slices.Clone(reverts)
 	var drifted, uncovered, fields []string
 	started := false
@@ -26,8 +26,8 @@ func AdvanceReverts(reverts []statefile.HistoryEntry, c *ClusterStatus, now time
 		}
 		drifted = append(drifted, m.Name)
 		changed := splitList(core.DriftFields(condition.Message))
-		n := slices.IndexFunc(reverts, func(e statefile.HistoryEntry) bool {
-			return e.Result == statefile.ResultPending && containsAll(splitList(e.Fields), changed)
+		n := slices.IndexFunc(reverts, func(e clusterstate.HistoryEntry) bool {
+			return e.Result == clusterstate.ResultPending && containsAll(splitList(e.Fields), changed)
 		})
 		switch {
 		case m.Reason == "Paused":
@@ -39,13 +39,13 @@ func AdvanceReverts(reverts []statefile.HistoryEntry, c *ClusterStatus, now time
 		}
 	}
 	for n, e := range reverts {
-		if e.Result == statefile.ResultPending && !core.ContainsAny(splitList(e.Machines), drifted) {
-			reverts[n].Result, reverts[n].FinishedAt = statefile.ResultSuccess, now
+		if e.Result == clusterstate.ResultPending && !core.ContainsAny(splitList(e.Machines), drifted) {
+			reverts[n].Result, reverts[n].FinishedAt = clusterstate.ResultSuccess, now
 		}
 	}
 	if started {
-		e := statefile.HistoryEntry{Machines: joinList(uncovered), Fields: joinList(fields), StartedAt: now}
-		e.Result = statefile.ResultPending
+		e := clusterstate.HistoryEntry{Machines: joinList(uncovered), Fields: joinList(fields), StartedAt: now}
+		e.Result = clusterstate.ResultPending
 		reverts = append(reverts, e)
 	}
 	return reverts[max(0, len(reverts)-maxReverts):]

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 // shardMaxAge is how long heartbeats are reused. It is far below the lease's lifetime, so that a
@@ -23,7 +24,7 @@ type ShardCache struct {
 }
 
 // heartbeat returns a cluster's heartbeat. A failure is reported in it, and is not cached.
-func (c *ShardCache) heartbeat(ctx context.Context, store statefile.Store, cluster string, now func() time.Time) statefile.Heartbeat {
+func (c *ShardCache) heartbeat(ctx context.Context, store objectstore.Store, cluster string, now func() time.Time) statefile.Heartbeat {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	count, _ := c.readCount(ctx, store, now) // Most states have one shard, and its lease shows whether the store works.
@@ -35,7 +36,7 @@ func (c *ShardCache) heartbeat(ctx context.Context, store statefile.Store, clust
 }
 
 // blocked returns the clusters that the agents of all shards cannot manage.
-func (c *ShardCache) blocked(ctx context.Context, store statefile.Store, now func() time.Time) (names []string, err error) {
+func (c *ShardCache) blocked(ctx context.Context, store objectstore.Store, now func() time.Time) (names []string, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	count, err := c.readCount(ctx, store, now)
@@ -53,13 +54,13 @@ func (c *ShardCache) blocked(ctx context.Context, store statefile.Store, now fun
 }
 
 // readCount returns the number of shards, or 1 with an error. It first forgets what is too old.
-func (c *ShardCache) readCount(ctx context.Context, store statefile.Store, now func() time.Time) (int, error) {
+func (c *ShardCache) readCount(ctx context.Context, store objectstore.Store, now func() time.Time) (int, error) {
 	if c.shards == nil || now().Sub(c.readAt).Abs() >= shardMaxAge {
 		c.shards, c.count = map[int]statefile.Heartbeats{}, 0
 	}
 	if c.count == 0 {
 		count, err := statefile.ReadShards(ctx, store)
-		if err != nil && !errors.Is(err, statefile.ErrNotFound) {
+		if err != nil && !errors.Is(err, objectstore.ErrNotFound) {
 			return 1, err
 		}
 		c.count = max(count, 1)
@@ -67,12 +68,12 @@ func (c *ShardCache) readCount(ctx context.Context, store statefile.Store, now f
 	return c.count, nil
 }
 
-func (c *ShardCache) readShard(ctx context.Context, store statefile.Store, shard int, now func() time.Time) (statefile.Heartbeats, error) {
+func (c *ShardCache) readShard(ctx context.Context, store objectstore.Store, shard int, now func() time.Time) (statefile.Heartbeats, error) {
 	if heartbeats, known := c.shards[shard]; known {
 		return heartbeats, nil
 	}
 	heartbeats, err := statefile.ReadHeartbeats(ctx, store, shard)
-	if err != nil && !errors.Is(err, statefile.ErrNotFound) {
+	if err != nil && !errors.Is(err, objectstore.ErrNotFound) {
 		return statefile.Heartbeats{}, err
 	}
 	if len(c.shards) == 0 {

@@ -10,17 +10,18 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/test/support/storetest"
 )
 
 // progressReads counts the reads of progress records.
 type progressReads struct {
-	statefile.Store
+	objectstore.Store
 	count int
 	err   error
 }
 
-func (s *progressReads) Get(ctx context.Context, key, known string) (*statefile.Object, error) {
+func (s *progressReads) Get(ctx context.Context, key, known string) (*objectstore.Object, error) {
 	if strings.HasSuffix(key, ".progress.json") {
 		if s.count++; s.err != nil {
 			return nil, s.err
@@ -49,7 +50,7 @@ func TestShardCache_ReadsEachShardOnce(t *testing.T) {
 	}
 	require.Equal(t, 1, store.count)
 
-	now, store.err = now.Add(shardMaxAge), statefile.ErrUnavailable
+	now, store.err = now.Add(shardMaxAge), objectstore.ErrUnavailable
 	require.Contains(t, read(7).Lease.Problem, "reading the progress")
 	store.err = nil
 	require.True(t, read(7).Current, "a failure is not cached")

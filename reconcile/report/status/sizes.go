@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // sizeInterval is how often small changes of etcd's sizes are published.
@@ -13,16 +13,16 @@ const sizeInterval = 5 * time.Minute
 // Sizes limits how often the sizes in the details change. They differ in nearly every observation,
 // and each change of the details is a write to the store.
 type Sizes struct {
-	published []statefile.EtcdMemberSummary
+	published []clusterstate.EtcdMemberSummary
 	at        time.Time
 }
 
 // Smooth puts the last published sizes back into etcd, unless they are old or far off.
-func (s *Sizes) Smooth(etcd *statefile.EtcdSummary, now time.Time) {
+func (s *Sizes) Smooth(etcd *clusterstate.EtcdSummary, now time.Time) {
 	if etcd == nil {
 		return
 	}
-	similar := func(was, is statefile.EtcdMemberSummary) bool {
+	similar := func(was, is clusterstate.EtcdMemberSummary) bool {
 		return was.ID == is.ID && was.Quota == is.Quota && max(was.DBSize-is.DBSize, is.DBSize-was.DBSize) <= was.DBSize/20
 	}
 	if now.Sub(s.at).Abs() >= sizeInterval || !slices.EqualFunc(s.published, etcd.Members, similar) {

@@ -6,14 +6,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 func TestSizes_PublishesLargeOrOldChanges(t *testing.T) {
 	var sizes Sizes
 	start := time.Unix(1e9, 0)
 	publish := func(after time.Duration, size, inUse, quota int64) [3]int64 {
-		etcd := &statefile.EtcdSummary{Members: []statefile.EtcdMemberSummary{{ID: "1", DBSize: size, DBSizeInUse: inUse, Quota: quota}}}
+		etcd := &clusterstate.EtcdSummary{Members: []clusterstate.EtcdMemberSummary{{ID: "1", DBSize: size, DBSizeInUse: inUse, Quota: quota}}}
 		sizes.Smooth(etcd, start.Add(after))
 		return [3]int64{etcd.Members[0].DBSize, etcd.Members[0].DBSizeInUse, etcd.Members[0].Quota}
 	}

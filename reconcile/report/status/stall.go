@@ -5,7 +5,7 @@ import (
 
 	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/reconcile/engine/core"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // conditionStalled marks the machines whose wait has outlasted its limit. Its reason is that of the wait.
@@ -24,7 +24,7 @@ type StallWatch struct {
 }
 
 // Mark sets or clears the condition Stalled in the next state of a plan, which was decided from stored.
-func (w *StallWatch) Mark(stored *statefile.State, plan core.Plan, limits Limits, now time.Time) {
+func (w *StallWatch) Mark(stored *clusterstate.State, plan core.Plan, limits Limits, now time.Time) {
 	waits := limitedWaits(plan.Next, plan.Waits)
 	if len(waits) == 0 {
 		*w = StallWatch{unfinished: w.unfinished}
@@ -43,7 +43,7 @@ func (w *StallWatch) Mark(stored *statefile.State, plan core.Plan, limits Limits
 	}
 }
 
-func (w *StallWatch) advance(stored *statefile.State, plan core.Plan, limits Limits, now time.Time) {
+func (w *StallWatch) advance(stored *clusterstate.State, plan core.Plan, limits Limits, now time.Time) {
 	if w.timer == nil || w.epoch != stored.Writer.Epoch {
 		// A new process inherits a stall, and repeating the calls of the last one is no progress.
 		*w = StallWatch{timer: NewRestTimer(limits.Timing), epoch: stored.Writer.Epoch, since: stalledSince(stored), unfinished: w.unfinished}
@@ -60,12 +60,12 @@ func (w *StallWatch) advance(stored *statefile.State, plan core.Plan, limits Lim
 }
 
 // hasTimeout reports whether a step is under way that fails by itself if it takes too long.
-func hasTimeout(s *statefile.State, waits core.Waits) bool {
+func hasTimeout(s *clusterstate.State, waits core.Waits) bool {
 	return waits.LongestLimit() > 0 || workAdvances(s) || preparing(s, waits)
 }
 
 // stalledSince returns the start of the stall of work that a state records, or nil.
-func stalledSince(s *statefile.State) *time.Time {
+func stalledSince(s *clusterstate.State) *time.Time {
 	for _, m := range s.Machines {
 		if c := core.FindCondition(m, conditionStalled); c != nil && reason.WaitOf(c.Reason) != nil {
 			return new(c.Since)
@@ -76,7 +76,7 @@ func stalledSince(s *statefile.State) *time.Time {
 
 // DropEndedStalls clears the condition Stalled of the machines that an observation no longer shows
 // waiting. It is for a reader, which cannot time a wait itself.
-func DropEndedStalls(s *statefile.State, waits core.Waits) {
+func DropEndedStalls(s *clusterstate.State, waits core.Waits) {
 	remaining := limitedWaits(s, waits)
 	unfinished := unfinishedChanges(s, waits, len(remaining) > 0)
 	for name, m := range s.Machines {

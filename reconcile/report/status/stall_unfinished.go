@@ -6,7 +6,7 @@ import (
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/reconcile/engine/core"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // unfinishedWatch times what Git declares and Ichor does not complete by itself. Only the time without
@@ -17,11 +17,11 @@ type unfinishedWatch struct {
 }
 
 // advance returns the condition Stalled of each machine that has reached the limit.
-func (w *unfinishedWatch) advance(plan core.Plan, working bool, limits Limits, now time.Time) map[string]statefile.Condition {
+func (w *unfinishedWatch) advance(plan core.Plan, working bool, limits Limits, now time.Time) map[string]clusterstate.Condition {
 	working = working || hasTimeout(plan.Next, plan.Waits)
 	passed := min(max(0, now.Sub(w.passAt)), limits.Timing.Patience) // The process may have been suspended.
 	rested := map[string]time.Duration{}
-	overdue := map[string]statefile.Condition{}
+	overdue := map[string]clusterstate.Condition{}
 	for name, change := range unfinishedChanges(plan.Next, plan.Waits, working) {
 		spent, timed := w.rested[name]
 		if timed && !working {
@@ -40,7 +40,7 @@ func (w *unfinishedWatch) advance(plan core.Plan, working bool, limits Limits, n
 
 // unfinishedChanges returns, by machine, the replacement of a control plane, or else the versions and
 // settings that are not in effect. It returns none while an operation or an upgrade may be completing them.
-func unfinishedChanges(s *statefile.State, waits core.Waits, working bool) map[string]core.Verdict {
+func unfinishedChanges(s *clusterstate.State, waits core.Waits, working bool) map[string]core.Verdict {
 	replacing := s.Ready.Reason == "Transitioning"
 	if s.Observing || stopsAllWork(s) || holdsUpOthers(s) {
 		return nil

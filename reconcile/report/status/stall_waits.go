@@ -9,12 +9,12 @@ import (
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // limitedWaits returns, by machine, the waits that nobody has asked for and that no problem reports.
 // If several kinds of work wait, it returns only the one that the others follow.
-func limitedWaits(s *statefile.State, waits core.Waits) map[string]core.Verdict {
+func limitedWaits(s *clusterstate.State, waits core.Waits) map[string]core.Verdict {
 	if s.Observing || stopsAllWork(s) {
 		return nil
 	}
@@ -30,7 +30,7 @@ func limitedWaits(s *statefile.State, waits core.Waits) map[string]core.Verdict 
 	}
 	if op := core.FindOperation(s, isOpen); op != nil {
 		message := diag.Newf("operation %s: %s", op.Name, op.Diagnose())
-		if op.Phase == statefile.OperationPending {
+		if op.Phase == clusterstate.OperationPending {
 			message = message.With(core.Cancel(op).When("if you no longer need it"))
 		}
 		return sharedWait(orControlPlanes(s, []string{op.Target}), "Operating", message, waits)
@@ -45,19 +45,19 @@ func limitedWaits(s *statefile.State, waits core.Waits) map[string]core.Verdict 
 	return machineWaits(s, waits, func(string, *reason.Wait) bool { return true })
 }
 
-func isOpen(op *statefile.OperationState) bool {
-	return op.Phase == statefile.OperationPending || op.Phase == statefile.OperationRunning
+func isOpen(op *clusterstate.OperationState) bool {
+	return op.Phase == clusterstate.OperationPending || op.Phase == clusterstate.OperationRunning
 }
 
 // stopsAllWork reports whether the whole cluster is stopped on purpose, or already has a problem.
-func stopsAllWork(s *statefile.State) bool {
+func stopsAllWork(s *clusterstate.State) bool {
 	why := s.Ready.Reason
 	return why == "Paused" || why == "ShutDown" || reason.Status.Of(why).Severity >= reason.Warning
 }
 
 // holdsUpOthers reports whether changes may be waiting for something that the status already reports.
-func holdsUpOthers(s *statefile.State) bool {
-	paused := core.FindOperation(s, func(op *statefile.OperationState) bool { return op.Phase == statefile.OperationPaused })
+func holdsUpOthers(s *clusterstate.State) bool {
+	paused := core.FindOperation(s, func(op *clusterstate.OperationState) bool { return op.Phase == clusterstate.OperationPaused })
 	if paused != nil {
 		return true
 	}
@@ -76,7 +76,7 @@ func holdsUpOthers(s *statefile.State) bool {
 }
 
 // machineWaits returns the selected waits of the machines that are not already reported as down.
-func machineWaits(s *statefile.State, waits core.Waits, selects func(machine string, w *reason.Wait) bool) map[string]core.Verdict {
+func machineWaits(s *clusterstate.State, waits core.Waits, selects func(machine string, w *reason.Wait) bool) map[string]core.Verdict {
 	found := map[string]core.Verdict{}
 	for name, m := range s.Machines {
 		wait := reason.WaitOf(m.Ready.Reason)
@@ -99,7 +99,7 @@ func sharedWait(machines []string, why string, message diag.Message, waits core.
 }
 
 // awaitedMachines returns the machines whose call or change is under way, or else those that are next.
-func awaitedMachines(s *statefile.State, waits core.Waits) (names []string) {
+func awaitedMachines(s *clusterstate.State, waits core.Waits) (names []string) {
 	for _, intent := range s.Intents() {
 		names = append(names, intent.Machine)
 	}
@@ -117,7 +117,7 @@ func awaitedMachines(s *statefile.State, waits core.Waits) (names []string) {
 }
 
 // orControlPlanes returns the names that are machines. If there is none, the control planes stand for the cluster.
-func orControlPlanes(s *statefile.State, names []string) []string {
+func orControlPlanes(s *clusterstate.State, names []string) []string {
 	names = slices.DeleteFunc(names, func(name string) bool { return s.Machines[name] == nil })
 	if len(names) > 0 {
 		return names

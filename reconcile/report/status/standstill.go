@@ -4,14 +4,14 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/reconcile/engine/core"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // endsInKubernetes are the reasons that a person ends outside of Git. Ichor cannot tell whether that is on its way.
 var endsInKubernetes = []string{"WaitingForCNI", "KubeProxyNeeded", core.WorkloadsUnchecked}
 
 // StandstillOf returns what keeps the work of a decision from continuing, or nil if it may continue at any time.
-func StandstillOf(plan core.Plan, timing core.Timing) *statefile.Standstill {
+func StandstillOf(plan core.Plan, timing core.Timing) *clusterstate.Standstill {
 	s, waits := plan.Next, plan.Waits
 	if plan.Busy || len(plan.Actions) > 0 || slices.Contains(endsInKubernetes, s.Ready.Reason) {
 		return nil
@@ -25,12 +25,12 @@ func StandstillOf(plan core.Plan, timing core.Timing) *statefile.Standstill {
 	if waits.ForUpstream && waits.NotBefore.IsZero() {
 		return nil // The other cluster may succeed at any moment.
 	}
-	return &statefile.Standstill{Commit: s.Revision.Applied, Reason: s.Ready.Reason, Until: waits.NotBefore.UTC()}
+	return &clusterstate.Standstill{Commit: s.Revision.Applied, Reason: s.Ready.Reason, Until: waits.NotBefore.UTC()}
 }
 
-func anyNotInEffect(s *statefile.State) bool {
+func anyNotInEffect(s *clusterstate.State) bool {
 	for _, m := range s.Machines {
-		if slices.ContainsFunc(m.Conditions, func(c statefile.Condition) bool { return slices.Contains(core.NotInEffect, c.Type) }) {
+		if slices.ContainsFunc(m.Conditions, func(c clusterstate.Condition) bool { return slices.Contains(core.NotInEffect, c.Type) }) {
 			return true
 		}
 	}
@@ -38,7 +38,7 @@ func anyNotInEffect(s *statefile.State) bool {
 }
 
 // addStandstill ignores one that was published for an earlier state.
-func (c *ClusterStatus) addStandstill(s *statefile.Standstill) {
+func (c *ClusterStatus) addStandstill(s *clusterstate.Standstill) {
 	if s != nil && s.Commit == c.Revision.Applied && s.Reason == c.Reason {
 		c.standstill = s
 	}

@@ -8,13 +8,13 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/render"
 )
 
 // resultUnknown is the result of a commit while the state cannot be read, or has expired. It is never stored.
-const resultUnknown statefile.Result = "unknown"
+const resultUnknown clusterstate.Result = "unknown"
 
 // WithoutState returns what the machines alone show, for a reader that cannot read the state.
 // The input has an empty state. cause is why the real one is missing.
@@ -52,12 +52,12 @@ func observedMachine(d *steps.Decision, m *schema.TalosMachine, redact func(stri
 	name := m.Metadata.Name
 	seen, _ := d.In.Observed(name)
 	v, healthy := observedVerdict(d, m)
-	ready := statefile.Condition{Type: "Ready", Reason: v.Reason}
+	ready := clusterstate.Condition{Type: "Ready", Reason: v.Reason}
 	ready.SetMessage(v.Message.Redact(redact))
 	versions := render.VersionsOf(seen.Active)
 	kubernetes, _, _ := strings.Cut(cmp.Or(versions.APIServer, versions.Kubelet), "@")
 	return MachineStatus{Name: name, Role: string(m.Spec.Role), Address: m.Spec.Endpoint, Reason: v.Reason, Message: ready.Message,
-		Conditions: []statefile.Condition{ready}, Healthy: healthy, TalosVersion: seen.TalosVersion, KubernetesVersion: kubernetes,
+		Conditions: []clusterstate.Condition{ready}, Healthy: healthy, TalosVersion: seen.TalosVersion, KubernetesVersion: kubernetes,
 		BootID: seen.BootID, UUID: m.Spec.UUID, Hostname: seen.Hostname}
 }
 

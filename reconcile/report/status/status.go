@@ -16,6 +16,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/trial"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // Status is what `ichor status -o json` prints. Its form is stable.
@@ -35,7 +36,7 @@ type ClusterStatus struct {
 	// Observing is set in observe mode, in which Ready means only that the cluster is healthy.
 	Observing bool `json:"observing,omitempty"`
 	// Freeze is nil unless one of spec.rollout.freezes applies.
-	Freeze *statefile.Freeze `json:"freeze,omitempty"`
+	Freeze *clusterstate.Freeze `json:"freeze,omitempty"`
 	// Health and Sync separate what Ready combines.
 	Health Health `json:"health"`
 	Sync   Sync   `json:"sync"`
@@ -61,12 +62,12 @@ type ClusterStatus struct {
 	ForgeProblem string `json:"-"`
 	// Reverts lists the manual changes that the agent has undone, oldest first. It is nil unless the
 	// history was requested.
-	Reverts []statefile.HistoryEntry `json:"reverts,omitempty"`
+	Reverts []clusterstate.HistoryEntry `json:"reverts,omitempty"`
 	// History lists the commits that affected the cluster and its upgrades, oldest first. It is nil
 	// unless it was requested.
-	History []statefile.HistoryEntry `json:"history,omitempty"`
+	History []clusterstate.HistoryEntry `json:"history,omitempty"`
 	// Branch is nil unless an agent has published it.
-	Branch *statefile.Branch `json:"-"`
+	Branch *clusterstate.Branch `json:"-"`
 	// Freshness is nil in the result of StatusOf, which has no clock.
 	Freshness *Freshness `json:"freshness,omitempty"`
 	// Seal is "checked", or why the state's integrity could not be checked.
@@ -74,7 +75,7 @@ type ClusterStatus struct {
 	Revision RevisionStatus `json:"revision"`
 	Lease    LeaseStatus    `json:"lease"`
 	// Lock is the cluster lock, which disruptive calls require, or nil if it is free.
-	Lock *statefile.Lock `json:"lock"`
+	Lock *clusterstate.Lock `json:"lock"`
 	// Waiting is the first call whose outcome is not yet known, or nil.
 	Waiting  *IntentStatus   `json:"waiting"`
 	Machines []MachineStatus `json:"machines"`
@@ -83,7 +84,7 @@ type ClusterStatus struct {
 	Operations            []OperationStatus `json:"operations"`
 	OperationsRefusedMore int               `json:"operationsRefusedMore,omitempty"`
 	// Etcd is nil unless a running agent has read the member list.
-	Etcd *statefile.EtcdSummary `json:"etcd,omitempty"`
+	Etcd *clusterstate.EtcdSummary `json:"etcd,omitempty"`
 	// Rollout, Upgrade and Rotation are nil unless one is in progress.
 	Rollout  *RolloutStatus  `json:"rollout,omitempty"`
 	Upgrade  *UpgradeStatus  `json:"upgrade,omitempty"`
@@ -104,18 +105,18 @@ type ClusterStatus struct {
 	// upgradeWaits is the result of UpgradeWaits.
 	upgradeWaits bool
 	// findings are those that the status shows, and suspects the commits that any finding holds.
-	findings []statefile.Finding
+	findings []clusterstate.Finding
 	suspects []string
 	// workloads and changed are published by the agent.
-	workloads []statefile.FailingWorkload
+	workloads []clusterstate.FailingWorkload
 	changed   *statefile.ChangedSettings
 	// starts are published by the agent, and may be nil.
-	starts *statefile.Starts
+	starts *clusterstate.Starts
 	// deadlines are published too. skew is how far the reader's clock is ahead of the agent's.
-	deadlines []statefile.Deadline
+	deadlines []clusterstate.Deadline
 	skew      time.Duration
 	// standstill is published too, and may be nil. lacksBackup is set if the applied commit declares none.
-	standstill  *statefile.Standstill
+	standstill  *clusterstate.Standstill
 	lacksBackup bool
 	// blockedAt is the commit at which the agent cannot manage the cluster, or "".
 	blockedAt string
@@ -167,18 +168,18 @@ type IntentStatus struct {
 
 // MachineStatus is one machine in a ClusterStatus.
 type MachineStatus struct {
-	Name              string                `json:"name"`
-	Role              string                `json:"role"`
-	Address           string                `json:"address"`
-	Ready             bool                  `json:"ready"`
-	Reason            string                `json:"reason"`
-	Message           string                `json:"message"`
-	Conditions        []statefile.Condition `json:"conditions"`
-	TalosVersion      string                `json:"talosVersion"`
-	BootID            string                `json:"bootID"`
-	UUID              string                `json:"uuid,omitempty"`
-	Hostname          string                `json:"hostname,omitempty"`
-	KubernetesVersion string                `json:"kubernetesVersion,omitempty"`
+	Name              string                   `json:"name"`
+	Role              string                   `json:"role"`
+	Address           string                   `json:"address"`
+	Ready             bool                     `json:"ready"`
+	Reason            string                   `json:"reason"`
+	Message           string                   `json:"message"`
+	Conditions        []clusterstate.Condition `json:"conditions"`
+	TalosVersion      string                   `json:"talosVersion"`
+	BootID            string                   `json:"bootID"`
+	UUID              string                   `json:"uuid,omitempty"`
+	Hostname          string                   `json:"hostname,omitempty"`
+	KubernetesVersion string                   `json:"kubernetesVersion,omitempty"`
 	// PendingTalosVersion and PendingKubernetesVersion are those in Git. They are empty if the machine runs them, or does not respond.
 	PendingTalosVersion      string `json:"pendingTalosVersion,omitempty"`
 	PendingKubernetesVersion string `json:"pendingKubernetesVersion,omitempty"`
@@ -192,7 +193,7 @@ type MachineStatus struct {
 	Managed bool `json:"managed"`
 	Removed bool `json:"removed,omitempty"`
 	// Volumes are those that the machine's config declares. It is nil unless a running agent has read them.
-	Volumes []statefile.VolumeSummary `json:"volumes,omitempty"`
+	Volumes []clusterstate.VolumeSummary `json:"volumes,omitempty"`
 
 	// Cordoned is set if the Node takes no new pods, and Work is the change that advances on the machine.
 	Cordoned bool `json:"-"`
@@ -216,15 +217,15 @@ type BackupStatus struct {
 	LastError   string `json:"lastError"`
 	Failures    int    `json:"failures"`
 	// Drill is the newest drill; null when there was none.
-	Drill     *statefile.BackupDrill `json:"drill"`
-	Snapshots []SnapshotStatus       `json:"snapshots"`
+	Drill     *clusterstate.BackupDrill `json:"drill"`
+	Snapshots []SnapshotStatus          `json:"snapshots"`
 	// Destination is the bucket, prefix and server. It never includes credentials.
 	Destination string `json:"destination"`
 	// Schedule, DrillSchedule and Retention are empty until an agent has published them.
-	Schedule      string                     `json:"schedule"`
-	DrillSchedule string                     `json:"drillSchedule,omitempty"`
-	Retention     *statefile.BackupRetention `json:"retention"`
-	Suspended     bool                       `json:"suspended"`
+	Schedule      string                        `json:"schedule"`
+	DrillSchedule string                        `json:"drillSchedule,omitempty"`
+	Retention     *clusterstate.BackupRetention `json:"retention"`
+	Suspended     bool                          `json:"suspended"`
 	// LastRequest is the newest manual request that has ended, and PendingRequest the next to end.
 	LastRequest    *BackupRequestStatus `json:"lastRequest"`
 	PendingRequest *BackupRequestStatus `json:"pendingRequest"`
@@ -310,7 +311,7 @@ type OperationStepStatus struct {
 }
 
 // StatusOf returns a cluster's status from its state and its shard's lease, which may be nil.
-func StatusOf(s *statefile.State, lease *statefile.LeaseStatus) ClusterStatus {
+func StatusOf(s *clusterstate.State, lease *statefile.LeaseStatus) ClusterStatus {
 	status := ClusterStatus{
 		Name: s.Cluster.Name, ID: s.Cluster.ID, Ready: s.Ready.Status, Reason: s.Ready.Reason, Message: s.Ready.Message, Observing: s.Observing,
 		Revision: RevisionStatus{Observed: s.Revision.Observed, Applied: s.Revision.Applied, Problem: s.Revision.Problem, NotYet: s.Revision.NotYet},
@@ -373,10 +374,10 @@ func sortMachines(machines []MachineStatus) {
 	})
 }
 
-func machineStatus(s *statefile.State, name string, planned core.Downtime) MachineStatus {
+func machineStatus(s *clusterstate.State, name string, planned core.Downtime) MachineStatus {
 	m := s.Machines[name]
 	status := MachineStatus{Name: name, Role: m.Role, Address: m.Address, Ready: m.Ready.Status, Reason: m.Ready.Reason, Message: m.Ready.Message,
-		Conditions: append([]statefile.Condition{m.Ready}, m.Conditions...), TalosVersion: m.TalosVersion, BootID: m.BootID, UUID: m.UUID, Hostname: m.Hostname,
+		Conditions: append([]clusterstate.Condition{m.Ready}, m.Conditions...), TalosVersion: m.TalosVersion, BootID: m.BootID, UUID: m.UUID, Hostname: m.Hostname,
 		KubernetesVersion: m.Kubernetes, EtcdMember: m.MemberID, Managed: m.Managed, Removed: m.Removed, starting: planned.Starting(name)}
 	status.Cordoned, status.Work = cordoned(s, name), workOf(core.FlightOf(s, name))
 	flight := core.FlightOf(s, name)
@@ -387,7 +388,7 @@ func machineStatus(s *statefile.State, name string, planned core.Downtime) Machi
 	return status
 }
 
-func isHealthy(s *statefile.State, name string) bool {
+func isHealthy(s *clusterstate.State, name string) bool {
 	m := s.Machines[name]
 	if m.Removed || m.Ready.Reason == "Unmanaged" { // Nothing tracks its health.
 		return false
@@ -397,7 +398,7 @@ func isHealthy(s *statefile.State, name string) bool {
 	return observed && !down && !reason.Status.Of(m.Ready.Reason).Is(reason.Degrades|reason.Down)
 }
 
-func backupStatus(name string, b *statefile.BackupState) BackupStatus {
+func backupStatus(name string, b *clusterstate.BackupState) BackupStatus {
 	status := BackupStatus{Name: name, Ready: b.Ready.Status, Reason: b.Ready.Reason, Message: b.Ready.Message, LastAttempt: OptionalTime(b.LastAttempt),
 		LastSuccess: OptionalTime(b.LastSuccess), LastError: b.LastError, Failures: b.Failures, Drill: b.Drill, Snapshots: []SnapshotStatus{},
 		Destination: backup.DisplayLocation(b.Destination), Suspended: b.Ready.Reason == "Suspended", since: b.Ready.Since}
@@ -408,7 +409,7 @@ func backupStatus(name string, b *statefile.BackupState) BackupStatus {
 	return status
 }
 
-func operationStatus(op *statefile.OperationState) OperationStatus {
+func operationStatus(op *clusterstate.OperationState) OperationStatus {
 	status := OperationStatus{Name: op.Name, Digest: op.Digest, Kind: op.Kind, Action: op.Action, Target: op.Target, Phase: string(op.Phase),
 		Pause: op.Pause, Step: op.Step, Signer: op.Signer, Message: op.Message, FailureReason: cmp.Or(op.FailureReason, op.Refusal),
 		StartedAt: OptionalTime(op.StartedAt), FinishedAt: OptionalTime(op.FinishedAt), FirstSeen: OptionalTime(op.FirstSeen), ExpiresAt: OptionalTime(op.ExpiresAt),

@@ -10,22 +10,22 @@ import (
 	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/engine/core"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // maxSubject bounds the subject of a commit in a remedy.
 const maxSubject = 50
 
 // UpgradeWaits reports whether an upgrade is requested, but has yet to change any machine.
-func UpgradeWaits(s *statefile.State) bool {
+func UpgradeWaits(s *clusterstate.State) bool {
 	if s.Upgrade == nil || s.Upgrade.Done > 0 || len(core.Upgrades(s)) > 0 {
 		return false
 	}
 	if s.Trial == nil {
 		return true
 	}
-	isVersion := func(p statefile.Part) bool {
-		return p.Kind == statefile.PartTalos || p.Kind == statefile.PartKubernetes
+	isVersion := func(p clusterstate.Part) bool {
+		return p.Kind == clusterstate.PartTalos || p.Kind == clusterstate.PartKubernetes
 	}
 	for _, m := range s.Trial.Machines {
 		if slices.ContainsFunc(m.Parts, isVersion) {
@@ -50,9 +50,9 @@ func (c *ClusterStatus) suspectsOf(p Problem) []string {
 	}
 	ofUpgrade := c.Upgrade != nil && c.Upgrade.Reason == p.Reason
 	if ofUpgrade && p.Reason == "ImagePullFailed" {
-		kind := statefile.PartKubernetes
+		kind := clusterstate.PartKubernetes
 		if c.Upgrade.Stage == GoalTalos {
-			kind = statefile.PartTalos
+			kind = clusterstate.PartTalos
 		}
 		// Only the image that Git declares now is pulled.
 		if commits := c.changing(p.Machines, kind); len(commits) > 0 {
@@ -60,15 +60,15 @@ func (c *ClusterStatus) suspectsOf(p Problem) []string {
 		}
 	}
 	if c.upgradeWaits && !ofUpgrade {
-		return c.changing(p.Machines, statefile.PartConfig)
+		return c.changing(p.Machines, clusterstate.PartConfig)
 	}
-	return c.changing(p.Machines, statefile.PartConfig, statefile.PartTalos, statefile.PartKubernetes)
+	return c.changing(p.Machines, clusterstate.PartConfig, clusterstate.PartTalos, clusterstate.PartKubernetes)
 }
 
 // changing returns the suspects that change one of some parts on any of the machines. No machines stand for all.
-func (c *ClusterStatus) changing(machines []string, kinds ...statefile.PartKind) (commits []string) {
+func (c *ClusterStatus) changing(machines []string, kinds ...clusterstate.PartKind) (commits []string) {
 	for _, suspect := range c.Suspects.Commits {
-		changes := slices.ContainsFunc(kinds, func(kind statefile.PartKind) bool {
+		changes := slices.ContainsFunc(kinds, func(kind clusterstate.PartKind) bool {
 			changed, has := suspect.Parts[kind]
 			return has && (len(changed) == 0 || len(machines) == 0 || core.ContainsAny(changed, machines))
 		})
@@ -173,8 +173,8 @@ func shortHashes(commits []string) []string {
 }
 
 // failedCommit returns the value of Sync.Failed.
-func (c *ClusterStatus) failedCommit() *statefile.Commit {
-	if c.Sync.Result != statefile.ResultFailure {
+func (c *ClusterStatus) failedCommit() *clusterstate.Commit {
+	if c.Sync.Result != clusterstate.ResultFailure {
 		return nil
 	}
 	suspects := c.suspectsOfFailure()

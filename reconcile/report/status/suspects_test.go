@@ -7,14 +7,15 @@ import (
 
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 func TestRevert_NamesOnlyTheCommitsBehindAFailure(t *testing.T) {
-	changes := func(commit string, kind statefile.PartKind, machines ...string) statefile.SuspectCommit {
-		return statefile.SuspectCommit{Commit: commit, Parts: map[statefile.PartKind][]string{kind: machines}}
+	changes := func(commit string, kind clusterstate.PartKind, machines ...string) statefile.SuspectCommit {
+		return statefile.SuspectCommit{Commit: commit, Parts: map[clusterstate.PartKind][]string{kind: machines}}
 	}
 	c := &ClusterStatus{Revision: RevisionStatus{Applied: "bump"}, upgradeWaits: true, Suspects: &statefile.Suspects{Commits: []statefile.SuspectCommit{
-		changes("bump", statefile.PartTalos), changes("fix", statefile.PartConfig, "w-2"), changes("workers", statefile.PartConfig, "w-1", "w-2"),
+		changes("bump", clusterstate.PartTalos), changes("fix", clusterstate.PartConfig, "w-2"), changes("workers", clusterstate.PartConfig, "w-1", "w-2"),
 	}}}
 	advice := func(machine string) string {
 		return c.complete(Problem{Reason: "RolloutStopped", Machines: []string{machine}, Remedies: []remedy.Remedy{remedy.Revert}}).Remedy
@@ -28,8 +29,8 @@ func TestRevert_NamesOnlyTheCommitsBehindAFailure(t *testing.T) {
 }
 
 func TestOutcomeOf_WaitsForTheHistoryOfARevert(t *testing.T) {
-	first := statefile.HistoryEntry{Commit: statefile.Commit{Hash: "first"}, Files: "1", CommitOutcome: statefile.CommitOutcome{Result: statefile.ResultPending}}
-	c := &ClusterStatus{Ready: true, Reason: "Ready", Revision: RevisionStatus{Applied: "revert"}, History: []statefile.HistoryEntry{first}}
-	require.Equal(t, statefile.ResultSuccess, c.OutcomeOf("revert").Result)
-	require.Equal(t, statefile.ResultPending, c.OutcomeOf("first").Result)
+	first := clusterstate.HistoryEntry{Commit: clusterstate.Commit{Hash: "first"}, Files: "1", CommitOutcome: clusterstate.CommitOutcome{Result: clusterstate.ResultPending}}
+	c := &ClusterStatus{Ready: true, Reason: "Ready", Revision: RevisionStatus{Applied: "revert"}, History: []clusterstate.HistoryEntry{first}}
+	require.Equal(t, clusterstate.ResultSuccess, c.OutcomeOf("revert").Result)
+	require.Equal(t, clusterstate.ResultPending, c.OutcomeOf("first").Result)
 }

@@ -9,7 +9,7 @@ import (
 
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/problem/reason"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // Verdict says whether all is well with a cluster. Exit codes, text, metrics and pages show it, and judge nothing themselves.
@@ -113,8 +113,8 @@ func (c *ClusterStatus) faultNeedsPerson(p Problem) bool {
 // operationMayHelp reports whether an operation runs, or has yet to be seen. A person may have acted with it.
 func (c *ClusterStatus) operationMayHelp() bool {
 	return slices.ContainsFunc(c.Operations, func(op OperationStatus) bool {
-		phase := statefile.OperationPhase(op.Phase)
-		if phase == statefile.OperationRunning {
+		phase := clusterstate.OperationPhase(op.Phase)
+		if phase == clusterstate.OperationRunning {
 			return !c.unattended()
 		}
 		return !phase.Over() && op.FirstSeen == ""
@@ -130,7 +130,7 @@ func (c *ClusterStatus) remainingWork() (why, message string) {
 		cause, _ := c.messageOf(c.Sync.WaitingFor)
 		return cmp.Or(c.Sync.WaitingFor, c.Reason), cmp.Or(cause.Cause(), c.Sync.Message)
 	}
-	if op := xslices.Find(c.Operations, func(op OperationStatus) bool { return !statefile.OperationPhase(op.Phase).Over() }); op != nil {
+	if op := xslices.Find(c.Operations, func(op OperationStatus) bool { return !clusterstate.OperationPhase(op.Phase).Over() }); op != nil {
 		return "Operating", fmt.Sprintf("operation %s is %s", op.Name, strings.ToLower(op.Phase))
 	}
 	if c.Waiting != nil {

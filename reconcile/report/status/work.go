@@ -5,7 +5,7 @@ import (
 
 	"ichor.maesh.dev/kube/drain"
 	"ichor.maesh.dev/reconcile/engine/core"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 )
 
@@ -29,7 +29,7 @@ var rolloutSteps = map[string]string{
 	core.PhaseRecover: "recovering from a rollback",
 }
 
-func workOf(f statefile.Flight) Work {
+func workOf(f clusterstate.Flight) Work {
 	const config = "the config in Git"
 	switch {
 	case f.Rollback != nil:
@@ -59,11 +59,11 @@ func workOf(f statefile.Flight) Work {
 }
 
 // cordoned reports whether Ichor or anyone else has cordoned a machine.
-func cordoned(s *statefile.State, name string) bool {
+func cordoned(s *clusterstate.State, name string) bool {
 	memory := s.Machines[name]
 	return core.FindCondition(memory, core.ConditionUnschedulable) != nil || drain.CordonPending(core.DrainOf(core.FlightOf(s, name))) ||
-		slices.ContainsFunc(s.Cordons, func(c statefile.LeftCordon) bool { return c.Machine == name }) ||
-		slices.ContainsFunc(s.Operations, func(op *statefile.OperationState) bool {
+		slices.ContainsFunc(s.Cordons, func(c clusterstate.LeftCordon) bool { return c.Machine == name }) ||
+		slices.ContainsFunc(s.Operations, func(op *clusterstate.OperationState) bool {
 			return op.Target == name && drain.CordonPending(op.Evacuation)
 		})
 }

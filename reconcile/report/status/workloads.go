@@ -11,7 +11,7 @@ import (
 	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/kube/workload"
 	"ichor.maesh.dev/reconcile/engine/core"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // The bounds of what a status says about the workloads that are worse.
@@ -22,21 +22,21 @@ const (
 )
 
 // workloadsOf returns the subjects of some findings, with the machines and pods that the state records.
-func workloadsOf(findings []statefile.Finding) (list []statefile.FailingWorkload) {
+func workloadsOf(findings []clusterstate.Finding) (list []clusterstate.FailingWorkload) {
 	for _, f := range findings {
-		n := slices.IndexFunc(list, func(w statefile.FailingWorkload) bool { return w.Kind == f.Kind && w.Name == f.Name })
+		n := slices.IndexFunc(list, func(w clusterstate.FailingWorkload) bool { return w.Kind == f.Kind && w.Name == f.Name })
 		if n < 0 {
 			n = len(list)
-			list = append(list, statefile.FailingWorkload{Kind: f.Kind, Name: f.Name})
+			list = append(list, clusterstate.FailingWorkload{Kind: f.Kind, Name: f.Name})
 		}
 		w := &list[n]
-		if f.Symptom == statefile.SymptomElsewhere {
+		if f.Symptom == clusterstate.SymptomElsewhere {
 			w.Machines = sortedSet(w.Machines, f.On) // Its own machine is only the one that changed last.
 			continue
 		}
 		w.Machines = sortedSet(w.Machines, []string{f.Machine})
 		for _, pod := range f.Pods[:min(len(f.Pods), maxPods-len(w.Pods))] {
-			w.Pods = append(w.Pods, statefile.FailingPod{Name: pod, Machine: f.Machine})
+			w.Pods = append(w.Pods, clusterstate.FailingPod{Name: pod, Machine: f.Machine})
 		}
 	}
 	return list
@@ -47,7 +47,7 @@ func sortedSet(a, b []string) []string {
 }
 
 // FailingWorkloads returns the value of Details.Workloads. t is the record after the decision, and may be nil.
-func FailingWorkloads(in *core.Input, t *statefile.Trial, redact func(string) string) []statefile.FailingWorkload {
+func FailingWorkloads(in *core.Input, t *clusterstate.Trial, redact func(string) string) []clusterstate.FailingWorkload {
 	if t == nil || in.Kubernetes == nil {
 		return nil
 	}
@@ -73,7 +73,7 @@ func FailingWorkloads(in *core.Input, t *statefile.Trial, redact func(string) st
 				w.Ready = max(w.Ready-1, 0) // It is only between two crashes.
 			}
 			if len(w.Pods) < maxPods {
-				w.Pods = append(w.Pods, statefile.FailingPod{Name: pod.Name, Machine: machine, Cause: printable.Truncate(redact(pod.Cause), maxPodCause)})
+				w.Pods = append(w.Pods, clusterstate.FailingPod{Name: pod.Name, Machine: machine, Cause: printable.Truncate(redact(pod.Cause), maxPodCause)})
 			}
 		}
 		list[n] = w
@@ -96,15 +96,15 @@ func failingPods(owner workload.Owner) []workload.Pod {
 
 // failingWorkloads returns what the hold is about, with the details that the agent has published.
 // The one that has lost the most pods is first.
-func (c *ClusterStatus) failingWorkloads() []statefile.FailingWorkload {
+func (c *ClusterStatus) failingWorkloads() []clusterstate.FailingWorkload {
 	list := workloadsOf(c.findings)
 	for n, w := range list {
-		published := xslices.Find(c.workloads, func(p statefile.FailingWorkload) bool { return p.Kind == w.Kind && p.Name == w.Name })
+		published := xslices.Find(c.workloads, func(p clusterstate.FailingWorkload) bool { return p.Kind == w.Kind && p.Name == w.Name })
 		if published != nil {
 			list[n] = *published
 		}
 	}
-	slices.SortStableFunc(list, func(a, b statefile.FailingWorkload) int { return cmp.Compare(b.Desired-b.Ready, a.Desired-a.Ready) })
+	slices.SortStableFunc(list, func(a, b clusterstate.FailingWorkload) int { return cmp.Compare(b.Desired-b.Ready, a.Desired-a.Ready) })
 	return list
 }
 

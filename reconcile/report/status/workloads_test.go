@@ -10,7 +10,7 @@ import (
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/kube/workload"
 	"ichor.maesh.dev/reconcile/engine/core"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // The finding belongs to w-2, which changed last and ran none of the pods.
@@ -24,12 +24,12 @@ func TestFailingWorkloads_NamesWhereEndedPodsWere(t *testing.T) {
 	}
 	in := &core.Input{Kubernetes: &core.KubernetesView{Nodes: map[string]kube.Node{"w-1": {Name: "node-1"}, "w-2": {Name: "node-2"}}}}
 	in.Workloads.View.Owners = map[workload.Ref]workload.Owner{db: owner}
-	trial := &statefile.Trial{Findings: []statefile.Finding{{Machine: "w-2", Kind: db.Kind, Name: db.Name, Symptom: statefile.SymptomElsewhere}}}
+	trial := &clusterstate.Trial{Findings: []clusterstate.Finding{{Machine: "w-2", Kind: db.Kind, Name: db.Name, Symptom: clusterstate.SymptomElsewhere}}}
 
 	c := ClusterStatus{findings: trial.Findings}
 	require.Equal(t, "StatefulSet shop/db is failing", c.describeLoss(""), "the agent has yet to publish the pods")
 
 	c.workloads = FailingWorkloads(in, trial, strings.NewReplacer("secret", "(hidden)").Replace)
 	require.Equal(t, "StatefulSet shop/db has 2 of 2 pods down on w-1", c.describeLoss(""))
-	require.Equal(t, []statefile.FailingPod{{Name: "db-0", Machine: "w-1", Cause: "(hidden)"}, {Name: "db-1", Machine: "w-1", Cause: "(hidden)"}}, c.workloads[0].Pods)
+	require.Equal(t, []clusterstate.FailingPod{{Name: "db-0", Machine: "w-1", Cause: "(hidden)"}, {Name: "db-1", Machine: "w-1", Cause: "(hidden)"}}, c.workloads[0].Pods)
 }

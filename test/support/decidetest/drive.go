@@ -19,7 +19,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/ops"
 	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/test/support/fleettest"
 )
@@ -29,7 +29,7 @@ type Drive struct {
 	Model   *Scripted
 	Cluster core.Cluster
 	Wanted  string
-	State   *statefile.State
+	State   *clusterstate.State
 	Log     []string
 	Listing *core.Listing
 	Overlay map[string]func(*core.Seen)
@@ -42,8 +42,8 @@ type Drive struct {
 }
 
 func NewDrive(m *Scripted, count int) *Drive {
-	return &Drive{Model: m, Cluster: m.Desired(count), Wanted: "config-1", State: &statefile.State{SchemaVersion: 1, Cluster: statefile.ClusterIdentity{Name: "prod"},
-		Writer: statefile.Writer{ID: "agent-1", Epoch: 1, Since: m.Now}}}
+	return &Drive{Model: m, Cluster: m.Desired(count), Wanted: "config-1", State: &clusterstate.State{SchemaVersion: 1, Cluster: clusterstate.ClusterIdentity{Name: "prod"},
+		Writer: clusterstate.Writer{ID: "agent-1", Epoch: 1, Since: m.Now}}}
 }
 
 func (d *Drive) Input() core.Input {
@@ -115,7 +115,7 @@ func (d *Drive) Pass() (*core.Action, error) {
 		return &a, nil
 	}
 	next := core.CloneState(d.State)
-	converge.RecordIntent(next, a, statefile.Intent{Nonce: fmt.Sprint(len(d.Log)), Action: string(a.Kind), Machine: a.Machine, UUID: a.UUID, BootID: a.Boot,
+	converge.RecordIntent(next, a, clusterstate.Intent{Nonce: fmt.Sprint(len(d.Log)), Action: string(a.Kind), Machine: a.Machine, UUID: a.UUID, BootID: a.Boot,
 		Carrier: a.Via, Member: MemberHex(a.Member), Digest: a.Digest, Facts: a.Facts, Operation: a.Operation, Attempt: a.Attempt, Writer: next.Writer, At: core.Stamp(d.Model.Now)})
 	d.State = next
 	d.Log = append(d.Log, a.String())
@@ -186,8 +186,8 @@ func (d *Drive) Operation(t testing.TB, name, action, machine string, options ma
 	if d.Begun == nil {
 		d.Begun = map[string]string{}
 	}
-	d.State.Operations = append(d.State.Operations, &statefile.OperationState{Name: name, Digest: operation.Digest([]byte(text)),
-		Kind: kind, Action: action, Target: machine, Source: cmp.Or(options["source"], core.SourceGit), File: "operations/" + name + ".yaml", Phase: statefile.OperationRunning, AcceptedAt: at, StartedAt: at,
+	d.State.Operations = append(d.State.Operations, &clusterstate.OperationState{Name: name, Digest: operation.Digest([]byte(text)),
+		Kind: kind, Action: action, Target: machine, Source: cmp.Or(options["source"], core.SourceGit), File: "operations/" + name + ".yaml", Phase: clusterstate.OperationRunning, AcceptedAt: at, StartedAt: at,
 		JudgedAt: at, JudgedEpoch: d.State.Writer.Epoch, OnceNonce: "nonce", ExpiresAt: at.Add(1 << 40),
 		Data: text})
 }
@@ -197,7 +197,7 @@ func (d *Drive) Resume(t testing.TB, name string) {
 	t.Helper()
 	d.State = core.CloneState(d.State)
 	op := OperationNamed(d.State, name)
-	require.Equal(t, statefile.OperationPaused, op.Phase)
+	require.Equal(t, clusterstate.OperationPaused, op.Phase)
 	ops.GoesOn(op, core.Stamp(d.Model.Now))
 }
 
@@ -218,7 +218,7 @@ func UpWithKubernetes(t *testing.T) *Drive {
 }
 
 // Without passes for so many minutes, and calls of those kinds are never begun. It gives the operation.
-func (d *Drive) Without(t *testing.T, minutes int, name string, kinds ...core.ActionKind) *statefile.OperationState {
+func (d *Drive) Without(t *testing.T, minutes int, name string, kinds ...core.ActionKind) *clusterstate.OperationState {
 	t.Helper()
 	for range minutes {
 		in := d.Input()
@@ -239,7 +239,7 @@ func (d *Drive) Without(t *testing.T, minutes int, name string, kinds ...core.Ac
 }
 
 // Passes passes for so long, a pass every two seconds, and gives the operation and how many passes changed the state.
-func (d *Drive) Passes(t *testing.T, long time.Duration) (op *statefile.OperationState, writes int) {
+func (d *Drive) Passes(t *testing.T, long time.Duration) (op *clusterstate.OperationState, writes int) {
 	t.Helper()
 	for until := d.Model.Now.Add(long); d.Model.Now.Before(until); {
 		before := core.CloneState(d.State)

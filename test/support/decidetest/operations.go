@@ -13,7 +13,7 @@ import (
 
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/support/fleettest"
 )
 
@@ -55,7 +55,7 @@ func OperationText(name, id string, created time.Time, life time.Duration, body 
 	return fleettest.Operation(name, "prod", id, created, created.Add(life), body)
 }
 
-func OperationNamed(s *statefile.State, name string) *statefile.OperationState {
+func OperationNamed(s *clusterstate.State, name string) *clusterstate.OperationState {
 	if s == nil {
 		return nil
 	}

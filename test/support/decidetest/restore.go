@@ -8,7 +8,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/ops"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 )
 
@@ -17,18 +17,18 @@ func Restorable() ops.Situation {
 	no := false
 	cluster := &schema.TalosCluster{Metadata: schema.ObjectMeta{Name: "prod"}}
 	cluster.Spec.ControlPlane.Count, cluster.Spec.ControlPlane.Schedulable = 3, &no
-	in := &core.Input{Cluster: core.Cluster{Object: cluster, Commit: "c1"}, Seen: map[string]core.Seen{}, State: &statefile.State{}, Now: time.Date(2026, 11, 30, 3, 0, 0, 0, time.UTC), Timing: core.DefaultTiming(), RecoverFlags: "--state s3://ichor/prod"}
+	in := &core.Input{Cluster: core.Cluster{Object: cluster, Commit: "c1"}, Seen: map[string]core.Seen{}, State: &clusterstate.State{}, Now: time.Date(2026, 11, 30, 3, 0, 0, 0, time.UTC), Timing: core.DefaultTiming(), RecoverFlags: "--state s3://ichor/prod"}
 	in.Cluster.Backups = []*schema.TalosEtcdBackup{{Metadata: schema.ObjectMeta{Name: "hourly"}}}
 	spec := &schema.RestoreOperation{BackupRef: schema.NameRef{Name: "hourly"}, Snapshot: schema.SnapshotRef{Name: "etcd-20261129T100000Z.snapshot.age"}, Confirm: "prod",
 		ControlPlanes: map[string]string{}}
-	next := &statefile.State{Machines: map[string]*statefile.MachineState{}}
+	next := &clusterstate.State{Machines: map[string]*clusterstate.MachineState{}}
 	var members []talos.EtcdMember
 	for n, name := range []string{"cp-1", "cp-2", "cp-3"} {
 		m := &schema.TalosMachine{Metadata: schema.ObjectMeta{Name: name}}
 		m.Spec.Role, m.Spec.Approved, m.Spec.UUID, m.Spec.Endpoint = schema.RoleControlPlane, true, "uuid-"+name, "10.0.0.1"+name[3:]
 		in.Cluster.Machines = append(in.Cluster.Machines, m)
 		spec.ControlPlanes[name] = m.Spec.UUID
-		next.Machines[name] = &statefile.MachineState{Managed: true}
+		next.Machines[name] = &clusterstate.MachineState{Managed: true}
 		members = append(members, talos.EtcdMember{ID: uint64(n + 1), Name: name, PeerURLs: []string{"https://" + m.Spec.Endpoint + ":2380"}})
 	}
 	for n, name := range []string{"cp-1", "cp-2", "cp-3"} {
@@ -36,7 +36,7 @@ func Restorable() ops.Situation {
 		seen.Etcd = talos.EtcdObservation{Data: fact.Yes, Service: "Running", ServiceHealthy: fact.Yes, MemberID: uint64(n + 1), Leader: 2, Members: members}
 		in.Seen[name] = seen
 	}
-	s := ops.Situation{Decision: &steps.Decision{In: in, Next: next, Verdicts: map[string]core.Verdict{}}, Op: &statefile.OperationState{Digest: "d1", ExpiresAt: in.Now.Add(24 * time.Hour)}, Spec: schema.OperationSpec{EtcdRestore: spec}}
+	s := ops.Situation{Decision: &steps.Decision{In: in, Next: next, Verdicts: map[string]core.Verdict{}}, Op: &clusterstate.OperationState{Digest: "d1", ExpiresAt: in.Now.Add(24 * time.Hour)}, Spec: schema.OperationSpec{EtcdRestore: spec}}
 	LookAgain(s)
 	return s
 }

@@ -15,7 +15,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/reclaim"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/test/model"
 )
@@ -128,15 +128,15 @@ func (m *Scripted) Client() model.Client {
 }
 
 // Apply sends an action without the gate's checks. It returns the outcome and any error message.
-func (m *Scripted) Apply(a core.Action) (statefile.Outcome, string) {
+func (m *Scripted) Apply(a core.Action) (clusterstate.Outcome, string) {
 	var failed *talos.CallError
 	switch err := m.send(context.Background(), a); {
 	case errors.As(err, &failed):
-		return statefile.OutcomeUnknown, failed.Message
+		return clusterstate.OutcomeUnknown, failed.Message
 	case err != nil:
-		return statefile.OutcomeUnknown, err.Error()
+		return clusterstate.OutcomeUnknown, err.Error()
 	}
-	return statefile.OutcomeOK, ""
+	return clusterstate.OutcomeOK, ""
 }
 
 func (m *Scripted) send(ctx context.Context, a core.Action) error {

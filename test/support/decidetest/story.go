@@ -15,7 +15,7 @@ import (
 
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/test/model"
 )
@@ -28,7 +28,7 @@ type Story struct {
 	// Overlay changes what a look shows, by machine.
 	Overlay map[string]func(*core.Seen)
 	// kept is a state that is put back later.
-	kept *statefile.State
+	kept *clusterstate.State
 }
 
 func (s *Story) Do(line string) {
@@ -91,10 +91,10 @@ func (s *Story) Do(line string) {
 		}
 	case "lose-state":
 		s.Drive.Operations.forget()
-		s.Drive.State = &statefile.State{SchemaVersion: 1, Writer: statefile.Writer{ID: "agent-2", Epoch: 1, Since: s.Drive.Model.Now}}
+		s.Drive.State = &clusterstate.State{SchemaVersion: 1, Writer: clusterstate.Writer{ID: "agent-2", Epoch: 1, Since: s.Drive.Model.Now}}
 	case "outcome": // outcome refused <message>: what the call is answered with
 		s.Drive.State = core.CloneState(s.Drive.State)
-		s.Drive.State.Intent.Outcome = statefile.Outcome(arguments[0])
+		s.Drive.State.Intent.Outcome = clusterstate.Outcome(arguments[0])
 		s.Drive.State.Intent.Message = strings.Join(arguments[1:], " ")
 	case "forget-outcome": // the writer died before it wrote the outcome
 		s.Drive.State = core.CloneState(s.Drive.State)
@@ -396,7 +396,7 @@ func (s *Story) run(until core.ActionKind) {
 
 // operating says whether an operation is being carried out.
 func (s *Story) operating() bool {
-	return slices.ContainsFunc(s.Drive.State.Operations, func(op *statefile.OperationState) bool { return op.Phase == statefile.OperationRunning })
+	return slices.ContainsFunc(s.Drive.State.Operations, func(op *clusterstate.OperationState) bool { return op.Phase == clusterstate.OperationRunning })
 }
 
 // show prints the conditions, of all or of the named machines.

@@ -16,7 +16,7 @@ import (
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/support/fleettest"
 )
 
@@ -253,16 +253,16 @@ func (s *Story) Forge(name string, options map[string]string) {
 	s.Drive.State = core.CloneState(s.Drive.State)
 	op := OperationNamed(s.Drive.State, name)
 	if op != nil && op.AcceptedAt.IsZero() {
-		s.Drive.State.Operations = slices.DeleteFunc(s.Drive.State.Operations, func(o *statefile.OperationState) bool { return o == op })
+		s.Drive.State.Operations = slices.DeleteFunc(s.Drive.State.Operations, func(o *clusterstate.OperationState) bool { return o == op })
 		op = nil
 	}
 	if op == nil { // it was never accepted: its file is put there as if it had been
 		f := s.ops().files[s.fileNamed(name)]
-		op = &statefile.OperationState{Name: name, Digest: f.Digest, Source: core.SourceGit, File: f.File, Data: string(f.Data), Signature: string(f.Signature),
+		op = &clusterstate.OperationState{Name: name, Digest: f.Digest, Source: core.SourceGit, File: f.File, Data: string(f.Data), Signature: string(f.Signature),
 			AcceptedAt: s.Drive.Model.Now, JudgedAt: s.Drive.Model.Now, FirstSeen: s.Drive.Model.Now, ExpiresAt: f.ExpiresAt}
 		s.Drive.State.Operations = append(s.Drive.State.Operations, op)
 	}
-	op.Phase, op.Once, op.OnceNonce = statefile.OperationPhase(options["phase"]), true, "forged"
+	op.Phase, op.Once, op.OnceNonce = clusterstate.OperationPhase(options["phase"]), true, "forged"
 	if options["judged"] == "now" { // as if the writer that is at work had verified it
 		op.JudgedEpoch = s.Drive.State.Writer.Epoch
 	}
@@ -272,7 +272,7 @@ func (s *Story) Forge(name string, options map[string]string) {
 	if options["digest"] == "new" {
 		op.Digest = operation.Digest([]byte(op.Data))
 	}
-	s.Drive.State.Lock = &statefile.Lock{Holder: core.OperationLock(op.Digest), Reason: "forged", Since: core.Stamp(s.Drive.Model.Now)}
+	s.Drive.State.Lock = &clusterstate.Lock{Holder: core.OperationLock(op.Digest), Reason: "forged", Since: core.Stamp(s.Drive.Model.Now)}
 }
 
 // showOperations prints the operations of which there is news, and who has the lock.
@@ -303,7 +303,7 @@ func (s *Story) showOperations() {
 	}
 }
 
-func (s *Story) holderOf(l *statefile.Lock) string {
+func (s *Story) holderOf(l *clusterstate.Lock) string {
 	for _, op := range s.Drive.State.Operations {
 		if core.OperationLock(op.Digest) == l.Holder {
 			return op.Name

@@ -10,49 +10,49 @@ import (
 	"maps"
 	"sync"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 // Bucket implements backup.Objects on top of a store.
 type Bucket struct {
-	statefile.Store
+	objectstore.Store
 	// Metadata maps each uploaded key to its map[string]string. All views of a store share it.
 	Metadata *sync.Map
 }
 
-func (b Bucket) Download(ctx context.Context, key string) (io.ReadCloser, statefile.Stat, error) {
+func (b Bucket) Download(ctx context.Context, key string) (io.ReadCloser, objectstore.Stat, error) {
 	object, err := b.Get(ctx, key, "")
 	if err != nil {
-		return nil, statefile.Stat{}, err
+		return nil, objectstore.Stat{}, err
 	}
-	stat := statefile.Stat{Size: int64(len(object.Data)), ETag: object.ETag, Modified: object.Modified}
+	stat := objectstore.Stat{Size: int64(len(object.Data)), ETag: object.ETag, Modified: object.Modified}
 	if metadata, found := b.Metadata.Load(key); found {
 		stat.Metadata = maps.Clone(metadata.(map[string]string))
 	}
 	return io.NopCloser(bytes.NewReader(object.Data)), stat, nil
 }
 
-func (b Bucket) Stat(ctx context.Context, key string) (statefile.Stat, error) {
+func (b Bucket) Stat(ctx context.Context, key string) (objectstore.Stat, error) {
 	_, stat, err := b.Download(ctx, key)
 	return stat, err
 }
 
 // Upload also succeeds if the object already has this content, as statefile.Bucket's does.
-func (b Bucket) Upload(ctx context.Context, key string, content *io.SectionReader, metadata map[string]string) (statefile.Stat, error) {
+func (b Bucket) Upload(ctx context.Context, key string, content *io.SectionReader, metadata map[string]string) (objectstore.Stat, error) {
 	data, err := io.ReadAll(io.NewSectionReader(content, 0, content.Size()))
 	if err != nil {
-		return statefile.Stat{}, err
+		return objectstore.Stat{}, err
 	}
 	b.Metadata.LoadOrStore(key, maps.Clone(metadata))
-	_, err = b.Put(ctx, key, data, statefile.IfAbsent())
-	if err != nil && !errors.Is(err, statefile.ErrConflict) && !errors.Is(err, statefile.ErrUnacknowledged) {
-		return statefile.Stat{}, err
+	_, err = b.Put(ctx, key, data, objectstore.IfAbsent())
+	if err != nil && !errors.Is(err, objectstore.ErrConflict) && !errors.Is(err, objectstore.ErrUnacknowledged) {
+		return objectstore.Stat{}, err
 	}
 	switch object, readErr := b.Get(ctx, key, ""); {
 	case readErr != nil:
-		return statefile.Stat{}, cmp.Or(err, readErr)
+		return objectstore.Stat{}, cmp.Or(err, readErr)
 	case !bytes.Equal(object.Data, data):
-		return statefile.Stat{}, fmt.Errorf("uploading %s: the object has other content: %w", key, statefile.ErrConflict)
+		return objectstore.Stat{}, fmt.Errorf("uploading %s: the object has other content: %w", key, objectstore.ErrConflict)
 	}
 	return b.Stat(ctx, key)
 }

@@ -9,12 +9,12 @@ import (
 	testclock "k8s.io/utils/clock/testing"
 
 	"ichor.maesh.dev/backup"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // StoreSnapshot stores an etcd snapshot as if an agent had taken it with these CAs, and returns its
 // name. It spools in dir.
-func StoreSnapshot(ctx context.Context, d *backup.Destination, owner backup.Owner, dir string, data []byte, at time.Time, cas statefile.SnapshotCAs) (string, error) {
+func StoreSnapshot(ctx context.Context, d *backup.Destination, owner backup.Owner, dir string, data []byte, at time.Time, cas clusterstate.SnapshotCAs) (string, error) {
 	spool, err := backup.OpenSpool(dir)
 	if err != nil {
 		return "", err

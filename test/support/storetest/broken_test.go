@@ -10,28 +10,28 @@ import (
 	"strings"
 	"time"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/test/support/storetest"
 )
 
 // broken is a store that breaks a promise: in the calls that are set, and in no other.
 type broken struct {
-	statefile.Store
-	get  func(ctx context.Context, key, known string) (*statefile.Object, error)
-	put  func(ctx context.Context, key string, data []byte, cond statefile.If) (string, error)
+	objectstore.Store
+	get  func(ctx context.Context, key, known string) (*objectstore.Object, error)
+	put  func(ctx context.Context, key string, data []byte, cond objectstore.If) (string, error)
 	del  func(ctx context.Context, key string) error
-	list func(ctx context.Context, prefix, after string, fn func(statefile.ObjectInfo) error) error
+	list func(ctx context.Context, prefix, after string, fn func(objectstore.ObjectInfo) error) error
 	end  func() error
 }
 
-func (b *broken) Get(ctx context.Context, key, known string) (*statefile.Object, error) {
+func (b *broken) Get(ctx context.Context, key, known string) (*objectstore.Object, error) {
 	if b.get != nil {
 		return b.get(ctx, key, known)
 	}
 	return b.Store.Get(ctx, key, known)
 }
 
-func (b *broken) Put(ctx context.Context, key string, data []byte, cond statefile.If) (string, error) {
+func (b *broken) Put(ctx context.Context, key string, data []byte, cond objectstore.If) (string, error) {
 	if b.put != nil {
 		return b.put(ctx, key, data, cond)
 	}
@@ -45,7 +45,7 @@ func (b *broken) Delete(ctx context.Context, key string) error {
 	return b.Store.Delete(ctx, key)
 }
 
-func (b *broken) List(ctx context.Context, prefix, after string, fn func(statefile.ObjectInfo) error) error {
+func (b *broken) List(ctx context.Context, prefix, after string, fn func(objectstore.ObjectInfo) error) error {
 	if b.list != nil {
 		return b.list(ctx, prefix, after, fn)
 	}
@@ -89,9 +89,9 @@ type brokenPromise struct {
 var brokenPromises = slices.Concat(brokenReads, brokenWrites, brokenConditions, brokenListings, brokenRefusals)
 
 // reading changes the objects that are read.
-func reading(change func(*statefile.Object)) func(*broken) {
+func reading(change func(*objectstore.Object)) func(*broken) {
 	return func(b *broken) {
-		b.get = func(ctx context.Context, key, known string) (*statefile.Object, error) {
+		b.get = func(ctx context.Context, key, known string) (*objectstore.Object, error) {
 			object, err := b.Store.Get(ctx, key, known)
 			if err == nil {
 				change(object)
@@ -102,32 +102,34 @@ func reading(change func(*statefile.Object)) func(*broken) {
 }
 
 var brokenReads = []brokenPromise{
-	{"the end of a large object is missing", reading(func(o *statefile.Object) { o.Data = o.Data[:min(len(o.Data), 1<<16)] }), []string{readBack}},
-	{"an object has no key", reading(func(o *statefile.Object) { o.Key = "" }), []string{readBack}},
-	{"an object has another ETag than its write gave", reading(func(o *statefile.Object) { o.ETag = `"` + o.ETag + `"` }), []string{readBack, lostUpdate}},
-	{"an object has no time", reading(func(o *statefile.Object) { o.Modified = time.Time{} }), []string{readBack}},
+	{"the end of a large object is missing", reading(func(o *objectstore.Object) { o.Data = o.Data[:min(len(o.Data), 1<<16)] }), []string{readBack}},
+	{"an object has no key", reading(func(o *objectstore.Object) { o.Key = "" }), []string{readBack}},
+	{"an object has another ETag than its write gave", reading(func(o *objectstore.Object) { o.ETag = `"` + o.ETag + `"` }), []string{readBack, lostUpdate}},
+	{"an object has no time", reading(func(o *objectstore.Object) { o.Modified = time.Time{} }), []string{readBack}},
 	{"what is absent is read as empty", func(b *broken) {
-		b.get = func(ctx context.Context, key, known string) (*statefile.Object, error) {
+		b.get = func(ctx context.Context, key, known string) (*objectstore.Object, error) {
 			object, err := b.Store.Get(ctx, key, known)
-			if errors.Is(err, statefile.ErrNotFound) {
-				return &statefile.Object{Key: key}, nil
+			if errors.Is(err, objectstore.ErrNotFound) {
+				return &objectstore.Object{Key: key}, nil
 			}
 			return object, err
 		}
 	}, []string{absent, swapAbsent, tooLarge}},
 	{"what is known is read again", func(b *broken) {
-		b.get = func(ctx context.Context, key, _ string) (*statefile.Object, error) { return b.Store.Get(ctx, key, "") }
+		b.get = func(ctx context.Context, key, _ string) (*objectstore.Object, error) {
+			return b.Store.Get(ctx, key, "")
+		}
 	}, []string{unchanged}},
 	{"whatever is known is unchanged", func(b *broken) {
-		b.get = func(ctx context.Context, key, known string) (*statefile.Object, error) {
+		b.get = func(ctx context.Context, key, known string) (*objectstore.Object, error) {
 			if known != "" {
-				return nil, statefile.ErrUnchanged
+				return nil, objectstore.ErrUnchanged
 			}
 			return b.Store.Get(ctx, key, "")
 		}
 	}, []string{unchanged}},
 	{"a read shows half of a write", func(b *broken) {
-		b.put = func(ctx context.Context, key string, data []byte, cond statefile.If) (string, error) {
+		b.put = func(ctx context.Context, key string, data []byte, cond objectstore.If) (string, error) {
 			if len(data) > 1000 && strings.HasPrefix(key, "torn") {
 				_, _ = b.Store.Put(ctx, key, data[:len(data)/2], cond)
 				for range 100 {
@@ -138,8 +140,8 @@ var brokenReads = []brokenPromise{
 		}
 	}, []string{tornRead}},
 	{"what was read is the store's", func(b *broken) {
-		last := map[string]*statefile.Object{}
-		b.get = func(ctx context.Context, key, known string) (*statefile.Object, error) {
+		last := map[string]*objectstore.Object{}
+		b.get = func(ctx context.Context, key, known string) (*objectstore.Object, error) {
 			object, err := b.Store.Get(ctx, key, known)
 			if err != nil || key != "prod/state.json" {
 				return object, err
@@ -155,20 +157,20 @@ var brokenReads = []brokenPromise{
 
 var brokenWrites = []brokenPromise{
 	{"a write changes the content", func(b *broken) {
-		b.put = func(ctx context.Context, key string, data []byte, cond statefile.If) (string, error) {
+		b.put = func(ctx context.Context, key string, data []byte, cond objectstore.If) (string, error) {
 			return b.Store.Put(ctx, key, bytes.TrimSuffix(data, []byte("x")), cond)
 		}
 	}, []string{readBack}},
 	{"a write gives no ETag", func(b *broken) {
-		b.put = func(ctx context.Context, key string, data []byte, cond statefile.If) (string, error) {
+		b.put = func(ctx context.Context, key string, data []byte, cond objectstore.If) (string, error) {
 			_, err := b.Store.Put(ctx, key, data, cond)
 			return "", err
 		}
 	}, []string{readBack, swap}},
 	{"equal content has another ETag", func(b *broken) {
 		n, etags := 0, map[string]string{}
-		b.put = func(ctx context.Context, key string, data []byte, cond statefile.If) (string, error) {
-			if strings.HasPrefix(key, "prod/") && cond == (statefile.If{}) {
+		b.put = func(ctx context.Context, key string, data []byte, cond objectstore.If) (string, error) {
+			if strings.HasPrefix(key, "prod/") && cond == (objectstore.If{}) {
 				n++
 				etag, err := b.Store.Put(ctx, key, data, cond)
 				etags[key] = fmt.Sprint(etag, n)
@@ -176,7 +178,7 @@ var brokenWrites = []brokenPromise{
 			}
 			return b.Store.Put(ctx, key, data, cond)
 		}
-		b.get = func(ctx context.Context, key, known string) (*statefile.Object, error) {
+		b.get = func(ctx context.Context, key, known string) (*objectstore.Object, error) {
 			object, err := b.Store.Get(ctx, key, known)
 			if err == nil && etags[key] != "" {
 				object.ETag = etags[key]
@@ -186,13 +188,13 @@ var brokenWrites = []brokenPromise{
 	}, []string{readBack}},
 	{"what was written is the caller's still", func(b *broken) {
 		kept := map[string][]byte{}
-		b.put = func(ctx context.Context, key string, data []byte, cond statefile.If) (string, error) {
+		b.put = func(ctx context.Context, key string, data []byte, cond objectstore.If) (string, error) {
 			if string(data) == "mine" {
 				kept[key] = data
 			}
 			return b.Store.Put(ctx, key, data, cond)
 		}
-		b.get = func(ctx context.Context, key, known string) (*statefile.Object, error) {
+		b.get = func(ctx context.Context, key, known string) (*objectstore.Object, error) {
 			object, err := b.Store.Get(ctx, key, known)
 			if err == nil && kept[key] != nil {
 				object.Data = bytes.Clone(kept[key])
@@ -213,79 +215,79 @@ var brokenWrites = []brokenPromise{
 }
 
 // conditional replaces the conditions of writes.
-func conditional(change func(b *broken, key string, data []byte, cond statefile.If) statefile.If) func(*broken) {
+func conditional(change func(b *broken, key string, data []byte, cond objectstore.If) objectstore.If) func(*broken) {
 	return func(b *broken) {
-		b.put = func(ctx context.Context, key string, data []byte, cond statefile.If) (string, error) {
+		b.put = func(ctx context.Context, key string, data []byte, cond objectstore.If) (string, error) {
 			return b.Store.Put(ctx, key, data, change(b, key, data, cond))
 		}
 	}
 }
 
 // looked is what becomes of a condition that is looked at before the write, instead of with it.
-func looked(b *broken, key string, cond statefile.If) statefile.If {
+func looked(b *broken, key string, cond objectstore.If) objectstore.If {
 	object, err := b.Store.Get(context.Background(), key, "")
 	for range 100 {
 		runtime.Gosched()
 	}
 	if cond.Absent() && err == nil || cond.ETag() != "" && (err != nil || object.ETag != cond.ETag()) {
-		return statefile.IfMatch("no such ETag")
+		return objectstore.IfMatch("no such ETag")
 	}
-	return statefile.If{}
+	return objectstore.If{}
 }
 
 var brokenConditions = []brokenPromise{
-	{"every condition is met", conditional(func(_ *broken, _ string, _ []byte, _ statefile.If) statefile.If { return statefile.If{} }),
+	{"every condition is met", conditional(func(_ *broken, _ string, _ []byte, _ objectstore.If) objectstore.If { return objectstore.If{} }),
 		[]string{createOnce, swap, swapAbsent, createRace}},
-	{"what is there can be created again with the same content", conditional(func(b *broken, key string, data []byte, cond statefile.If) statefile.If {
+	{"what is there can be created again with the same content", conditional(func(b *broken, key string, data []byte, cond objectstore.If) objectstore.If {
 		if object, err := b.Store.Get(context.Background(), key, ""); err == nil && bytes.Equal(object.Data, data) {
-			return statefile.If{}
+			return objectstore.If{}
 		}
 		return cond
 	}), []string{createOnce}},
-	{"whoever names an ETag swaps", conditional(func(_ *broken, _ string, _ []byte, cond statefile.If) statefile.If {
+	{"whoever names an ETag swaps", conditional(func(_ *broken, _ string, _ []byte, cond objectstore.If) objectstore.If {
 		if cond.ETag() != "" {
-			return statefile.If{}
+			return objectstore.If{}
 		}
 		return cond
 	}), []string{swap, swapAbsent}},
-	{"what is absent has any ETag", conditional(func(b *broken, key string, _ []byte, cond statefile.If) statefile.If {
+	{"what is absent has any ETag", conditional(func(b *broken, key string, _ []byte, cond objectstore.If) objectstore.If {
 		if _, err := b.Store.Get(context.Background(), key, ""); err != nil {
-			return statefile.If{}
+			return objectstore.If{}
 		}
 		return cond
 	}), []string{swapAbsent}},
-	{"that an object is absent is looked at before the write", conditional(func(b *broken, key string, _ []byte, cond statefile.If) statefile.If {
+	{"that an object is absent is looked at before the write", conditional(func(b *broken, key string, _ []byte, cond objectstore.If) objectstore.If {
 		if cond.Absent() {
 			return looked(b, key, cond)
 		}
 		return cond
 	}), []string{createRace}},
-	{"the ETag is looked at before the write", conditional(func(b *broken, key string, _ []byte, cond statefile.If) statefile.If {
+	{"the ETag is looked at before the write", conditional(func(b *broken, key string, _ []byte, cond objectstore.If) objectstore.If {
 		if cond.ETag() != "" {
 			return looked(b, key, cond)
 		}
 		return cond
 	}), []string{lostUpdate}},
-	{"no swap is ever won", conditional(func(_ *broken, _ string, _ []byte, cond statefile.If) statefile.If {
+	{"no swap is ever won", conditional(func(_ *broken, _ string, _ []byte, cond objectstore.If) objectstore.If {
 		if cond.ETag() != "" {
-			return statefile.IfMatch("no such ETag")
+			return objectstore.IfMatch("no such ETag")
 		}
 		return cond
 	}), []string{swap, lostUpdate}},
 	{"a write whose condition isn't met is done and refused", func(b *broken) {
-		b.put = func(ctx context.Context, key string, data []byte, cond statefile.If) (string, error) {
+		b.put = func(ctx context.Context, key string, data []byte, cond objectstore.If) (string, error) {
 			etag, err := b.Store.Put(ctx, key, data, cond)
-			if errors.Is(err, statefile.ErrConflict) {
-				_, _ = b.Store.Put(ctx, key, data, statefile.If{})
+			if errors.Is(err, objectstore.ErrConflict) {
+				_, _ = b.Store.Put(ctx, key, data, objectstore.If{})
 			}
 			return etag, err
 		}
 	}, []string{createOnce, swap, swapAbsent}},
 	{"a conflict is told as a refusal", func(b *broken) {
-		b.put = func(ctx context.Context, key string, data []byte, cond statefile.If) (string, error) {
+		b.put = func(ctx context.Context, key string, data []byte, cond objectstore.If) (string, error) {
 			etag, err := b.Store.Put(ctx, key, data, cond)
-			if errors.Is(err, statefile.ErrConflict) {
-				err = statefile.ErrPermission
+			if errors.Is(err, objectstore.ErrConflict) {
+				err = objectstore.ErrPermission
 			}
 			return etag, err
 		}
@@ -293,11 +295,11 @@ var brokenConditions = []brokenPromise{
 }
 
 // listed changes what a listing shows.
-func listed(change func(infos []statefile.ObjectInfo) []statefile.ObjectInfo) func(*broken) {
+func listed(change func(infos []objectstore.ObjectInfo) []objectstore.ObjectInfo) func(*broken) {
 	return func(b *broken) {
-		b.list = func(ctx context.Context, prefix, after string, fn func(statefile.ObjectInfo) error) error {
-			var infos []statefile.ObjectInfo
-			if err := b.Store.List(ctx, prefix, after, func(info statefile.ObjectInfo) error {
+		b.list = func(ctx context.Context, prefix, after string, fn func(objectstore.ObjectInfo) error) error {
+			var infos []objectstore.ObjectInfo
+			if err := b.Store.List(ctx, prefix, after, func(info objectstore.ObjectInfo) error {
 				infos = append(infos, info)
 				return nil
 			}); err != nil {
@@ -314,8 +316,8 @@ func listed(change func(infos []statefile.ObjectInfo) []statefile.ObjectInfo) fu
 }
 
 // eachListed changes each entry of a listing.
-func eachListed(change func(*statefile.ObjectInfo)) func(*broken) {
-	return listed(func(infos []statefile.ObjectInfo) []statefile.ObjectInfo {
+func eachListed(change func(*objectstore.ObjectInfo)) func(*broken) {
+	return listed(func(infos []objectstore.ObjectInfo) []objectstore.ObjectInfo {
 		for i := range infos {
 			change(&infos[i])
 		}
@@ -326,7 +328,7 @@ func eachListed(change func(*statefile.ObjectInfo)) func(*broken) {
 // listedAs asks for another listing than the one that was asked for.
 func listedAs(change func(prefix, after string) (string, string)) func(*broken) {
 	return func(b *broken) {
-		b.list = func(ctx context.Context, prefix, after string, fn func(statefile.ObjectInfo) error) error {
+		b.list = func(ctx context.Context, prefix, after string, fn func(objectstore.ObjectInfo) error) error {
 			prefix, after = change(prefix, after)
 			return b.Store.List(ctx, prefix, after, fn)
 		}
@@ -334,21 +336,21 @@ func listedAs(change func(prefix, after string) (string, string)) func(*broken) 
 }
 
 var brokenListings = []brokenPromise{
-	{"a listing has no order", listed(func(infos []statefile.ObjectInfo) []statefile.ObjectInfo {
+	{"a listing has no order", listed(func(infos []objectstore.ObjectInfo) []objectstore.ObjectInfo {
 		slices.Reverse(infos)
 		return infos
 	}), []string{listing, listMany}},
-	{"a listing is in the order of folders", listed(func(infos []statefile.ObjectInfo) []statefile.ObjectInfo {
-		slices.SortFunc(infos, func(a, b statefile.ObjectInfo) int {
+	{"a listing is in the order of folders", listed(func(infos []objectstore.ObjectInfo) []objectstore.ObjectInfo {
+		slices.SortFunc(infos, func(a, b objectstore.ObjectInfo) int {
 			return slices.Compare(strings.Split(a.Key, "/"), strings.Split(b.Key, "/"))
 		})
 		return infos
 	}), []string{listing}},
-	{"a listing ends at a thousand", listed(func(infos []statefile.ObjectInfo) []statefile.ObjectInfo { return infos[:min(len(infos), 1000)] }),
+	{"a listing ends at a thousand", listed(func(infos []objectstore.ObjectInfo) []objectstore.ObjectInfo { return infos[:min(len(infos), 1000)] }),
 		[]string{listMany}},
-	{"a listing shows no times", eachListed(func(info *statefile.ObjectInfo) { info.Modified = time.Time{} }), []string{listing}},
-	{"a listing shows no sizes", eachListed(func(info *statefile.ObjectInfo) { info.Size = 0 }), []string{listing}},
-	{"a listing shows other ETags", eachListed(func(info *statefile.ObjectInfo) { info.ETag = "other" }), []string{listing}},
+	{"a listing shows no times", eachListed(func(info *objectstore.ObjectInfo) { info.Modified = time.Time{} }), []string{listing}},
+	{"a listing shows no sizes", eachListed(func(info *objectstore.ObjectInfo) { info.Size = 0 }), []string{listing}},
+	{"a listing shows other ETags", eachListed(func(info *objectstore.ObjectInfo) { info.ETag = "other" }), []string{listing}},
 	{"a listing begins with the key after which it should", listedAs(func(prefix, after string) (string, string) {
 		return prefix, strings.TrimSuffix(after, ".json")
 	}), []string{listing, listMany}},
@@ -363,9 +365,9 @@ var brokenListings = []brokenPromise{
 		return prefix, after
 	}), []string{listing}},
 	{"a listing goes on when it was told to end", func(b *broken) {
-		b.list = func(ctx context.Context, prefix, after string, fn func(statefile.ObjectInfo) error) error {
+		b.list = func(ctx context.Context, prefix, after string, fn func(objectstore.ObjectInfo) error) error {
 			var first error
-			err := b.Store.List(ctx, prefix, after, func(info statefile.ObjectInfo) error {
+			err := b.Store.List(ctx, prefix, after, func(info objectstore.ObjectInfo) error {
 				if err := fn(info); err != nil && first == nil {
 					first = err
 				}
@@ -375,9 +377,9 @@ var brokenListings = []brokenPromise{
 		}
 	}, []string{listing}},
 	{"a listing that was told to end says that it is whole", func(b *broken) {
-		b.list = func(ctx context.Context, prefix, after string, fn func(statefile.ObjectInfo) error) error {
+		b.list = func(ctx context.Context, prefix, after string, fn func(objectstore.ObjectInfo) error) error {
 			ended := errors.New("ended")
-			err := b.Store.List(ctx, prefix, after, func(info statefile.ObjectInfo) error {
+			err := b.Store.List(ctx, prefix, after, func(info objectstore.ObjectInfo) error {
 				if fn(info) != nil {
 					return ended
 				}
@@ -393,7 +395,7 @@ var brokenListings = []brokenPromise{
 
 // hidden stands for a key that the store behind would refuse.
 func hidden(key string) string {
-	if statefile.CheckKey(key) != nil {
+	if objectstore.CheckKey(key) != nil {
 		return fmt.Sprintf("bad/%x", key[:min(len(key), 100)])
 	}
 	return key
@@ -401,28 +403,28 @@ func hidden(key string) string {
 
 var brokenRefusals = []brokenPromise{
 	{"an object may be of any size", func(b *broken) {
-		b.put = func(ctx context.Context, key string, data []byte, cond statefile.If) (string, error) {
-			return b.Store.Put(ctx, key, data[:min(len(data), statefile.MaxObject)], cond)
+		b.put = func(ctx context.Context, key string, data []byte, cond objectstore.If) (string, error) {
+			return b.Store.Put(ctx, key, data[:min(len(data), objectstore.MaxObject)], cond)
 		}
 	}, []string{tooLarge}},
 	{"an object that is too large is refused once it is written", func(b *broken) {
-		b.put = func(ctx context.Context, key string, data []byte, cond statefile.If) (string, error) {
-			etag, err := b.Store.Put(ctx, key, data[:min(len(data), statefile.MaxObject)], cond)
-			if len(data) > statefile.MaxObject {
-				return "", statefile.ErrTooLarge
+		b.put = func(ctx context.Context, key string, data []byte, cond objectstore.If) (string, error) {
+			etag, err := b.Store.Put(ctx, key, data[:min(len(data), objectstore.MaxObject)], cond)
+			if len(data) > objectstore.MaxObject {
+				return "", objectstore.ErrTooLarge
 			}
 			return etag, err
 		}
 	}, []string{tooLarge}},
 	{"any key is written", func(b *broken) {
-		b.put = func(ctx context.Context, key string, data []byte, cond statefile.If) (string, error) {
+		b.put = func(ctx context.Context, key string, data []byte, cond objectstore.If) (string, error) {
 			return b.Store.Put(ctx, hidden(key), data, cond)
 		}
 	}, []string{badKeys}},
 	{"any key is read", func(b *broken) {
-		b.get = func(ctx context.Context, key, known string) (*statefile.Object, error) {
-			if statefile.CheckKey(key) != nil {
-				return &statefile.Object{Key: key}, nil
+		b.get = func(ctx context.Context, key, known string) (*objectstore.Object, error) {
+			if objectstore.CheckKey(key) != nil {
+				return &objectstore.Object{Key: key}, nil
 			}
 			return b.Store.Get(ctx, key, known)
 		}
@@ -431,7 +433,7 @@ var brokenRefusals = []brokenPromise{
 		b.del = func(ctx context.Context, key string) error { return b.Store.Delete(ctx, hidden(key)) }
 	}, []string{badKeys}},
 	{"a write goes on when its context has ended", func(b *broken) {
-		b.put = func(ctx context.Context, key string, data []byte, cond statefile.If) (string, error) {
+		b.put = func(ctx context.Context, key string, data []byte, cond objectstore.If) (string, error) {
 			etag, err := b.Store.Put(context.WithoutCancel(ctx), key, data, cond)
 			if ctx.Err() != nil {
 				return "", ctx.Err()
@@ -440,15 +442,15 @@ var brokenRefusals = []brokenPromise{
 		}
 	}, []string{endedCtx}},
 	{"a write that was not sent may have been done", func(b *broken) {
-		b.put = func(ctx context.Context, key string, data []byte, cond statefile.If) (string, error) {
+		b.put = func(ctx context.Context, key string, data []byte, cond objectstore.If) (string, error) {
 			if ctx.Err() != nil {
-				return "", fmt.Errorf("%w: %w", statefile.ErrUnacknowledged, ctx.Err())
+				return "", fmt.Errorf("%w: %w", objectstore.ErrUnacknowledged, ctx.Err())
 			}
 			return b.Store.Put(ctx, key, data, cond)
 		}
 	}, []string{endedCtx}},
 	{"a read goes on when its context has ended", func(b *broken) {
-		b.get = func(ctx context.Context, key, known string) (*statefile.Object, error) {
+		b.get = func(ctx context.Context, key, known string) (*objectstore.Object, error) {
 			return b.Store.Get(context.WithoutCancel(ctx), key, known)
 		}
 	}, []string{endedCtx}},
@@ -456,14 +458,14 @@ var brokenRefusals = []brokenPromise{
 		b.del = func(ctx context.Context, key string) error { return b.Store.Delete(context.WithoutCancel(ctx), key) }
 	}, []string{endedCtx}},
 	{"a listing goes on when its context has ended", func(b *broken) {
-		b.list = func(ctx context.Context, prefix, after string, fn func(statefile.ObjectInfo) error) error {
+		b.list = func(ctx context.Context, prefix, after string, fn func(objectstore.ObjectInfo) error) error {
 			return b.Store.List(context.WithoutCancel(ctx), prefix, after, fn)
 		}
 	}, []string{endedCtx}},
 }
 
 // breaking gives a store that breaks a promise, or none.
-func breaking(promise string) statefile.Store {
+func breaking(promise string) objectstore.Store {
 	b := &broken{Store: storetest.NewMemory()}
 	for _, one := range brokenPromises {
 		if one.name == promise {

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"sync"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 // Op identifies a Store method.
@@ -66,7 +66,7 @@ var ErrCrashed = errors.New("simulated crash")
 
 // Faulty is a store that injects faults.
 type Faulty struct {
-	statefile.Store
+	objectstore.Store
 	decide func(Call) Fault
 
 	mu      sync.Mutex
@@ -83,7 +83,7 @@ type lateWrite struct {
 }
 
 // NewFaulty wraps inner. If decide is not nil, it selects the fault for each call.
-func NewFaulty(inner statefile.Store, decide func(Call) Fault) *Faulty {
+func NewFaulty(inner objectstore.Store, decide func(Call) Fault) *Faulty {
 	if decide == nil {
 		decide = func(Call) Fault { return None }
 	}
@@ -91,7 +91,7 @@ func NewFaulty(inner statefile.Store, decide func(Call) Fault) *Faulty {
 }
 
 // CrashAt returns a Faulty that crashes at the nth call, before or after it takes effect.
-func CrashAt(inner statefile.Store, n int, after bool) *Faulty {
+func CrashAt(inner objectstore.Store, n int, after bool) *Faulty {
 	return NewFaulty(inner, func(call Call) Fault {
 		switch {
 		case call.N != n:
@@ -154,7 +154,7 @@ func (f *Faulty) arrive(n int) {
 }
 
 // put writes, and remembers what a stale listing doesn't show.
-func (f *Faulty) put(ctx context.Context, key string, data []byte, cond statefile.If) (string, error) {
+func (f *Faulty) put(ctx context.Context, key string, data []byte, cond objectstore.If) (string, error) {
 	etag, err := f.Store.Put(ctx, key, data, cond)
 	if err == nil {
 		f.mu.Lock()
@@ -171,16 +171,16 @@ func (f *Faulty) crash() {
 }
 
 // Get implements statefile.Store.
-func (f *Faulty) Get(ctx context.Context, key, known string) (*statefile.Object, error) {
+func (f *Faulty) Get(ctx context.Context, key, known string) (*objectstore.Object, error) {
 	_, fault, err := f.begin(Get, key)
 	if err != nil {
 		return nil, err
 	}
 	switch fault {
 	case Unavailable:
-		return nil, fmt.Errorf("reading %s: %w: HTTP 503", key, statefile.ErrUnavailable)
+		return nil, fmt.Errorf("reading %s: %w: HTTP 503", key, objectstore.ErrUnavailable)
 	case ShortRead:
-		return nil, fmt.Errorf("reading %s: %w: short read", key, statefile.ErrUnavailable)
+		return nil, fmt.Errorf("reading %s: %w: short read", key, objectstore.ErrUnavailable)
 	case CrashAfter:
 		f.crash()
 		return nil, ErrCrashed
@@ -189,12 +189,12 @@ func (f *Faulty) Get(ctx context.Context, key, known string) (*statefile.Object,
 }
 
 // Put implements statefile.Store.
-func (f *Faulty) Put(ctx context.Context, key string, data []byte, cond statefile.If) (string, error) {
+func (f *Faulty) Put(ctx context.Context, key string, data []byte, cond objectstore.If) (string, error) {
 	n, fault, err := f.begin(Put, key)
 	if err != nil {
 		return "", err
 	}
-	lost := fmt.Errorf("writing %s: %w", key, statefile.ErrUnacknowledged)
+	lost := fmt.Errorf("writing %s: %w", key, objectstore.ErrUnacknowledged)
 	switch fault {
 	case LostRequest, Unavailable:
 		return "", lost
@@ -209,7 +209,7 @@ func (f *Faulty) Put(ctx context.Context, key string, data []byte, cond statefil
 		return "", lost
 	case ConflictAfterEffect:
 		_, _ = f.put(ctx, key, data, cond)
-		return "", fmt.Errorf("writing %s: %w", key, statefile.ErrConflict)
+		return "", fmt.Errorf("writing %s: %w", key, objectstore.ErrConflict)
 	case CrashAfter:
 		_, _ = f.put(ctx, key, data, cond)
 		f.crash()
@@ -226,10 +226,10 @@ func (f *Faulty) Delete(ctx context.Context, key string) error {
 	}
 	switch fault {
 	case LostRequest, Unavailable:
-		return fmt.Errorf("deleting %s: %w", key, statefile.ErrUnavailable)
+		return fmt.Errorf("deleting %s: %w", key, objectstore.ErrUnavailable)
 	case LostReply:
 		_ = f.Store.Delete(ctx, key)
-		return fmt.Errorf("deleting %s: %w", key, statefile.ErrUnavailable)
+		return fmt.Errorf("deleting %s: %w", key, objectstore.ErrUnavailable)
 	case CrashAfter:
 		_ = f.Store.Delete(ctx, key)
 		f.crash()
@@ -239,18 +239,18 @@ func (f *Faulty) Delete(ctx context.Context, key string) error {
 }
 
 // List implements statefile.Store.
-func (f *Faulty) List(ctx context.Context, prefix, after string, fn func(statefile.ObjectInfo) error) error {
+func (f *Faulty) List(ctx context.Context, prefix, after string, fn func(objectstore.ObjectInfo) error) error {
 	_, fault, err := f.begin(List, prefix)
 	if err != nil {
 		return err
 	}
-	brokeOff := fmt.Errorf("listing %s: %w: connection lost", prefix, statefile.ErrUnavailable)
+	brokeOff := fmt.Errorf("listing %s: %w: connection lost", prefix, objectstore.ErrUnavailable)
 	switch fault {
 	case Unavailable:
-		return fmt.Errorf("listing %s: %w: HTTP 503", prefix, statefile.ErrUnavailable)
+		return fmt.Errorf("listing %s: %w: HTTP 503", prefix, objectstore.ErrUnavailable)
 	case ShortRead:
 		shown := false
-		err := f.Store.List(ctx, prefix, after, func(info statefile.ObjectInfo) error {
+		err := f.Store.List(ctx, prefix, after, func(info objectstore.ObjectInfo) error {
 			if shown {
 				return brokeOff
 			}
@@ -268,7 +268,7 @@ func (f *Faulty) List(ctx context.Context, prefix, after string, fn func(statefi
 		f.mu.Lock()
 		hidden := f.lastPut
 		f.mu.Unlock()
-		return f.Store.List(ctx, prefix, after, func(info statefile.ObjectInfo) error {
+		return f.Store.List(ctx, prefix, after, func(info objectstore.ObjectInfo) error {
 			if info.Key == hidden {
 				return nil
 			}

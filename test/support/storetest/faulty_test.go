@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/test/support/storetest"
 )
 
@@ -35,11 +35,11 @@ func TestAWriteHasTheErrorAndTheEffectOfItsFault(t *testing.T) {
 		now, later, last string
 	}{
 		{"without a fault it is done", storetest.None, nil, "new", "new", "new"},
-		{"a lost request is never done", storetest.LostRequest, statefile.ErrUnacknowledged, "old", "old", "old"},
-		{"of a write that is done the answer is lost", storetest.LostReply, statefile.ErrUnacknowledged, "new", "new", "new"},
-		{"a late request comes after the next call", storetest.LateRequest, statefile.ErrUnacknowledged, "old", "old", "new"},
-		{"a copy of a write that is done meets a conflict", storetest.ConflictAfterEffect, statefile.ErrConflict, "new", "new", "new"},
-		{"a 503 proves nothing", storetest.Unavailable, statefile.ErrUnacknowledged, "old", "old", "old"},
+		{"a lost request is never done", storetest.LostRequest, objectstore.ErrUnacknowledged, "old", "old", "old"},
+		{"of a write that is done the answer is lost", storetest.LostReply, objectstore.ErrUnacknowledged, "new", "new", "new"},
+		{"a late request comes after the next call", storetest.LateRequest, objectstore.ErrUnacknowledged, "old", "old", "new"},
+		{"a copy of a write that is done meets a conflict", storetest.ConflictAfterEffect, objectstore.ErrConflict, "new", "new", "new"},
+		{"a 503 proves nothing", storetest.Unavailable, objectstore.ErrUnacknowledged, "old", "old", "old"},
 		{"a fault of reads is none", storetest.ShortRead, nil, "new", "new", "new"},
 		{"a fault of listings is none", storetest.StaleList, nil, "new", "new", "new"},
 		{"a crash before it leaves what was there", storetest.CrashBefore, storetest.ErrCrashed, "old", "old", "old"},
@@ -48,10 +48,10 @@ func TestAWriteHasTheErrorAndTheEffectOfItsFault(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			memory := storetest.NewMemory()
 			store := storetest.NewFaulty(memory, at(2, test.fault))
-			etag, err := store.Put(t.Context(), key, []byte("old"), statefile.IfAbsent())
+			etag, err := store.Put(t.Context(), key, []byte("old"), objectstore.IfAbsent())
 			require.NoError(t, err)
 			data := []byte("new")
-			etag, err = store.Put(t.Context(), key, data, statefile.IfMatch(etag))
+			etag, err = store.Put(t.Context(), key, data, objectstore.IfMatch(etag))
 			require.ErrorIs(t, err, test.err)
 			require.Equal(t, test.err == nil, etag != "")
 			clear(data) // it is the caller's again, also where it is on its way still
@@ -74,9 +74,9 @@ func TestAWriteHasTheErrorAndTheEffectOfItsFault(t *testing.T) {
 func TestALateRequestThatWasOvertakenMeetsItsCondition(t *testing.T) {
 	memory := storetest.NewMemory()
 	store := storetest.NewFaulty(memory, at(1, storetest.LateRequest))
-	_, err := store.Put(t.Context(), key, []byte("late"), statefile.IfAbsent())
-	require.ErrorIs(t, err, statefile.ErrUnacknowledged)
-	_, err = store.Put(t.Context(), key, []byte("next"), statefile.IfAbsent())
+	_, err := store.Put(t.Context(), key, []byte("late"), objectstore.IfAbsent())
+	require.ErrorIs(t, err, objectstore.ErrUnacknowledged)
+	_, err = store.Put(t.Context(), key, []byte("next"), objectstore.IfAbsent())
 	require.NoError(t, err, "the late one is on its way still")
 	_, err = store.Get(t.Context(), key, "")
 	require.NoError(t, err)
@@ -87,8 +87,8 @@ func TestALateRequestComesAlsoWhenItsCallerHasGivenUp(t *testing.T) {
 	memory := storetest.NewMemory()
 	store := storetest.NewFaulty(memory, at(1, storetest.LateRequest))
 	ctx, cancel := context.WithCancel(t.Context())
-	_, err := store.Put(ctx, key, []byte("late"), statefile.If{})
-	require.ErrorIs(t, err, statefile.ErrUnacknowledged)
+	_, err := store.Put(ctx, key, []byte("late"), objectstore.If{})
+	require.ErrorIs(t, err, objectstore.ErrUnacknowledged)
 	cancel()
 	for range 2 {
 		_, _ = store.Get(t.Context(), key, "")
@@ -103,8 +103,8 @@ func TestAReadHasTheErrorOfItsFault(t *testing.T) {
 		err   error
 	}{
 		{"without a fault it is answered", storetest.None, nil},
-		{"a 503 is unavailable", storetest.Unavailable, statefile.ErrUnavailable},
-		{"content that came up short is unavailable", storetest.ShortRead, statefile.ErrUnavailable},
+		{"a 503 is unavailable", storetest.Unavailable, objectstore.ErrUnavailable},
+		{"content that came up short is unavailable", storetest.ShortRead, objectstore.ErrUnavailable},
 		{"a crash before it", storetest.CrashBefore, storetest.ErrCrashed},
 		{"a crash after it", storetest.CrashAfter, storetest.ErrCrashed},
 		{"a lost request is a fault of writes", storetest.LostRequest, nil},
@@ -138,9 +138,9 @@ func TestADeletionHasTheErrorAndTheEffectOfItsFault(t *testing.T) {
 		left  string
 	}{
 		{"without a fault it is done", storetest.None, nil, ""},
-		{"a lost request is never done", storetest.LostRequest, statefile.ErrUnavailable, "old"},
-		{"of one that is done the answer is lost", storetest.LostReply, statefile.ErrUnavailable, ""},
-		{"a 503 leaves the object", storetest.Unavailable, statefile.ErrUnavailable, "old"},
+		{"a lost request is never done", storetest.LostRequest, objectstore.ErrUnavailable, "old"},
+		{"of one that is done the answer is lost", storetest.LostReply, objectstore.ErrUnavailable, ""},
+		{"a 503 leaves the object", storetest.Unavailable, objectstore.ErrUnavailable, "old"},
 		{"a crash before it leaves the object", storetest.CrashBefore, storetest.ErrCrashed, "old"},
 		{"a crash after it leaves none", storetest.CrashAfter, storetest.ErrCrashed, ""},
 		{"a late request is none", storetest.LateRequest, nil, ""},
@@ -166,8 +166,8 @@ func TestAListingHasTheErrorOfItsFaultAndShowsWhatItLeaves(t *testing.T) {
 		shown []string
 	}{
 		{"without a fault it is whole", storetest.None, nil, []string{"a", "b", "c"}},
-		{"a 503 shows nothing", storetest.Unavailable, statefile.ErrUnavailable, nil},
-		{"one that breaks off has shown its first object", storetest.ShortRead, statefile.ErrUnavailable, []string{"a"}},
+		{"a 503 shows nothing", storetest.Unavailable, objectstore.ErrUnavailable, nil},
+		{"one that breaks off has shown its first object", storetest.ShortRead, objectstore.ErrUnavailable, []string{"a"}},
 		{"a stale one hides what was last put", storetest.StaleList, nil, []string{"a", "c"}},
 		{"a crash before it", storetest.CrashBefore, storetest.ErrCrashed, nil},
 		{"a crash after it", storetest.CrashAfter, storetest.ErrCrashed, nil},
@@ -179,11 +179,11 @@ func TestAListingHasTheErrorOfItsFaultAndShowsWhatItLeaves(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			store := storetest.NewFaulty(storetest.NewMemory(), at(5, test.fault))
 			for _, one := range []string{"a", "c", "b"} {
-				_, err := store.Put(t.Context(), one, []byte("x"), statefile.If{})
+				_, err := store.Put(t.Context(), one, []byte("x"), objectstore.If{})
 				require.NoError(t, err)
 			}
-			_, err := store.Put(t.Context(), "c", []byte("x"), statefile.IfAbsent())
-			require.ErrorIs(t, err, statefile.ErrConflict, "what is refused was not put")
+			_, err := store.Put(t.Context(), "c", []byte("x"), objectstore.IfAbsent())
+			require.ErrorIs(t, err, objectstore.ErrConflict, "what is refused was not put")
 			shown, err := keysOf(t, store)
 			require.ErrorIs(t, err, test.err)
 			require.Equal(t, test.shown, shown)
@@ -205,9 +205,9 @@ func TestAStaleListingHidesAlsoWhatWasPutWithoutAnAnswer(t *testing.T) {
 				}
 				return storetest.None
 			})
-			_, err := store.Put(t.Context(), "a", []byte("x"), statefile.If{})
+			_, err := store.Put(t.Context(), "a", []byte("x"), objectstore.If{})
 			require.NoError(t, err)
-			_, err = store.Put(t.Context(), "b", []byte("x"), statefile.If{})
+			_, err = store.Put(t.Context(), "b", []byte("x"), objectstore.If{})
 			require.Error(t, err)
 			_, err = store.Get(t.Context(), "a", "")
 			require.NoError(t, err)
@@ -222,7 +222,7 @@ func TestAListingThatBreaksOffHasTheErrorOfWhomItShowsTo(t *testing.T) {
 	memory := storetest.NewMemory()
 	memory.Tamper(key, []byte("old"))
 	enough := errors.New("enough")
-	err := storetest.NewFaulty(memory, at(1, storetest.ShortRead)).List(t.Context(), "", "", func(statefile.ObjectInfo) error { return enough })
+	err := storetest.NewFaulty(memory, at(1, storetest.ShortRead)).List(t.Context(), "", "", func(objectstore.ObjectInfo) error { return enough })
 	require.ErrorIs(t, err, enough)
 }
 
@@ -231,16 +231,16 @@ func TestAProcessThatCrashedMakesNoCall(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			memory := storetest.NewMemory()
 			store := storetest.CrashAt(memory, 2, after)
-			_, err := store.Put(t.Context(), key, []byte("first"), statefile.If{})
+			_, err := store.Put(t.Context(), key, []byte("first"), objectstore.If{})
 			require.NoError(t, err)
 			require.False(t, store.Crashed())
-			_, err = store.Put(t.Context(), key, []byte("second"), statefile.If{})
+			_, err = store.Put(t.Context(), key, []byte("second"), objectstore.If{})
 			require.ErrorIs(t, err, storetest.ErrCrashed)
 			require.True(t, store.Crashed())
 			left := map[bool]string{false: "first", true: "second"}[after]
 			require.Equal(t, left, holds(memory))
 
-			_, err = store.Put(t.Context(), key, []byte("third"), statefile.If{})
+			_, err = store.Put(t.Context(), key, []byte("third"), objectstore.If{})
 			require.ErrorIs(t, err, storetest.ErrCrashed)
 			_, err = store.Get(t.Context(), key, "")
 			require.ErrorIs(t, err, storetest.ErrCrashed)
@@ -259,16 +259,16 @@ func TestACallIsToldToWhoDecides(t *testing.T) {
 		calls = append(calls, call)
 		return storetest.None
 	})
-	_, _ = store.Put(t.Context(), "a", nil, statefile.If{})
+	_, _ = store.Put(t.Context(), "a", nil, objectstore.If{})
 	_, _ = store.Get(t.Context(), "a", "")
 	_, _ = keysOf(t, store)
 	_ = store.Delete(t.Context(), "a")
 	require.Equal(t, []storetest.Call{{1, storetest.Put, "a"}, {2, storetest.Get, "a"}, {3, storetest.List, ""}, {4, storetest.Delete, "a"}}, calls)
 }
 
-func keysOf(t *testing.T, store statefile.Store) (keys []string, err error) {
+func keysOf(t *testing.T, store objectstore.Store) (keys []string, err error) {
 	t.Helper()
-	err = store.List(t.Context(), "", "", func(info statefile.ObjectInfo) error {
+	err = store.List(t.Context(), "", "", func(info objectstore.ObjectInfo) error {
 		keys = append(keys, info.Key)
 		return nil
 	})

@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 // Memory is a store in memory. Like S3's, its ETag is a hash of the content.
@@ -50,7 +50,7 @@ func (m *Memory) Counts() (reads, writes int) {
 }
 
 // Get implements statefile.Store.
-func (m *Memory) Get(ctx context.Context, key, known string) (*statefile.Object, error) {
+func (m *Memory) Get(ctx context.Context, key, known string) (*objectstore.Object, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.reads++
@@ -59,31 +59,31 @@ func (m *Memory) Get(ctx context.Context, key, known string) (*statefile.Object,
 	}
 	object, there := m.objects[key]
 	if !there {
-		return nil, fmt.Errorf("reading %s: %w", key, statefile.ErrNotFound)
+		return nil, fmt.Errorf("reading %s: %w", key, objectstore.ErrNotFound)
 	}
 	etag := object.etag
 	if etag == known {
-		return nil, fmt.Errorf("reading %s: %w", key, statefile.ErrUnchanged)
+		return nil, fmt.Errorf("reading %s: %w", key, objectstore.ErrUnchanged)
 	}
-	return &statefile.Object{Key: key, Data: bytes.Clone(object.data), ETag: etag, Modified: object.modified}, nil
+	return &objectstore.Object{Key: key, Data: bytes.Clone(object.data), ETag: etag, Modified: object.modified}, nil
 }
 
 // Put implements statefile.Store.
-func (m *Memory) Put(ctx context.Context, key string, data []byte, cond statefile.If) (string, error) {
+func (m *Memory) Put(ctx context.Context, key string, data []byte, cond objectstore.If) (string, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.writes++
 	if err := check(ctx, key); err != nil {
 		return "", err
 	}
-	if len(data) > statefile.MaxObject {
-		return "", fmt.Errorf("writing %s: %w", key, statefile.ErrTooLarge)
+	if len(data) > objectstore.MaxObject {
+		return "", fmt.Errorf("writing %s: %w", key, objectstore.ErrTooLarge)
 	}
 	object, there := m.objects[key]
 	alreadyExists := cond.Absent() && there
 	changed := cond.ETag() != "" && object.etag != cond.ETag() // A missing object has no ETag.
 	if (alreadyExists || changed) && !m.IgnoreConditions {
-		return "", fmt.Errorf("writing %s: %w", key, statefile.ErrConflict)
+		return "", fmt.Errorf("writing %s: %w", key, objectstore.ErrConflict)
 	}
 	etag := md5Of(data)
 	m.objects[key] = memoryObject{data: bytes.Clone(data), etag: etag, modified: time.Now()}
@@ -103,14 +103,14 @@ func (m *Memory) Delete(ctx context.Context, key string) error {
 }
 
 // List implements statefile.Store.
-func (m *Memory) List(ctx context.Context, prefix, after string, fn func(statefile.ObjectInfo) error) error {
+func (m *Memory) List(ctx context.Context, prefix, after string, fn func(objectstore.ObjectInfo) error) error {
 	m.mu.Lock()
 	m.reads++
-	var found []statefile.ObjectInfo
+	var found []objectstore.ObjectInfo
 	for _, key := range slices.Sorted(maps.Keys(m.objects)) {
 		if strings.HasPrefix(key, prefix) && key > after {
 			object := m.objects[key]
-			found = append(found, statefile.ObjectInfo{Key: key, Size: int64(len(object.data)), Modified: object.modified})
+			found = append(found, objectstore.ObjectInfo{Key: key, Size: int64(len(object.data)), Modified: object.modified})
 		}
 	}
 	m.mu.Unlock()
@@ -151,7 +151,7 @@ func check(ctx context.Context, key string) error {
 	if err := ctx.Err(); err != nil {
 		return fmt.Errorf("using %s: %w", key, err)
 	}
-	return statefile.CheckKey(key)
+	return objectstore.CheckKey(key)
 }
 
 func md5Of(data []byte) string {

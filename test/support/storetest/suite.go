@@ -12,14 +12,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 // Suite runs the Store conformance tests. Each call to open must return an empty store.
-func Suite(t *testing.T, open func(t *testing.T) statefile.Store) {
+func Suite(t *testing.T, open func(t *testing.T) objectstore.Store) {
 	for _, test := range []struct {
 		name string
-		run  func(t *testing.T, store statefile.Store)
+		run  func(t *testing.T, store objectstore.Store)
 	}{
 		{"a read returns the written data and its ETag", testReadBack},
 		{"a missing object is not found, and deleting it succeeds", testAbsent},
@@ -44,7 +44,7 @@ func Suite(t *testing.T, open func(t *testing.T) statefile.Store) {
 	}
 }
 
-func put(t *testing.T, store statefile.Store, key, data string, cond statefile.If) string {
+func put(t *testing.T, store objectstore.Store, key, data string, cond objectstore.If) string {
 	t.Helper()
 	etag, err := store.Put(t.Context(), key, []byte(data), cond)
 	require.NoError(t, err)
@@ -52,26 +52,26 @@ func put(t *testing.T, store statefile.Store, key, data string, cond statefile.I
 	return etag
 }
 
-func read(t *testing.T, store statefile.Store, key string) string {
+func read(t *testing.T, store objectstore.Store, key string) string {
 	t.Helper()
 	object, err := store.Get(t.Context(), key, "")
 	require.NoError(t, err)
 	return string(object.Data)
 }
 
-func list(t *testing.T, store statefile.Store, prefix, after string) []string {
+func list(t *testing.T, store objectstore.Store, prefix, after string) []string {
 	t.Helper()
 	var keys []string
-	require.NoError(t, store.List(t.Context(), prefix, after, func(info statefile.ObjectInfo) error {
+	require.NoError(t, store.List(t.Context(), prefix, after, func(info objectstore.ObjectInfo) error {
 		keys = append(keys, info.Key)
 		return nil
 	}))
 	return keys
 }
 
-func testReadBack(t *testing.T, store statefile.Store) {
+func testReadBack(t *testing.T, store objectstore.Store) {
 	for _, data := range []string{"x", "", strings.Repeat("0123456789abcdef", 1<<16)} {
-		etag := put(t, store, "prod/state.json", data, statefile.If{})
+		etag := put(t, store, "prod/state.json", data, objectstore.If{})
 		object, err := store.Get(t.Context(), "prod/state.json", "")
 		require.NoError(t, err)
 		require.Equal(t, "prod/state.json", object.Key)
@@ -79,10 +79,10 @@ func testReadBack(t *testing.T, store statefile.Store) {
 		require.Equal(t, data, string(object.Data))
 		require.Equal(t, etag, object.ETag)
 		require.False(t, object.Modified.IsZero())
-		require.Equal(t, etag, put(t, store, "prod/state.json", data, statefile.If{}), "equal content has an equal ETag")
+		require.Equal(t, etag, put(t, store, "prod/state.json", data, objectstore.If{}), "equal content has an equal ETag")
 	}
 	data := []byte("mine")
-	_, err := store.Put(t.Context(), "prod/state.json", data, statefile.If{})
+	_, err := store.Put(t.Context(), "prod/state.json", data, objectstore.If{})
 	require.NoError(t, err)
 	clear(data)
 	object, err := store.Get(t.Context(), "prod/state.json", "")
@@ -91,56 +91,56 @@ func testReadBack(t *testing.T, store statefile.Store) {
 	require.Equal(t, "mine", read(t, store, "prod/state.json"), "the store must not share buffers with the caller")
 }
 
-func testAbsent(t *testing.T, store statefile.Store) {
+func testAbsent(t *testing.T, store objectstore.Store) {
 	_, err := store.Get(t.Context(), "prod/state.json", "")
-	require.ErrorIs(t, err, statefile.ErrNotFound)
+	require.ErrorIs(t, err, objectstore.ErrNotFound)
 	require.ErrorContains(t, err, "prod")
 	require.NoError(t, store.Delete(t.Context(), "prod/state.json"))
 	require.Empty(t, list(t, store, "", ""))
 
-	put(t, store, "prod/state.json", "1", statefile.If{})
+	put(t, store, "prod/state.json", "1", objectstore.If{})
 	require.NoError(t, store.Delete(t.Context(), "prod/state.json"))
 	_, err = store.Get(t.Context(), "prod/state.json", "")
-	require.ErrorIs(t, err, statefile.ErrNotFound)
+	require.ErrorIs(t, err, objectstore.ErrNotFound)
 	_, err = store.Get(t.Context(), "prod", "")
-	require.ErrorIs(t, err, statefile.ErrNotFound, "a directory is not an object")
+	require.ErrorIs(t, err, objectstore.ErrNotFound, "a directory is not an object")
 }
 
-func testCreateOnce(t *testing.T, store statefile.Store) {
-	put(t, store, "leases/shards.json", "1", statefile.IfAbsent())
+func testCreateOnce(t *testing.T, store objectstore.Store) {
+	put(t, store, "leases/shards.json", "1", objectstore.IfAbsent())
 	for _, data := range []string{"1", "2"} {
-		_, err := store.Put(t.Context(), "leases/shards.json", []byte(data), statefile.IfAbsent())
-		require.ErrorIs(t, err, statefile.ErrConflict)
+		_, err := store.Put(t.Context(), "leases/shards.json", []byte(data), objectstore.IfAbsent())
+		require.ErrorIs(t, err, objectstore.ErrConflict)
 	}
 	require.Equal(t, "1", read(t, store, "leases/shards.json"))
 }
 
-func testSwap(t *testing.T, store statefile.Store) {
-	first := put(t, store, "prod/state.json", "1", statefile.IfAbsent())
-	second := put(t, store, "prod/state.json", "2", statefile.IfMatch(first))
+func testSwap(t *testing.T, store objectstore.Store) {
+	first := put(t, store, "prod/state.json", "1", objectstore.IfAbsent())
+	second := put(t, store, "prod/state.json", "2", objectstore.IfMatch(first))
 	require.NotEqual(t, first, second)
-	_, err := store.Put(t.Context(), "prod/state.json", []byte("3"), statefile.IfMatch(first))
-	require.ErrorIs(t, err, statefile.ErrConflict)
+	_, err := store.Put(t.Context(), "prod/state.json", []byte("3"), objectstore.IfMatch(first))
+	require.ErrorIs(t, err, objectstore.ErrConflict)
 	require.Equal(t, "2", read(t, store, "prod/state.json"))
 }
 
-func testSwapAbsent(t *testing.T, store statefile.Store) {
-	etag := put(t, store, "prod/state.json", "1", statefile.If{})
+func testSwapAbsent(t *testing.T, store objectstore.Store) {
+	etag := put(t, store, "prod/state.json", "1", objectstore.If{})
 	require.NoError(t, store.Delete(t.Context(), "prod/state.json"))
-	_, err := store.Put(t.Context(), "prod/state.json", []byte("2"), statefile.IfMatch(etag))
-	require.ErrorIs(t, err, statefile.ErrConflict)
+	_, err := store.Put(t.Context(), "prod/state.json", []byte("2"), objectstore.IfMatch(etag))
+	require.ErrorIs(t, err, objectstore.ErrConflict)
 	_, err = store.Get(t.Context(), "prod/state.json", "")
-	require.ErrorIs(t, err, statefile.ErrNotFound)
+	require.ErrorIs(t, err, objectstore.ErrNotFound)
 }
 
-func testCreateRace(t *testing.T, store statefile.Store) {
+func testCreateRace(t *testing.T, store objectstore.Store) {
 	for round := range 5 {
 		key := fmt.Sprintf("race/%d.json", round)
 		won := make([]bool, 8)
 		var group sync.WaitGroup
 		for i := range won {
 			group.Go(func() {
-				_, err := store.Put(t.Context(), key, []byte(strconv.Itoa(i)), statefile.IfAbsent())
+				_, err := store.Put(t.Context(), key, []byte(strconv.Itoa(i)), objectstore.IfAbsent())
 				won[i] = err == nil
 			})
 		}
@@ -157,10 +157,10 @@ func testCreateRace(t *testing.T, store statefile.Store) {
 }
 
 // Each write appends a word, and every acknowledged one must stay.
-func testNoLostUpdate(t *testing.T, store statefile.Store) {
+func testNoLostUpdate(t *testing.T, store objectstore.Store) {
 	const writers, each = 4, 10
 	const mostAttempts = 1000
-	put(t, store, "list.json", "start", statefile.IfAbsent())
+	put(t, store, "list.json", "start", objectstore.IfAbsent())
 	var acknowledged [writers][]string
 	var group sync.WaitGroup
 	for writer := range writers {
@@ -172,9 +172,9 @@ func testNoLostUpdate(t *testing.T, store statefile.Store) {
 					return
 				}
 				word := fmt.Sprintf("%d-%d", writer, attempt)
-				_, err = store.Put(t.Context(), "list.json", fmt.Appendf(nil, "%s %s", object.Data, word), statefile.IfMatch(object.ETag))
+				_, err = store.Put(t.Context(), "list.json", fmt.Appendf(nil, "%s %s", object.Data, word), objectstore.IfMatch(object.ETag))
 				// Ceph RGW responds with status 500 to some of the writers that lose a race.
-				lost := errors.Is(err, statefile.ErrConflict) || errors.Is(err, statefile.ErrUnacknowledged)
+				lost := errors.Is(err, objectstore.ErrConflict) || errors.Is(err, objectstore.ErrUnacknowledged)
 				switch {
 				case err == nil:
 					acknowledged[writer] = append(acknowledged[writer], word)
@@ -189,9 +189,9 @@ func testNoLostUpdate(t *testing.T, store statefile.Store) {
 	require.Subset(t, strings.Fields(read(t, store, "list.json")), slices.Concat(acknowledged[:]...))
 }
 
-func testNoTornRead(t *testing.T, store statefile.Store) {
+func testNoTornRead(t *testing.T, store objectstore.Store) {
 	content := func(i int) string { return strings.Repeat(string(rune('a'+i%26)), 1000+i*3000) }
-	put(t, store, "torn.json", content(0), statefile.If{})
+	put(t, store, "torn.json", content(0), objectstore.If{})
 	ctx, cancel := context.WithCancel(t.Context())
 	var group sync.WaitGroup
 	for range 2 {
@@ -211,26 +211,26 @@ func testNoTornRead(t *testing.T, store statefile.Store) {
 		})
 	}
 	for i := range 40 {
-		put(t, store, "torn.json", content(i%10), statefile.If{})
+		put(t, store, "torn.json", content(i%10), objectstore.If{})
 	}
 	cancel()
 	group.Wait()
 }
 
-func testUnchanged(t *testing.T, store statefile.Store) {
-	etag := put(t, store, "prod/state.json", "1", statefile.If{})
+func testUnchanged(t *testing.T, store objectstore.Store) {
+	etag := put(t, store, "prod/state.json", "1", objectstore.If{})
 	_, err := store.Get(t.Context(), "prod/state.json", etag)
-	require.ErrorIs(t, err, statefile.ErrUnchanged)
-	put(t, store, "prod/state.json", "2", statefile.If{})
+	require.ErrorIs(t, err, objectstore.ErrUnchanged)
+	put(t, store, "prod/state.json", "2", objectstore.If{})
 	object, err := store.Get(t.Context(), "prod/state.json", etag)
 	require.NoError(t, err)
 	require.Equal(t, "2", string(object.Data))
 }
 
-func testList(t *testing.T, store statefile.Store) {
+func testList(t *testing.T, store objectstore.Store) {
 	keys := []string{"a/audit/0000000001.json", "a/audit/0000000002.json", "a/state.json", "a.json", "ab/state.json", "b/state.json"}
 	for _, key := range keys {
-		put(t, store, key, key, statefile.If{})
+		put(t, store, key, key, objectstore.If{})
 	}
 	require.Equal(t, []string{"a.json", "a/audit/0000000001.json", "a/audit/0000000002.json", "a/state.json", "ab/state.json", "b/state.json"},
 		list(t, store, "", ""))
@@ -244,7 +244,7 @@ func testList(t *testing.T, store statefile.Store) {
 	seen := 0
 	first, err := store.Get(t.Context(), "a.json", "")
 	require.NoError(t, err)
-	err = store.List(t.Context(), "", "", func(info statefile.ObjectInfo) error {
+	err = store.List(t.Context(), "", "", func(info objectstore.ObjectInfo) error {
 		require.Equal(t, int64(len(info.Key)), info.Size)
 		require.Contains(t, []string{"", first.ETag}, info.ETag)
 		require.False(t, info.Modified.IsZero())
@@ -255,13 +255,13 @@ func testList(t *testing.T, store statefile.Store) {
 	require.Equal(t, 1, seen)
 }
 
-func testListMany(t *testing.T, store statefile.Store) {
+func testListMany(t *testing.T, store objectstore.Store) {
 	const objects, parallel = 1100, 8
 	var group sync.WaitGroup
 	for worker := range parallel {
 		group.Go(func() {
 			for i := worker; i < objects; i += parallel {
-				if _, err := store.Put(t.Context(), fmt.Sprintf("many/%06d.json", i), []byte("x"), statefile.If{}); err != nil {
+				if _, err := store.Put(t.Context(), fmt.Sprintf("many/%06d.json", i), []byte("x"), objectstore.If{}); err != nil {
 					t.Errorf("writing: %v", err)
 					return
 				}
@@ -277,16 +277,16 @@ func testListMany(t *testing.T, store statefile.Store) {
 	require.Len(t, list(t, store, "many/", "many/000004.json"), objects-5)
 }
 
-func testTooLarge(t *testing.T, store statefile.Store) {
-	_, err := store.Put(t.Context(), "large.json", make([]byte, statefile.MaxObject+1), statefile.If{})
-	require.ErrorIs(t, err, statefile.ErrTooLarge)
+func testTooLarge(t *testing.T, store objectstore.Store) {
+	_, err := store.Put(t.Context(), "large.json", make([]byte, objectstore.MaxObject+1), objectstore.If{})
+	require.ErrorIs(t, err, objectstore.ErrTooLarge)
 	_, err = store.Get(t.Context(), "large.json", "")
-	require.ErrorIs(t, err, statefile.ErrNotFound)
+	require.ErrorIs(t, err, objectstore.ErrNotFound)
 }
 
-func testBadKeys(t *testing.T, store statefile.Store) {
+func testBadKeys(t *testing.T, store objectstore.Store) {
 	for _, key := range []string{"", "/", "a//b", "../a", "a/../b", ".hidden", "a/.b", "a b", "a\nb", "ä", "a/", strings.Repeat("a", 513)} {
-		_, err := store.Put(t.Context(), key, []byte("x"), statefile.If{})
+		_, err := store.Put(t.Context(), key, []byte("x"), objectstore.If{})
 		require.Error(t, err, key)
 		_, err = store.Get(t.Context(), key, "")
 		require.Error(t, err, key)
@@ -295,17 +295,17 @@ func testBadKeys(t *testing.T, store statefile.Store) {
 	require.Empty(t, list(t, store, "", ""))
 }
 
-func testEndedContext(t *testing.T, store statefile.Store) {
-	put(t, store, "there.json", "x", statefile.If{})
+func testEndedContext(t *testing.T, store objectstore.Store) {
+	put(t, store, "there.json", "x", objectstore.If{})
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	_, err := store.Put(ctx, "a.json", []byte("x"), statefile.If{})
+	_, err := store.Put(ctx, "a.json", []byte("x"), objectstore.If{})
 	require.ErrorIs(t, err, context.Canceled)
-	require.NotErrorIs(t, err, statefile.ErrUnacknowledged, "an unsent write has a known outcome")
+	require.NotErrorIs(t, err, objectstore.ErrUnacknowledged, "an unsent write has a known outcome")
 	_, err = store.Get(ctx, "there.json", "")
 	require.Error(t, err)
 	require.Error(t, store.Delete(ctx, "there.json"))
-	require.Error(t, store.List(ctx, "", "", func(statefile.ObjectInfo) error {
+	require.Error(t, store.List(ctx, "", "", func(objectstore.ObjectInfo) error {
 		t.Error("the listing returned an object")
 		return nil
 	}))

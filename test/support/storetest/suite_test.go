@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/test/support/storetest"
 )
 
@@ -16,7 +16,7 @@ import (
 const promiseVariable = "ICHOR_TEST_BROKEN_PROMISE"
 
 func TestAStoreThatKeepsEveryPromisePassesTheSuite(t *testing.T) {
-	storetest.Suite(t, func(*testing.T) statefile.Store { return breaking(os.Getenv(promiseVariable)) })
+	storetest.Suite(t, func(*testing.T) objectstore.Store { return breaking(os.Getenv(promiseVariable)) })
 }
 
 var failedTest = regexp.MustCompile(`(?m)^ +--- FAIL: TestAStoreThatKeepsEveryPromisePassesTheSuite/(\S+)`)

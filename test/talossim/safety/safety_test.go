@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/talossim/apid"
 )
 
@@ -30,7 +31,7 @@ func tell() *story {
 func (s *story) intent(action, machine, boot, lock string) *story {
 	s.now = s.now.Add(time.Second)
 	s.seq++
-	s.Events = append(s.Events, statefile.Event{At: s.now, Writer: statefile.Writer{ID: "agent-1"}, Action: "Intent", Machine: machine, Details: map[string]string{
+	s.Events = append(s.Events, statefile.Event{At: s.now, Writer: clusterstate.Writer{ID: "agent-1"}, Action: "Intent", Machine: machine, Details: map[string]string{
 		"nonce": fmt.Sprintf("nonce-%d", s.seq), "action": action, "carrier": machine, "boot": boot, "lock": lock,
 	}})
 	return s
@@ -145,7 +146,7 @@ func TestEveryBrokenPromiseIsTold(t *testing.T) {
 		}(), "no nonce of its own"},
 		{"an intent without a writer", func() *story {
 			s := tell().done("reboot", "cp-1", "Reboot", "a")
-			s.Events[0].Writer = statefile.Writer{}
+			s.Events[0].Writer = clusterstate.Writer{}
 			return s
 		}(), "that nobody wrote"},
 		{"a writer that another has replaced", func() *story {

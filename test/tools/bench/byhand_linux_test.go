@@ -26,6 +26,7 @@ import (
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/render"
 	"ichor.maesh.dev/talos/secretbundle"
@@ -268,7 +269,7 @@ func (f *restoreFarm) byIchor() (took restoreTimes) {
 	ready, err := revision.Prepare(ctx, file, 1<<20, spool, func(own int64) (int64, error) { return revision.Target(revision.Known{Snapshot: own}) })
 	must(err)
 	defer func() { _ = ready.Close() }()
-	store, err := statefile.OpenFolder(f.TempDir(), statefile.FolderOptions{})
+	store, err := objectstore.OpenFolder(f.TempDir(), objectstore.FolderOptions{})
 	must(err)
 	defer func() { _ = store.Close() }()
 	material := f.bundle.SealingMaterial()

@@ -16,7 +16,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"ichor.maesh.dev/operation"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/support/fleettest"
 )
@@ -70,7 +70,7 @@ type fleet struct {
 	signer  ssh.Signer
 	bundles []*secretbundle.Bundle
 	// states are those that were stored, by cluster.
-	states []*statefile.State
+	states []*clusterstate.State
 	// operation is the name of one that the program has signed.
 	operation string
 }

@@ -18,6 +18,8 @@ import (
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/test/support/fleettest"
 )
 
@@ -28,19 +30,19 @@ func (f *fleet) writeStore(b *testing.B) {
 	for c := range f.clusters {
 		state := f.healthyState(c, commits[len(commits)-1])
 		state.Audit = f.writeAudit(b, c, state.Writer)
-		state.Backups = map[string]*statefile.BackupState{"hourly": f.writeSnapshots(b, c, database)}
+		state.Backups = map[string]*clusterstate.BackupState{"hourly": f.writeSnapshots(b, c, database)}
 		f.putRecord(b, c, "state.json", state.Audit.Sequence, state)
 		f.states = append(f.states, state)
-		var entries []statefile.HistoryEntry
+		var entries []clusterstate.HistoryEntry
 		for n, commit := range commits {
 			at := f.moment(n, len(commits))
-			entries = append(entries, statefile.HistoryEntry{
-				Commit:        statefile.Commit{Hash: commit, Subject: "Tune a sysctl", Author: "Alice"},
-				CommitOutcome: statefile.CommitOutcome{Result: statefile.ResultSuccess},
+			entries = append(entries, clusterstate.HistoryEntry{
+				Commit:        clusterstate.Commit{Hash: commit, Subject: "Tune a sysctl", Author: "Alice"},
+				CommitOutcome: clusterstate.CommitOutcome{Result: clusterstate.ResultSuccess},
 				StartedAt:     at, FinishedAt: at.Add(time.Minute),
 			})
 		}
-		f.putRecord(b, c, "history.json", 1, map[string]any{"schemaVersion": statefile.SchemaVersion, "entries": entries})
+		f.putRecord(b, c, "history.json", 1, map[string]any{"schemaVersion": clusterstate.SchemaVersion, "entries": entries})
 	}
 	for n := range f.inbox {
 		at := f.moment(n, f.inbox).Add(-40 * day)
@@ -57,26 +59,26 @@ func (f *fleet) settle(b *testing.B) {
 	f.git(b, nil, "-C", f.checkout(), "push", "-q")
 	head := f.git(b, nil, "-C", f.checkout(), "rev-parse", "HEAD")
 	for c, state := range f.states {
-		state.Revision = statefile.RevisionState{Observed: head, Applied: head}
+		state.Revision = clusterstate.RevisionState{Observed: head, Applied: head}
 		f.putRecord(b, c, "state.json", state.Audit.Sequence+1, state)
 	}
 }
 
-func (f *fleet) healthyState(c int, applied string) *statefile.State {
+func (f *fleet) healthyState(c int, applied string) *clusterstate.State {
 	bundle, born := f.bundles[c], f.now.Add(-fleetAge-2*day)
-	ready := statefile.Condition{Status: true, Reason: "Ready", Since: born}
-	state := &statefile.State{
-		SchemaVersion: statefile.SchemaVersion,
-		Cluster:       statefile.ClusterIdentity{Name: clusterName(c), ID: fleettest.ID(bundle), BundleFingerprint: bundle.Fingerprint(), CAs: bundle.CAs()},
-		Writer:        statefile.Writer{ID: statefile.NewNonce(), Epoch: 1, Since: born},
-		Origin:        statefile.OriginNew, Latest: f.now, Ready: ready,
-		Revision: statefile.RevisionState{Observed: applied, Applied: applied}, OperationsFrom: applied,
-		Bootstrap: &statefile.BootstrapRecord{Machine: machineName(c, 0), UUID: uuid(c, 0), At: born, Done: born},
-		Machines:  map[string]*statefile.MachineState{},
+	ready := clusterstate.Condition{Status: true, Reason: "Ready", Since: born}
+	state := &clusterstate.State{
+		SchemaVersion: clusterstate.SchemaVersion,
+		Cluster:       clusterstate.ClusterIdentity{Name: clusterName(c), ID: fleettest.ID(bundle), BundleFingerprint: bundle.Fingerprint(), CAs: bundle.CAs()},
+		Writer:        clusterstate.Writer{ID: objectstore.NewNonce(), Epoch: 1, Since: born},
+		Origin:        clusterstate.OriginNew, Latest: f.now, Ready: ready,
+		Revision: clusterstate.RevisionState{Observed: applied, Applied: applied}, OperationsFrom: applied,
+		Bootstrap: &clusterstate.BootstrapRecord{Machine: machineName(c, 0), UUID: uuid(c, 0), At: born, Done: born},
+		Machines:  map[string]*clusterstate.MachineState{},
 	}
 	for m := range f.machines {
 		name := machineName(c, m)
-		state.Machines[name] = &statefile.MachineState{
+		state.Machines[name] = &clusterstate.MachineState{
 			UUID: uuid(c, m), Role: string(fleettest.Role(name)), Address: address(c, m), Hostname: name, BootID: uuid(c, m),
 			TalosVersion: "v1.13.6", Kubernetes: "v1.36.2", Ready: ready, FirstApproved: born, Managed: true, LastReconciled: f.now,
 		}
@@ -88,7 +90,7 @@ func (f *fleet) healthyState(c int, applied string) *statefile.State {
 func (f *fleet) seal(b *testing.B, c int, key string, generation uint64, value any) (record []byte, hash string) {
 	content, err := json.Marshal(value)
 	require.NoError(b, err)
-	record, err = statefile.EncodeRecord(fleettest.Sealer(f.bundles[c]), key, generation, statefile.NewNonce(), content)
+	record, err = statefile.EncodeRecord(fleettest.Sealer(f.bundles[c]), key, generation, objectstore.NewNonce(), content)
 	require.NoError(b, err)
 	return record, fmt.Sprintf("%x", sha256.Sum256(content))
 }
@@ -101,7 +103,7 @@ func (f *fleet) putRecord(b *testing.B, c int, name string, generation uint64, v
 	return hash
 }
 
-func (f *fleet) writeAudit(b *testing.B, c int, writer statefile.Writer) (head statefile.AuditHead) {
+func (f *fleet) writeAudit(b *testing.B, c int, writer clusterstate.Writer) (head clusterstate.AuditHead) {
 	count := countOf(f.events, c)
 	for n := range count {
 		at := f.moment(n, count)
@@ -116,7 +118,7 @@ func (f *fleet) writeAudit(b *testing.B, c int, writer statefile.Writer) (head s
 }
 
 // writeSnapshots stores a copy of one snapshot for each day, and their index.
-func (f *fleet) writeSnapshots(b *testing.B, c int, database string) *statefile.BackupState {
+func (f *fleet) writeSnapshots(b *testing.B, c int, database string) *clusterstate.BackupState {
 	spool, err := backup.OpenSpool(filepath.Join(f.dir, "spool"))
 	require.NoError(b, err)
 	taken, err := backup.Take(b.Context(), []backup.Node{fileMember(database)}, spool, fleettest.Owner(f.bundles[c]).Passphrase, clock.RealClock{})
@@ -126,7 +128,7 @@ func (f *fleet) writeSnapshots(b *testing.B, c int, database string) *statefile.
 	require.NoError(b, err)
 
 	prefix := path.Join(f.name, clusterName(c))
-	state := &statefile.BackupState{Ready: statefile.Condition{Status: true, Reason: "Ready"}, LastAttempt: f.now, LastSuccess: f.now}
+	state := &clusterstate.BackupState{Ready: clusterstate.Condition{Status: true, Reason: "Ready"}, LastAttempt: f.now, LastSuccess: f.now}
 	var index []backup.Snapshot
 	for n := range countOf(f.snapshots, c) {
 		s := taken.Entry()
@@ -134,8 +136,8 @@ func (f *fleet) writeSnapshots(b *testing.B, c int, database string) *statefile.
 		s.Name = backup.ObjectName(s.Time)
 		s.ETag = f.store.put(b, path.Join("backups", prefix, s.Name), sealed, s.Time)
 		index = append(index, s)
-		if n < statefile.MaxSnapshots {
-			state.Snapshots = append(state.Snapshots, statefile.BackupSnapshot{Name: s.Name, Time: s.Time, Size: s.Size, Revision: s.Revision})
+		if n < clusterstate.MaxSnapshots {
+			state.Snapshots = append(state.Snapshots, clusterstate.BackupSnapshot{Name: s.Name, Time: s.Time, Size: s.Size, Revision: s.Revision})
 		}
 	}
 	slices.Reverse(index)

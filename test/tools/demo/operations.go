@@ -17,7 +17,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"ichor.maesh.dev/reconcile/report/status"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // operationLimit is how long a signed operation may take on a slow machine.
@@ -161,7 +161,7 @@ func (d *demo) refuseForgery(ctx context.Context) error {
 	}
 	var refused *status.OperationStatus
 	for i := range current.Operations {
-		if o := &current.Operations[i]; o.Target == d.nodes[0].Name && o.Phase == string(statefile.OperationRefused) {
+		if o := &current.Operations[i]; o.Target == d.nodes[0].Name && o.Phase == string(clusterstate.OperationRefused) {
 			refused = o
 		}
 	}

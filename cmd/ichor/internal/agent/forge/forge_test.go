@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 func TestLocate(t *testing.T) {
@@ -47,7 +47,7 @@ func TestDetectJob(t *testing.T) {
 }
 
 func TestStatuses(t *testing.T) {
-	results := []statefile.Result{statefile.ResultPending, statefile.ResultPending, statefile.ResultFailure, statefile.ResultSuperseded, statefile.ResultSuccess}
+	results := []clusterstate.Result{clusterstate.ResultPending, clusterstate.ResultPending, clusterstate.ResultFailure, clusterstate.ResultSuperseded, clusterstate.ResultSuccess}
 	for kind, states := range map[Kind][]string{
 		GitHub: {"pending", "pending", "failure", "error", "success"},
 		GitLab: {"pending", "pending", "failed", "canceled", "success"},
@@ -57,7 +57,7 @@ func TestStatuses(t *testing.T) {
 			require.NoError(t, m.SetStatus(t.Context(), sha, fmt.Sprint("other/", n), Status{State: "success"}))
 		}
 		for n, result := range results {
-			status := m.StatusOf(statefile.CommitOutcome{Result: result, Reason: "RolloutStopped", Message: "private"})
+			status := m.StatusOf(clusterstate.CommitOutcome{Result: result, Reason: "RolloutStopped", Message: "private"})
 			require.NotContains(t, status.Description, "private")
 			require.NoError(t, m.SetStatus(t.Context(), sha, "ichor/prod", status))
 			shown, err := m.Statuses(t.Context(), sha)

@@ -11,7 +11,7 @@ import (
 	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/problem/remedy"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // Status is a commit status in the forge's terms.
@@ -28,18 +28,18 @@ const MaxDescription = 135
 var seeStatus = remedy.Run("ichor status").When("for the cause and the remedy")
 
 // StatusOf returns the status that shows an outcome. It omits the message, because a status may be public.
-func (c *Client) StatusOf(o statefile.CommitOutcome) Status {
+func (c *Client) StatusOf(o clusterstate.CommitOutcome) Status {
 	pick := func(github, gitlab, gitea string) string {
 		return map[Kind]string{GitHub: github, GitLab: gitlab, Gitea: gitea}[c.kind]
 	}
 	switch o.Result {
-	case statefile.ResultSuccess:
+	case clusterstate.ResultSuccess:
 		return Status{State: "success", Description: "The nodes run this commit"}
-	case statefile.ResultObserved: // Only GitLab has a neutral state that is final.
+	case clusterstate.ResultObserved: // Only GitLab has a neutral state that is final.
 		return Status{State: pick("success", "skipped", "success"), Description: "Observe mode: the commit is valid, and no machine was changed"}
-	case statefile.ResultFailure:
+	case clusterstate.ResultFailure:
 		return Status{State: pick("failure", "failed", "failure"), Description: "Failed: " + o.Reason + "; " + remedy.Renderer{}.Text(seeStatus)}
-	case statefile.ResultSuperseded:
+	case clusterstate.ResultSuperseded:
 		if o.WasReverted() {
 			return Status{State: pick("failure", "failed", "failure"), Description: "Reverted before it landed"}
 		}

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/reconcile"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // A pending status names a wait once that has lasted waitAge, and at most maxWaits of them, because
@@ -39,14 +39,14 @@ func (c cluster) observe(report reconcile.ClusterReport, now time.Time) (cluster
 	if len(commits) == 0 {
 		return c, nil
 	}
-	if newest := commits[len(commits)-1]; newest.Result == statefile.ResultPending {
+	if newest := commits[len(commits)-1]; newest.Result == clusterstate.ResultPending {
 		if c.wait.commit != newest.Hash {
 			c.wait = wait{commit: newest.Hash}
 		}
 		if report.State != nil && c.passes != report.Passes.Count {
 			sync := report.Status(now).Sync
 			waitsFor := sync.WaitingFor
-			if sync.Result == statefile.ResultFailure { // The failure is that of an earlier commit.
+			if sync.Result == clusterstate.ResultFailure { // The failure is that of an earlier commit.
 				waitsFor = sync.Reason
 			}
 			c.passes, c.wait = report.Passes.Count, c.wait.advance(waitsFor, now)
@@ -70,11 +70,11 @@ func (w wait) advance(current string, now time.Time) wait {
 }
 
 // commitsOf returns the history without upgrades, whose failures are those of their commits.
-func commitsOf(c reconcile.ClusterReport) []statefile.HistoryEntry {
-	commits := slices.DeleteFunc(slices.Clone(c.History), func(e statefile.HistoryEntry) bool { return e.Upgrade != "" })
+func commitsOf(c reconcile.ClusterReport) []clusterstate.HistoryEntry {
+	commits := slices.DeleteFunc(slices.Clone(c.History), func(e clusterstate.HistoryEntry) bool { return e.Upgrade != "" })
 	for n := range commits {
-		if c.Ready.Reason == "NoCluster" && commits[n].Result == statefile.ResultPending { // Nothing will finish it.
-			commits[n].Result = statefile.ResultSuperseded
+		if c.Ready.Reason == "NoCluster" && commits[n].Result == clusterstate.ResultPending { // Nothing will finish it.
+			commits[n].Result = clusterstate.ResultSuperseded
 		}
 	}
 	return commits

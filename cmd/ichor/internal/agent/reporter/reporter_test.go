@@ -17,14 +17,14 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/agent/forge"
 	"ichor.maesh.dev/reconcile"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 const (
-	pending    = statefile.ResultPending
-	success    = statefile.ResultSuccess
-	failure    = statefile.ResultFailure
-	superseded = statefile.ResultSuperseded
+	pending    = clusterstate.ResultPending
+	success    = clusterstate.ResultSuccess
+	failure    = clusterstate.ResultFailure
+	superseded = clusterstate.ResultSuperseded
 )
 
 // world is a forge and an agent's report, for use in a synctest bubble.
@@ -41,15 +41,15 @@ type world struct {
 	fault    func(context.Context) error
 }
 
-func (w *world) StatusOf(o statefile.CommitOutcome) forge.Status {
+func (w *world) StatusOf(o clusterstate.CommitOutcome) forge.Status {
 	return forge.Status{State: string(o.Result), Description: o.Reason}
 }
 
 // commit sets the result of a commit, and adds it if it is new.
-func (w *world) commit(hash string, result statefile.Result) {
+func (w *world) commit(hash string, result clusterstate.Result) {
 	history := slices.Clone(w.report.History)
 	if len(history) == 0 || history[len(history)-1].Hash != hash {
-		history = append(history, statefile.HistoryEntry{Commit: statefile.Commit{Hash: hash}, Files: hash, StartedAt: w.now})
+		history = append(history, clusterstate.HistoryEntry{Commit: clusterstate.Commit{Hash: hash}, Files: hash, StartedAt: w.now})
 	}
 	e := &history[len(history)-1]
 	if e.Result = result; result != pending {
@@ -179,9 +179,9 @@ func TestStatuses_OvertakenCommitTakesTheLaterOutcome(t *testing.T) {
 }
 
 func TestStatuses_RevertedCommitAndItsTipAreNoSuccess(t *testing.T) {
-	_, updates := diffStatuses(posted{}, []statefile.HistoryEntry{
-		{Commit: statefile.Commit{Hash: "a"}, Tip: "readme", Files: "1", CommitOutcome: statefile.CommitOutcome{Result: superseded, Reason: statefile.ReasonReverted}},
-		{Commit: statefile.Commit{Hash: "revert"}, Files: "0", CommitOutcome: statefile.CommitOutcome{Result: success}},
+	_, updates := diffStatuses(posted{}, []clusterstate.HistoryEntry{
+		{Commit: clusterstate.Commit{Hash: "a"}, Tip: "readme", Files: "1", CommitOutcome: clusterstate.CommitOutcome{Result: superseded, Reason: clusterstate.ReasonReverted}},
+		{Commit: clusterstate.Commit{Hash: "revert"}, Files: "0", CommitOutcome: clusterstate.CommitOutcome{Result: success}},
 	}, time.Time{})
 	states := map[string]string{}
 	for _, u := range updates {
@@ -191,9 +191,9 @@ func TestStatuses_RevertedCommitAndItsTipAreNoSuccess(t *testing.T) {
 }
 
 func TestStatuses_CommitThatWasPassedOverGetsNone(t *testing.T) {
-	_, updates := diffStatuses(posted{}, []statefile.HistoryEntry{
-		{Commit: statefile.Commit{Hash: "a"}, CommitOutcome: statefile.CommitOutcome{Result: superseded, Reason: statefile.ReasonNotChecked}},
-		{Commit: statefile.Commit{Hash: "b"}, Files: "1", CommitOutcome: statefile.CommitOutcome{Result: success}},
+	_, updates := diffStatuses(posted{}, []clusterstate.HistoryEntry{
+		{Commit: clusterstate.Commit{Hash: "a"}, CommitOutcome: clusterstate.CommitOutcome{Result: superseded, Reason: clusterstate.ReasonNotChecked}},
+		{Commit: clusterstate.Commit{Hash: "b"}, Files: "1", CommitOutcome: clusterstate.CommitOutcome{Result: success}},
 	}, time.Time{})
 	require.Len(t, updates, 1)
 	require.Equal(t, "b", updates[0].commit)
@@ -203,8 +203,8 @@ func TestStatuses_PendingCommitNamesItsWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		waitFor := func(reason string) {
-			w.report.State = &statefile.State{Revision: statefile.RevisionState{Applied: "a"}, Ready: statefile.Condition{Reason: "MachinesNotReady"},
-				Machines: map[string]*statefile.MachineState{"w-1": {Managed: true, Ready: statefile.Condition{Reason: reason}}}}
+			w.report.State = &clusterstate.State{Revision: clusterstate.RevisionState{Applied: "a"}, Ready: clusterstate.Condition{Reason: "MachinesNotReady"},
+				Machines: map[string]*clusterstate.MachineState{"w-1": {Managed: true, Ready: clusterstate.Condition{Reason: reason}}}}
 		}
 		w.commit("a", pending)
 		waitFor("RebootRequired")

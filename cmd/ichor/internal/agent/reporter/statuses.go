@@ -12,7 +12,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/agent/forge"
 	"ichor.maesh.dev/internal/helper/sleep"
 	"ichor.maesh.dev/internal/text/printable"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // repairedCommits is how many commits of a cluster are compared with the forge after a takeover.
@@ -20,7 +20,7 @@ const repairedCommits = 10
 
 // verdict is what the status of a commit shows.
 type verdict struct {
-	outcome statefile.CommitOutcome
+	outcome clusterstate.CommitOutcome
 	// by is the later commit whose outcome this is, or "".
 	by string
 }
@@ -40,7 +40,7 @@ type statusUpdate struct {
 // diffStatuses returns the updates, oldest first, that bring the forge from before to a cluster's
 // commits. Before is nil after a takeover, which happened at since. A superseded commit takes the
 // outcome of the one that replaced it unless it was reverted, as with 'ichor status --commit'.
-func diffStatuses(before posted, commits []statefile.HistoryEntry, since time.Time) (posted, []statusUpdate) {
+func diffStatuses(before posted, commits []clusterstate.HistoryEntry, since time.Time) (posted, []statusUpdate) {
 	after := posted{}
 	var updates []statusUpdate
 	var successor verdict
@@ -48,12 +48,12 @@ func diffStatuses(before posted, commits []statefile.HistoryEntry, since time.Ti
 		if e.WasPassedOver() {
 			continue // Every status would claim a verdict.
 		}
-		v := verdict{outcome: statefile.CommitOutcome{Result: e.Result, Reason: e.Reason}}
+		v := verdict{outcome: clusterstate.CommitOutcome{Result: e.Result, Reason: e.Reason}}
 		switch {
 		case e.WasReverted():
-		case e.Result == statefile.ResultSuperseded && successor.by != "":
+		case e.Result == clusterstate.ResultSuperseded && successor.by != "":
 			v = successor
-		case e.Result != statefile.ResultSuperseded && e.Files != "":
+		case e.Result != clusterstate.ResultSuperseded && e.Files != "":
 			successor = verdict{v.outcome, e.Hash}
 		}
 		old := before == nil && e.StartedAt.Before(since) && e.FinishedAt.Before(since)
@@ -76,7 +76,7 @@ func statusKey(cluster, commit string) string { return cluster + " " + commit }
 
 // Forge is the part of a forge.Client that sets commit statuses.
 type Forge interface {
-	StatusOf(statefile.CommitOutcome) forge.Status
+	StatusOf(clusterstate.CommitOutcome) forge.Status
 	Statuses(ctx context.Context, commit string) (map[string]forge.Status, error)
 	SetStatus(ctx context.Context, commit, name string, s forge.Status) error
 }

@@ -15,7 +15,7 @@ import (
 	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/internal/yaml/yamllimit"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/talos/render"
 	"ichor.maesh.dev/talos/secretbundle"
 )
@@ -71,7 +71,7 @@ func (f *File) Check(text []byte) Verdict {
 }
 
 func isCredentials(text []byte) bool {
-	_, err := statefile.ParseS3Credentials(text)
+	_, err := objectstore.ParseS3Credentials(text)
 	return err == nil
 }
 
@@ -86,12 +86,12 @@ func checkCredentials(old, text []byte) error {
 			return fmt.Errorf("line %d: a second YAML document would be ignored; put all keys in the first", document.Content[0].Line)
 		}
 	}
-	edited, err := statefile.ParseS3Credentials(text)
+	edited, err := objectstore.ParseS3Credentials(text)
 	if err != nil {
 		return err
 	}
 	var oldCA []byte
-	if stored, err := statefile.ParseS3Credentials(old); err == nil {
+	if stored, err := objectstore.ParseS3Credentials(old); err == nil {
 		oldCA = stored.CA
 	}
 	if len(edited.CA) == 0 || bytes.Equal(edited.CA, oldCA) {

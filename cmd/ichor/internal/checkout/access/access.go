@@ -21,6 +21,8 @@ import (
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/schema/plainvalues"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 // FleetSealer decrypts a cluster's secrets bundle and returns its [setup.Sealer].
@@ -71,7 +73,7 @@ func RedactAllPatches(scrubber *scrub.Scrubber, fleet *schema.Fleet, cluster *sc
 }
 
 // UseS3Keys sets config's credentials from a file, and its CA unless it has one.
-func UseS3Keys(config *statefile.S3Config, file string, identities *sealed.Identities) (err error) {
+func UseS3Keys(config *objectstore.S3Config, file string, identities *sealed.Identities) (err error) {
 	if config.Credentials, err = setup.ReadS3Keys(file, identities); err != nil {
 		return err
 	}
@@ -108,7 +110,7 @@ func LoadEarlier(revision *gitsource.Revision, fleet *schema.Fleet, paths []stri
 }
 
 // LoadState reads a cluster's state once. Without a sealer, its integrity is not checked.
-func LoadState(ctx context.Context, store statefile.Store, cluster string, sealer *statefile.Sealer) (*statefile.State, error) {
+func LoadState(ctx context.Context, store objectstore.Store, cluster string, sealer *statefile.Sealer) (*clusterstate.State, error) {
 	handle, err := statefile.OpenCluster(store, statefile.Options{Name: cluster, Sealer: sealer})
 	if err != nil {
 		return nil, err

@@ -10,12 +10,14 @@ import (
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 // Applied reads the commits that the clusters run, so that a mistake in a newer one hides no machine.
 // It does not check the state's integrity, which takes the secrets of the fleet that it returns.
 type Applied struct {
-	Store statefile.Store
+	Store objectstore.Store
 	// Checkout may be nil.
 	Checkout *gitsource.Checkout
 	Paths    []string
@@ -25,9 +27,9 @@ type Applied struct {
 
 // Load returns the fleet at a cluster's applied commit, with the newest operations, and the state.
 // The fleet is nil if no commit has been applied.
-func (a Applied) Load(ctx context.Context, cluster string) (*schema.Fleet, *statefile.State, error) {
+func (a Applied) Load(ctx context.Context, cluster string) (*schema.Fleet, *clusterstate.State, error) {
 	state, err := LoadState(ctx, a.Store, cluster, nil)
-	if errors.Is(err, statefile.ErrNotFound) || err == nil && state.Revision.Applied == "" {
+	if errors.Is(err, objectstore.ErrNotFound) || err == nil && state.Revision.Applied == "" {
 		return nil, nil, nil
 	}
 	if err != nil {

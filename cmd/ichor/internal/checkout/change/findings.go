@@ -11,7 +11,7 @@ import (
 	"ichor.maesh.dev/reconcile/plan"
 	"ichor.maesh.dev/reconcile/revisions"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/validate"
 	"ichor.maesh.dev/validate/reuse"
 )
@@ -83,11 +83,11 @@ func judge(engine *validate.Engine, c *Change, asked plan.Options, options []val
 
 // readStates returns the states that --state has, by cluster. The plan itself reports a bundle or
 // state that cannot be read.
-func readStates(ctx context.Context, options plan.Options, fleet *schema.Fleet) map[string]*statefile.State {
+func readStates(ctx context.Context, options plan.Options, fleet *schema.Fleet) map[string]*clusterstate.State {
 	if options.Look == nil || options.Look.State == nil {
 		return nil
 	}
-	states := map[string]*statefile.State{}
+	states := map[string]*clusterstate.State{}
 	for _, cluster := range fleet.Clusters {
 		bundle, err := reconcile.OpenBundle(fleet, cluster, options.Identities)
 		if err != nil {

@@ -11,7 +11,7 @@ import (
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/report/status"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // Options describe a checkout.
@@ -87,11 +87,11 @@ func (h *Head) Compare(c *status.ClusterStatus) *status.CheckoutStatus {
 	return status
 }
 
-func (h *Head) isPublished(branch *statefile.Branch) bool {
-	return slices.ContainsFunc(branch.Commits, func(c statefile.Commit) bool { return c.Hash == h.revision.Commit })
+func (h *Head) isPublished(branch *clusterstate.Branch) bool {
+	return slices.ContainsFunc(branch.Commits, func(c clusterstate.Commit) bool { return c.Hash == h.revision.Commit })
 }
 
-func (h *Head) relationOfWatched(branch *statefile.Branch) relation {
+func (h *Head) relationOfWatched(branch *clusterstate.Branch) relation {
 	if h.options.Watched {
 		return h.relationOf("refs/heads/" + branch.Name)
 	}
@@ -118,7 +118,7 @@ func revertsOnHead(p status.Problem) bool {
 }
 
 // compareWithBranch returns nil unless the branch that the agent watches is known to lack HEAD.
-func (h *Head) compareWithBranch(branch *statefile.Branch) *status.CheckoutStatus {
+func (h *Head) compareWithBranch(branch *clusterstate.Branch) *status.CheckoutStatus {
 	if branch == nil || branch.Name == "" {
 		return nil
 	}
@@ -136,7 +136,7 @@ func (h *Head) compareWithBranch(branch *statefile.Branch) *status.CheckoutStatu
 func (h *Head) report(predicate, command string) *status.CheckoutStatus {
 	r := h.revision
 	return &status.CheckoutStatus{
-		Head:    statefile.Commit{Hash: r.Commit, Subject: r.Subject, Author: r.Author},
+		Head:    clusterstate.Commit{Hash: r.Commit, Subject: r.Subject, Author: r.Author},
 		Message: fmt.Sprintf("HEAD (%.12s) %s", r.Commit, predicate),
 		Command: command,
 	}

@@ -12,7 +12,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/access"
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/report/status"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/support/fleettest"
 	"ichor.maesh.dev/test/support/tier"
 )
@@ -36,7 +36,7 @@ func TestCompare(t *testing.T) {
 		return git("rev-parse", "HEAD")
 	}
 	push := func() { git("update-ref", "refs/remotes/origin/main", "HEAD") }
-	c := &status.ClusterStatus{Name: "prod", ID: id, Freshness: &status.Freshness{ByApply: true}, Branch: &statefile.Branch{Name: "main"}}
+	c := &status.ClusterStatus{Name: "prod", ID: id, Freshness: &status.Freshness{ByApply: true}, Branch: &clusterstate.Branch{Name: "main"}}
 	compare := func(attempted string) string {
 		c.Sync.Attempted.Hash = attempted
 		status := Read(options).Compare(c)

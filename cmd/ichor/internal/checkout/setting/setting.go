@@ -24,7 +24,7 @@ import (
 	"ichor.maesh.dev/internal/network/oidcconfig"
 	"ichor.maesh.dev/internal/network/s3server"
 	"ichor.maesh.dev/internal/text/duration"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 // A Parser returns the normal form of a setting's values, which means the same as they do. Its
@@ -106,7 +106,7 @@ func checkDuration(text string) error {
 }
 
 func parseState(text string) (string, error) {
-	where, err := statefile.ParseStoreURL(text)
+	where, err := objectstore.ParseStoreURL(text)
 	if err != nil {
 		return "", err
 	}
@@ -116,7 +116,7 @@ func parseState(text string) (string, error) {
 		normal = fileurl.Native.URL(where.Folder)
 	}
 	// A few locations, such as the root directory, have no normal form that selects the same state.
-	if again, _ := statefile.ParseStoreURL(normal); again != where {
+	if again, _ := objectstore.ParseStoreURL(normal); again != where {
 		return text, nil
 	}
 	return normal, nil

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 func TestParsers_Normalize(t *testing.T) {
@@ -64,10 +64,10 @@ func FuzzNormalForm(f *testing.F) {
 				require.Equal(t, normal, again)
 			}
 		}
-		if want, err := statefile.ParseStoreURL(text); err == nil {
+		if want, err := objectstore.ParseStoreURL(text); err == nil {
 			normal, err := parseState(text)
 			require.NoError(t, err)
-			got, err := statefile.ParseStoreURL(normal)
+			got, err := objectstore.ParseStoreURL(normal)
 			require.NoError(t, err)
 			require.Equal(t, []string{want.Bucket, want.Prefix, filepath.Clean(want.Folder)}, []string{got.Bucket, got.Prefix, filepath.Clean(got.Folder)})
 		}

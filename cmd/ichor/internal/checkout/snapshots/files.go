@@ -16,6 +16,7 @@ import (
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/talos/secretbundle"
 )
 
@@ -50,12 +51,12 @@ func (s *Source) findFiles(ctx context.Context, name string) (_ []*Files, err er
 	if err := s.loadBucket(); err != nil {
 		return nil, err
 	}
-	var store statefile.Store
+	var store objectstore.Store
 	top := filepath.Join(s.root, s.directory)
 	if s.directory != "" {
-		store, err = statefile.OpenDirectory(top, ".")
+		store, err = objectstore.OpenDirectory(top, ".")
 	} else {
-		store, err = statefile.OpenBucket(ctx, s.config)
+		store, err = objectstore.OpenBucket(ctx, s.config)
 	}
 	if err != nil {
 		return nil, err
@@ -82,7 +83,7 @@ func (s *Source) findFiles(ctx context.Context, name string) (_ []*Files, err er
 
 // openAll skips only the copies that are for other identities. A damaged one is an error, because
 // an older copy in another directory would otherwise take its place.
-func (s *Source) openAll(ctx context.Context, store statefile.Store, keys []string) ([]*Files, error) {
+func (s *Source) openAll(ctx context.Context, store objectstore.Store, keys []string) ([]*Files, error) {
 	var found []*Files
 	var skipped []string
 	for _, key := range keys {
@@ -129,14 +130,14 @@ func (s *Source) selectFiles(found []*Files) ([]*Files, error) {
 }
 
 // copiesIn returns the keys of the copies. It lists the store only if they are not in the usual places.
-func copiesIn(ctx context.Context, store statefile.Store, cluster, name string) (keys []string, err error) {
+func copiesIn(ctx context.Context, store objectstore.Store, cluster, name string) (keys []string, err error) {
 	for _, key := range []string{path.Join(cluster, name), name} {
 		if _, err := store.Get(ctx, key, ""); err == nil {
 			return []string{key}, nil
 		}
 	}
 	// A directory that has lost the wanted copy is included, so that its cluster is not left out silently.
-	err = store.List(ctx, "", "", func(o statefile.ObjectInfo) error {
+	err = store.List(ctx, "", "", func(o objectstore.ObjectInfo) error {
 		if base := path.Base(o.Key); base == clustercopy.Key || base == clustercopy.SuccessfulKey {
 			keys = append(keys, path.Join(path.Dir(o.Key), name))
 		}

@@ -12,7 +12,7 @@ import (
 	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 // CheckFiles opens the copy of the cluster's files and describes it. It returns "" if no backup is
@@ -34,7 +34,7 @@ func (s *Source) CheckFiles(ctx context.Context, destination *backup.Opened) (st
 		hint = "remove spec.suspend from " + document.Source.File + ", and apply that commit"
 	}
 	files, err := destination.Files(ctx, s.Identities)
-	if errors.Is(err, statefile.ErrUnavailable) {
+	if errors.Is(err, objectstore.ErrUnavailable) {
 		return "", s.Scrub(err)
 	}
 	if err != nil {
@@ -95,7 +95,7 @@ func (s *Source) checkSuccessful(ctx context.Context, destination *backup.Opened
 		return nil
 	}
 	files, err := destination.FilesAt(ctx, clustercopy.SuccessfulKey, s.Identities)
-	if errors.Is(err, statefile.ErrUnavailable) {
+	if errors.Is(err, objectstore.ErrUnavailable) {
 		return err
 	}
 	hint += fmt.Sprintf("; if this repository lacks commit %.12s, apply a commit that succeeds", record.Successful.Commit)

@@ -15,12 +15,13 @@ import (
 	"ichor.maesh.dev/reconcile/setup"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/talos/bundles"
 	"ichor.maesh.dev/talos/secretbundle"
 )
 
 // openFiles opens a copy, and compares it with the index and the record beside it.
-func (s *Source) openFiles(ctx context.Context, store statefile.Store, key string) (*Files, error) {
+func (s *Source) openFiles(ctx context.Context, store objectstore.Store, key string) (*Files, error) {
 	found, err := s.decryptFiles(ctx, store, key)
 	if err != nil {
 		return nil, unopened(key, err)
@@ -49,7 +50,7 @@ func (s *Source) openFiles(ctx context.Context, store statefile.Store, key strin
 
 // warnOfRotation reports a copy that lacks a CA of the applied commit. The commit that adds a CA need
 // not succeed before the machines stop trusting the old one.
-func (s *Source) warnOfRotation(ctx context.Context, store statefile.Store, found *Files) {
+func (s *Source) warnOfRotation(ctx context.Context, store objectstore.Store, found *Files) {
 	record := found.Evidence.Record
 	if record == nil || record.Applied.Digest == found.Digest() {
 		return
@@ -74,7 +75,7 @@ func hasCAsOf(bundle, other *secretbundle.Bundle) bool {
 }
 
 // decryptFiles authenticates a copy with the secrets bundle that it contains, which does not show whose it is.
-func (s *Source) decryptFiles(ctx context.Context, store statefile.Store, key string) (*Files, error) {
+func (s *Source) decryptFiles(ctx context.Context, store objectstore.Store, key string) (*Files, error) {
 	object, err := store.Get(ctx, key, "")
 	if err != nil {
 		return nil, err
@@ -108,7 +109,7 @@ func unopened(key string, err error) error {
 	switch {
 	case sealed.LacksIdentity(err):
 		return failure.New(err, "use the identity of one of the cluster's recipients")
-	case errors.Is(err, statefile.ErrUnavailable), errors.Is(err, statefile.ErrPermission):
+	case errors.Is(err, objectstore.ErrUnavailable), errors.Is(err, objectstore.ErrPermission):
 		return failure.New(err, "check your access to --from")
 	}
 	return failure.New(err, otherCopies(key))

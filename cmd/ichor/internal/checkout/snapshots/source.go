@@ -21,7 +21,7 @@ import (
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/schema/plainvalues"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/talos/bundles"
 	"ichor.maesh.dev/talos/secretbundle"
 )
@@ -58,7 +58,7 @@ type Source struct {
 	Fleet  *schema.Fleet
 	Bundle *secretbundle.Bundle
 	Owner  backup.Owner
-	config statefile.S3Config
+	config objectstore.S3Config
 	// root and directory replace config for a backup in a directory.
 	root, directory string
 }
@@ -194,9 +194,9 @@ func (s *Source) loadBucket() (err error) {
 }
 
 // ParseLocation parses s3://BUCKET/PREFIX, file:///PATH or a path, which it makes absolute.
-func ParseLocation(text string) (where statefile.StoreURL, err error) {
+func ParseLocation(text string) (where objectstore.StoreURL, err error) {
 	if where.Folder = text; strings.Contains(text, ":/") && !filepath.IsAbs(text) {
-		if where, err = statefile.ParseStoreURL(text); err != nil {
+		if where, err = objectstore.ParseStoreURL(text); err != nil {
 			return where, fmt.Errorf("%s is not an S3 URL or a directory", text)
 		}
 	}
@@ -221,7 +221,7 @@ func (s *Source) bucketOfURL() error {
 		}
 		return nil
 	}
-	s.config = statefile.S3Config{Endpoint: s.Endpoint, Region: s.Region, Bucket: where.Bucket, Prefix: where.Prefix, Addressing: s.Addressing}
+	s.config = objectstore.S3Config{Endpoint: s.Endpoint, Region: s.Region, Bucket: where.Bucket, Prefix: where.Prefix, Addressing: s.Addressing}
 	if s.CA != "" {
 		s.config.CA, err = boundedfile.Read(s.CA)
 		if err != nil {
@@ -295,7 +295,7 @@ func (s *Source) Scrub(err error) error {
 
 // Fail is Scrub, and also marks a corrupt or missing snapshot as a refusal.
 func (s *Source) Fail(err error) error {
-	if _, classified := errors.AsType[*failure.Error](err); !classified && (corrupt(err) || errors.Is(err, statefile.ErrNotFound)) {
+	if _, classified := errors.AsType[*failure.Error](err); !classified && (corrupt(err) || errors.Is(err, objectstore.ErrNotFound)) {
 		err = failure.Refuse(err, "")
 	}
 	return s.Scrub(err)

@@ -22,6 +22,7 @@ import (
 	"ichor.maesh.dev/internal/file/wholefile"
 	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 // Checkout returns the checkout that a repository URL names, or nil for a server or a bare repository.
@@ -49,7 +50,7 @@ func UnfollowedRemote(checkout *gitsource.Checkout) (problem, fix string) {
 // PinBranch keeps an agent that watches a checkout on one branch. A checkout's default branch is
 // whichever one its user has switched to. It sets git.Branch if that is empty. repoIsSaved means that
 // git.URL is from the config file.
-func PinBranch(ctx context.Context, git *gitsource.Config, repoIsSaved bool, store statefile.Store, log *slog.Logger) error {
+func PinBranch(ctx context.Context, git *gitsource.Config, repoIsSaved bool, store objectstore.Store, log *slog.Logger) error {
 	checkout := Checkout(git.URL)
 	if problem, fix := UnfollowedRemote(checkout); problem != "" {
 		log.Warn(problem + "; " + fix)
@@ -83,10 +84,10 @@ func PinBranch(ctx context.Context, git *gitsource.Config, repoIsSaved bool, sto
 
 // firstBranch returns the branch that the previous agent watched, or main for saved settings that
 // name no branch, or else the current one.
-func firstBranch(ctx context.Context, checkout *gitsource.Checkout, repoIsSaved bool, store statefile.Store) (string, error) {
+func firstBranch(ctx context.Context, checkout *gitsource.Checkout, repoIsSaved bool, store objectstore.Store) (string, error) {
 	var candidates []string
 	beat, err := access.ReadHeartbeat(ctx, store, "")
-	if errors.Is(err, statefile.ErrUnavailable) { // A guess would stay pinned after the outage.
+	if errors.Is(err, objectstore.ErrUnavailable) { // A guess would stay pinned after the outage.
 		return "", fmt.Errorf("cannot read which branch was watched: %w", err)
 	}
 	if err == nil && beat.Branch != nil && beat.Runner != statefile.RunnerApply {

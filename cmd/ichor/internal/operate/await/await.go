@@ -9,7 +9,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/access"
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/reconcile/report/status"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // Goal is what to wait for: the success of a commit, or else the verdict ok at the head of the branch.
@@ -60,13 +60,13 @@ func (g *Goal) clustersIn(revision *gitsource.Revision) (names []string) {
 }
 
 // outcome returns the commit that counts for a cluster, and its outcome.
-func (g *Goal) outcome(c *status.ClusterStatus) (string, statefile.CommitOutcome) {
+func (g *Goal) outcome(c *status.ClusterStatus) (string, clusterstate.CommitOutcome) {
 	if local := c.Checkout; local != nil && local.Unpushed && local.Head.Hash == g.commit {
-		return g.commit, statefile.CommitOutcome{Result: statefile.ResultPending, Message: local.String()}
+		return g.commit, clusterstate.CommitOutcome{Result: clusterstate.ResultPending, Message: local.String()}
 	}
 	if g.commit != "" {
 		commit := g.onBranch(c)
-		if outcome := c.OutcomeOf(commit); outcome.Result != statefile.ResultSuperseded || outcome.WasPassedOver() {
+		if outcome := c.OutcomeOf(commit); outcome.Result != clusterstate.ResultSuperseded || outcome.WasPassedOver() {
 			return commit, outcome
 		}
 		return c.Revision.Applied, c.OutcomeOf(c.Revision.Applied)
@@ -76,9 +76,9 @@ func (g *Goal) outcome(c *status.ClusterStatus) (string, statefile.CommitOutcome
 	case refused != nil && refused.Commit == head:
 		return head, c.OutcomeOf(head)
 	case refused != nil: // A later commit may correct it.
-		return head, statefile.CommitOutcome{Message: fmt.Sprintf("commit %.12s is refused", refused.Commit)}
+		return head, clusterstate.CommitOutcome{Message: fmt.Sprintf("commit %.12s is refused", refused.Commit)}
 	case head != c.Revision.Applied:
-		return head, statefile.CommitOutcome{Message: fmt.Sprintf("it is at commit %.12s, and the branch at %.12s", c.Revision.Applied, head)}
+		return head, clusterstate.CommitOutcome{Message: fmt.Sprintf("it is at commit %.12s, and the branch at %.12s", c.Revision.Applied, head)}
 	}
 	return head, c.OutcomeOf(head)
 }
@@ -100,7 +100,7 @@ func (g *Goal) head(c *status.ClusterStatus) string {
 	if err != nil {
 		return newest
 	}
-	if slices.ContainsFunc(c.Branch.Commits, func(known statefile.Commit) bool { return known.Hash == pushed.Commit }) {
+	if slices.ContainsFunc(c.Branch.Commits, func(known clusterstate.Commit) bool { return known.Hash == pushed.Commit }) {
 		return newest
 	}
 	// An unknown commit may also belong to another repository, or be very old.

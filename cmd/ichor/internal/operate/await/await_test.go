@@ -11,7 +11,7 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/access"
 	"ichor.maesh.dev/reconcile/report/status"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/support/fleettest"
 	"ichor.maesh.dev/test/support/gittest"
 	"ichor.maesh.dev/test/support/tier"
@@ -19,10 +19,10 @@ import (
 
 // readyAt returns the status of a Ready cluster that has applied the first of the commits.
 func readyAt(commits ...string) *status.Status {
-	c := status.ClusterStatus{Name: "prod", Ready: true, Reason: "Ready", Branch: &statefile.Branch{Name: "main"},
+	c := status.ClusterStatus{Name: "prod", Ready: true, Reason: "Ready", Branch: &clusterstate.Branch{Name: "main"},
 		Revision: status.RevisionStatus{Applied: commits[0], Observed: commits[0]}}
 	for _, hash := range commits {
-		c.Branch.Commits = append(c.Branch.Commits, statefile.Commit{Hash: hash})
+		c.Branch.Commits = append(c.Branch.Commits, clusterstate.Commit{Hash: hash})
 	}
 	c.Assess()
 	return &status.Status{Clusters: []status.ClusterStatus{c}}
@@ -39,12 +39,12 @@ func refusing(commits ...string) *status.Status {
 
 func TestCheck_Commit(t *testing.T) {
 	failed := readyAt("c", "b", "a")
-	failed.Clusters[0].History = []statefile.HistoryEntry{{Commit: statefile.Commit{Hash: "b"},
-		CommitOutcome: statefile.CommitOutcome{Result: statefile.ResultFailure, Reason: "RolloutStopped", Message: "it crashed"}}}
+	failed.Clusters[0].History = []clusterstate.HistoryEntry{{Commit: clusterstate.Commit{Hash: "b"},
+		CommitOutcome: clusterstate.CommitOutcome{Result: clusterstate.ResultFailure, Reason: "RolloutStopped", Message: "it crashed"}}}
 	passedOver := readyAt("c", "b", "a")
-	passedOver.Clusters[0].History = []statefile.HistoryEntry{
-		{Commit: statefile.Commit{Hash: "b"}, CommitOutcome: statefile.CommitOutcome{Result: statefile.ResultSuperseded, Reason: statefile.ReasonNotChecked}},
-		{Commit: statefile.Commit{Hash: "c"}, CommitOutcome: statefile.CommitOutcome{Result: statefile.ResultPending}, Files: "1"},
+	passedOver.Clusters[0].History = []clusterstate.HistoryEntry{
+		{Commit: clusterstate.Commit{Hash: "b"}, CommitOutcome: clusterstate.CommitOutcome{Result: clusterstate.ResultSuperseded, Reason: clusterstate.ReasonNotChecked}},
+		{Commit: clusterstate.Commit{Hash: "c"}, CommitOutcome: clusterstate.CommitOutcome{Result: clusterstate.ResultPending}, Files: "1"},
 	}
 	stale := readyAt("b", "a")
 	stale.Clusters[0].Freshness = &status.Freshness{}
@@ -140,11 +140,11 @@ func TestCheck_FollowsThePushedBranch(t *testing.T) {
 	require.Equal(t, old, goal.commit)
 	mistake, fix := push(), push()
 	tooOld := readyAt(fix, mistake)
-	tooOld.Clusters[0].History = []statefile.HistoryEntry{
-		{Commit: statefile.Commit{Hash: mistake}, CommitOutcome: statefile.CommitOutcome{Result: statefile.ResultFailure, Message: "a later mistake"}},
+	tooOld.Clusters[0].History = []clusterstate.HistoryEntry{
+		{Commit: clusterstate.Commit{Hash: mistake}, CommitOutcome: clusterstate.CommitOutcome{Result: clusterstate.ResultFailure, Message: "a later mistake"}},
 	}
 	require.True(t, goal.Check(tooOld, time.Time{}).Reached(), "an old commit is no part of the oldest one that the status lists")
-	tooOld.Clusters[0].History = slices.Repeat(tooOld.Clusters[0].History, statefile.MaxHistory)
+	tooOld.Clusters[0].History = slices.Repeat(tooOld.Clusters[0].History, clusterstate.MaxHistory)
 	require.Contains(t, check(goal, tooOld), "is unknown, because it is older than the history")
 	_, err = NewGoal(checkoutOf(t, dir), "no-such-branch", true)
 	require.ErrorContains(t, err, "no-such-branch")

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/reconcile/report/status"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // onBranch returns the goal's commit, or the merge that has brought it to the branch. A cluster is never at a merged commit.
@@ -13,7 +13,7 @@ func (g *Goal) onBranch(c *status.ClusterStatus) string {
 	if g.checkout == nil || c.Branch == nil || len(c.Branch.Commits) == 0 {
 		return g.commit
 	}
-	published := slices.ContainsFunc(c.Branch.Commits, func(commit statefile.Commit) bool { return commit.Hash == g.commit })
+	published := slices.ContainsFunc(c.Branch.Commits, func(commit clusterstate.Commit) bool { return commit.Hash == g.commit })
 	if published || g.isRecorded(c) || g.commit == c.Revision.Applied {
 		return g.commit
 	}
@@ -30,7 +30,7 @@ func (g *Goal) onBranch(c *status.ClusterStatus) string {
 }
 
 func (g *Goal) isRecorded(c *status.ClusterStatus) bool {
-	return slices.ContainsFunc(c.History, func(e statefile.HistoryEntry) bool { return e.Hash == g.commit || e.Tip == g.commit })
+	return slices.ContainsFunc(c.History, func(e clusterstate.HistoryEntry) bool { return e.Hash == g.commit || e.Tip == g.commit })
 }
 
 // predatesHistory reports whether the history may have dropped the goal's commit, which may have failed.
@@ -38,13 +38,13 @@ func (g *Goal) predatesHistory(c *status.ClusterStatus) bool {
 	if g.checkout == nil || g.commit == "" {
 		return false
 	}
-	historyIsFull := len(c.History) >= statefile.MaxHistory
+	historyIsFull := len(c.History) >= clusterstate.MaxHistory
 	hasOutcome := g.isRecorded(c) || g.commit == c.Revision.Applied
 	return historyIsFull && !hasOutcome && g.descends(c.History[0].Hash, g.commit)
 }
 
 // mergeOf returns the oldest of the branch's commits that descends from the goal's, or "". branch has the newest first.
-func (g *Goal) mergeOf(branch []statefile.Commit) (merge string) {
+func (g *Goal) mergeOf(branch []clusterstate.Commit) (merge string) {
 	goal, err := g.checkout.Revision(g.commit)
 	if err != nil {
 		return ""

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/reconcile/report/status"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // Progress is how far a fleet is from a goal.
@@ -90,11 +90,11 @@ func (g *Goal) checkCluster(c *status.ClusterStatus, givesUp time.Time) Progress
 		p.Notes = append(p.Notes, fmt.Sprintf("cluster %s: commit %.12s was superseded by %.12s", c.Name, g.commit, commit))
 	}
 	switch outcome.Result {
-	case statefile.ResultFailure:
+	case clusterstate.ResultFailure:
 		if g.commit != "" || c.Verdict.NeedsPerson { // Otherwise an operation may repair the cluster.
 			return p.failed(c, commit, outcome)
 		}
-	case statefile.ResultObserved, statefile.ResultSuccess:
+	case clusterstate.ResultObserved, clusterstate.ResultSuccess:
 		if outcome.Message != "" && outcome.Reason == "" {
 			p.Notes = append(p.Notes, fmt.Sprintf("cluster %s: %s", c.Name, outcome.Message))
 		}
@@ -115,7 +115,7 @@ func (g *Goal) checkCluster(c *status.ClusterStatus, givesUp time.Time) Progress
 	return p
 }
 
-func (p Progress) failed(c *status.ClusterStatus, commit string, outcome statefile.CommitOutcome) Progress {
+func (p Progress) failed(c *status.ClusterStatus, commit string, outcome clusterstate.CommitOutcome) Progress {
 	p.Verdict = status.VerdictFault
 	p.Message = fmt.Sprintf("commit %.12s failed on cluster %s: %s: %s", commit, c.Name, outcome.Reason, outcome.Message)
 	p.Final = true
@@ -136,7 +136,7 @@ func (g *Goal) Lacks(c *status.ClusterStatus) bool {
 func (g *Goal) AwaitsOnlyHealth(c *status.ClusterStatus) bool {
 	commit, _ := g.outcome(c)
 	last := c.Sync.LastSuccessful
-	operates := slices.ContainsFunc(c.Operations, func(op status.OperationStatus) bool { return op.Phase == string(statefile.OperationRunning) })
+	operates := slices.ContainsFunc(c.Operations, func(op status.OperationStatus) bool { return op.Phase == string(clusterstate.OperationRunning) })
 	delivered := last != nil && last.Hash == commit
 	if c.Observing { // No commit succeeds in observe mode.
 		delivered = c.Revision.Applied == commit
@@ -151,6 +151,6 @@ func (g *Goal) AwaitsOnlyHealth(c *status.ClusterStatus) bool {
 func (g *Goal) HasWork(current *status.Status) bool {
 	return len(current.Clusters) < len(g.clusters) || slices.ContainsFunc(current.Clusters, func(c status.ClusterStatus) bool {
 		_, outcome := g.outcome(&c)
-		return outcome.Result == statefile.ResultPending || c.AwaitsSnapshot()
+		return outcome.Result == clusterstate.ResultPending || c.AwaitsSnapshot()
 	})
 }

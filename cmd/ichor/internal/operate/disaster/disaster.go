@@ -23,6 +23,7 @@ import (
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/talos"
 )
 
@@ -52,7 +53,7 @@ type Options struct {
 	// AcceptNoCopy wipes etcd data even if it cannot be read.
 	AcceptNoCopy bool
 	// OpenState is nil if the state is lost.
-	OpenState func(context.Context) (statefile.Store, error)
+	OpenState func(context.Context) (objectstore.Store, error)
 	// RetryCommand and ResumeCommand are quoted in hints. SurvivorCommand and SnapshotCommand are the
 	// first with and without --from-survivor.
 	RetryCommand, ResumeCommand      string
@@ -80,7 +81,7 @@ type Recovery struct {
 	nodes  recovery.Nodes
 	config func(string, talos.Observation) (recovery.Config, string)
 	// These three are unset without a state.
-	store statefile.Store
+	store objectstore.Store
 	state *statefile.Cluster
 	mark  string
 	// NewState is set if the state is a directory that no agent or run has used, as on a new laptop.
@@ -118,10 +119,10 @@ func (r *Recovery) connect(ctx context.Context) (err error) {
 		if r.store, err = r.OpenState(ctx); err != nil {
 			return err
 		}
-		r.mark = statefile.LocationHash(r.store)
+		r.mark = objectstore.LocationHash(r.store)
 		_, err := statefile.ReadHeartbeats(ctx, r.store, 0)
-		r.NewState = errors.Is(err, statefile.ErrNotFound) && setup.StoreHost(r.store) == ""
-		if r.state, err = statefile.OpenCluster(r.store, statefile.Options{Name: r.Name, Sealer: r.source.Owner.Sealer, WriterID: statefile.NewNonce(), Clock: r.Clock}); err != nil {
+		r.NewState = errors.Is(err, objectstore.ErrNotFound) && setup.StoreHost(r.store) == ""
+		if r.state, err = statefile.OpenCluster(r.store, statefile.Options{Name: r.Name, Sealer: r.source.Owner.Sealer, WriterID: objectstore.NewNonce(), Clock: r.Clock}); err != nil {
 			return failure.New(err, "")
 		}
 		if err = r.checkClusterName(ctx); err != nil {
@@ -197,13 +198,13 @@ type markerStore struct {
 	destination *backup.Opened
 	snapshots   []backup.Snapshot
 	// work holds the marker if the bucket is read-only. shared is then the bucket's own marker, if any.
-	work   statefile.Store
+	work   objectstore.Store
 	shared *recovery.Marker
 }
 
 func (r *Recovery) openMarker(ctx context.Context) (*markerStore, error) {
 	if !r.source.HasDestination() {
-		folder, err := statefile.OpenFolder(r.WorkDir, statefile.FolderOptions{})
+		folder, err := objectstore.OpenFolder(r.WorkDir, objectstore.FolderOptions{})
 		if err != nil {
 			return nil, failure.New(err, "set --work to another directory")
 		}

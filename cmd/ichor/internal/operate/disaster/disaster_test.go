@@ -17,6 +17,8 @@ import (
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/support/storetest"
 )
@@ -81,13 +83,13 @@ func TestAClustersNameThatWasMistypedMakesNoStateThatNoAgentLooksAt(t *testing.T
 	require.NoError(t, err)
 	store := storetest.NewMemory()
 	open := func(name string, of backup.Owner) *statefile.Cluster {
-		cluster, err := statefile.OpenCluster(store, statefile.Options{Name: name, Sealer: of.Sealer, WriterID: statefile.NewNonce(), Clock: clock.RealClock{}})
+		cluster, err := statefile.OpenCluster(store, statefile.Options{Name: name, Sealer: of.Sealer, WriterID: objectstore.NewNonce(), Clock: clock.RealClock{}})
 		require.NoError(t, err)
 		return cluster
 	}
 	for name, of := range map[string]backup.Owner{"prod": owner, "staging": stranger} {
-		require.NoError(t, open(name, of).Create(t.Context(), &statefile.State{SchemaVersion: statefile.SchemaVersion,
-			Cluster: statefile.ClusterIdentity{Name: name, ID: of.ClusterID}}))
+		require.NoError(t, open(name, of).Create(t.Context(), &clusterstate.State{SchemaVersion: clusterstate.SchemaVersion,
+			Cluster: clusterstate.ClusterIdentity{Name: name, ID: of.ClusterID}}))
 	}
 	r := func(name string, of backup.Owner, fleeted bool) *Recovery {
 		return &Recovery{Name: name, Options: Options{UseFleet: fleeted, Clock: clock.RealClock{}}, source: &snapshots.Source{Owner: of}, store: store, state: open(name, of)}
@@ -152,7 +154,7 @@ type between struct {
 	agent func()
 }
 
-func (b *between) Put(ctx context.Context, key string, data []byte, cond statefile.If) (string, error) {
+func (b *between) Put(ctx context.Context, key string, data []byte, cond objectstore.If) (string, error) {
 	if act := b.agent; act != nil {
 		b.agent = nil
 		act()
@@ -182,16 +184,16 @@ func TestWhatAnAgentHadBegunIsWaitedOut(t *testing.T) {
 			action := cmp.Or(test.action, "reboot")
 			memory := storetest.NewMemory()
 			clock := testclock.NewFakeClock(time.Date(2026, 11, 30, 3, 0, 0, 0, time.UTC))
-			open := func(store statefile.Store) *statefile.Cluster {
-				c, err := statefile.OpenCluster(store, statefile.Options{Name: "prod", Sealer: owner.Sealer, WriterID: statefile.NewNonce(), Clock: clock})
+			open := func(store objectstore.Store) *statefile.Cluster {
+				c, err := statefile.OpenCluster(store, statefile.Options{Name: "prod", Sealer: owner.Sealer, WriterID: objectstore.NewNonce(), Clock: clock})
 				require.NoError(t, err)
 				return c
 			}
 			agent, store := open(memory), &between{Memory: memory}
-			require.NoError(t, agent.Create(t.Context(), &statefile.State{SchemaVersion: statefile.SchemaVersion, Cluster: statefile.ClusterIdentity{Name: "prod"}}))
+			require.NoError(t, agent.Create(t.Context(), &clusterstate.State{SchemaVersion: clusterstate.SchemaVersion, Cluster: clusterstate.ClusterIdentity{Name: "prod"}}))
 			begin := func() {
-				require.NoError(t, agent.Swap(t.Context(), func(s *statefile.State) error {
-					s.Intent = &statefile.Intent{Nonce: statefile.NewNonce(), Action: action, Machine: "cp-2", At: clock.Now().Add(-test.age)}
+				require.NoError(t, agent.Swap(t.Context(), func(s *clusterstate.State) error {
+					s.Intent = &clusterstate.Intent{Nonce: objectstore.NewNonce(), Action: action, Machine: "cp-2", At: clock.Now().Add(-test.age)}
 					return nil
 				}))
 			}
@@ -218,7 +220,7 @@ func TestWhatAnAgentHadBegunIsWaitedOut(t *testing.T) {
 			state, err := agent.Load(t.Context())
 			require.NoError(t, err)
 			require.Equal(t, m.ID, state.Lock.Holder)
-			require.ErrorIs(t, agent.Swap(t.Context(), func(s *statefile.State) error { s.RefusedMore++; return nil }), statefile.ErrOtherWriter)
+			require.ErrorIs(t, agent.Swap(t.Context(), func(s *clusterstate.State) error { s.RefusedMore++; return nil }), statefile.ErrOtherWriter)
 		})
 	}
 }

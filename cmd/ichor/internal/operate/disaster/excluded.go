@@ -9,7 +9,7 @@ import (
 
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/recovery"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/exclusion"
 )
 
@@ -38,7 +38,7 @@ func (r *Recovery) recordExclusions(ctx context.Context, ended *recovery.Marker,
 	}
 	restored := xslices.Map(ended.Machines, func(m recovery.Machine) string { return m.UUID })
 	without := xslices.Map(r.excluded(ended), func(m recovery.Machine) string { return m.Name })
-	return fence.State.Swap(ctx, func(s *statefile.State) error {
+	return fence.State.Swap(ctx, func(s *clusterstate.State) error {
 		exclusion.Record(s, restored, without, ended.Began.UTC().Truncate(time.Second))
 		return nil
 	})

@@ -10,7 +10,8 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/snapshots"
 	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/recovery"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 // pin copies the snapshot of a new recovery, so that retention cannot delete it while wiped machines
@@ -42,7 +43,7 @@ func (r *Recovery) prepareAgain(ctx context.Context, found *recovery.Marker, spo
 	raised := func(int64) (int64, error) { return found.Snapshot.Raised, nil }
 	if found.Pinned != "" && r.marker.destination != nil {
 		ready, err := r.openPinned(ctx, found, spool, raised)
-		if !errors.Is(err, statefile.ErrNotFound) {
+		if !errors.Is(err, objectstore.ErrNotFound) {
 			return ready, err
 		}
 		r.source.Noticef("warning: the pinned copy %s is missing; using the original %s", found.Pinned, found.Snapshot.Name)
@@ -73,7 +74,7 @@ func (r *Recovery) openPinned(ctx context.Context, found *recovery.Marker, spool
 		}
 	}
 	err = fmt.Errorf("pinned copy %s: %w", found.Pinned, err)
-	if errors.Is(err, statefile.ErrNotFound) {
+	if errors.Is(err, objectstore.ErrNotFound) {
 		return nil, err
 	}
 	return nil, r.source.Fail(err)
@@ -85,7 +86,7 @@ func (r *Recovery) agentUnpins(m *recovery.Marker) bool {
 }
 
 // record returns the state's record of a finished recovery, or nil if it was cancelled.
-func (r *Recovery) record(m *recovery.Marker) *statefile.RestoreRecord {
+func (r *Recovery) record(m *recovery.Marker) *clusterstate.RestoreRecord {
 	record := m.Restored()
 	if record != nil && m.Pinned != "" && r.source.From == "" && r.source.Backup != "" && r.agentUnpins(m) {
 		record.Backup, record.Pinned = r.source.Backup, m.Pinned
@@ -94,7 +95,7 @@ func (r *Recovery) record(m *recovery.Marker) *statefile.RestoreRecord {
 }
 
 // unpin deletes the previous restore's copy, and this one's unless an agent will.
-func (r *Recovery) unpin(ctx context.Context, ended *recovery.Marker, last *statefile.RestoreRecord) {
+func (r *Recovery) unpin(ctx context.Context, ended *recovery.Marker, last *clusterstate.RestoreRecord) {
 	if !r.agentUnpins(ended) {
 		r.deletePin(ctx, ended.Pinned)
 	}
@@ -117,7 +118,7 @@ func (r *Recovery) deletePin(ctx context.Context, pinned string) {
 }
 
 // lastRestore returns the record of the previous restore, or nil.
-func (r *Recovery) lastRestore(ctx context.Context) *statefile.RestoreRecord {
+func (r *Recovery) lastRestore(ctx context.Context) *clusterstate.RestoreRecord {
 	if r.state == nil {
 		return nil
 	}

@@ -13,7 +13,8 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/snapshots"
 	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/recovery"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 // ReadOnly reports whether the marker and the snapshot copy are in WorkDir because the bucket could
@@ -44,7 +45,7 @@ func (r *Recovery) findMarker(ctx context.Context) (*recovery.Marker, error) {
 	if unfinished(shared) {
 		return nil, errReadOnlyMarker
 	}
-	work, err := statefile.OpenFolder(r.WorkDir, statefile.FolderOptions{})
+	work, err := objectstore.OpenFolder(r.WorkDir, objectstore.FolderOptions{})
 	if err != nil {
 		return nil, fmt.Errorf("--work: %w", err)
 	}
@@ -65,7 +66,7 @@ func (r *Recovery) startedLocally(ctx context.Context) (bool, error) {
 			return false, nil
 		}
 	}
-	work, err := statefile.OpenFolder(r.WorkDir, statefile.FolderOptions{})
+	work, err := objectstore.OpenFolder(r.WorkDir, objectstore.FolderOptions{})
 	if err != nil {
 		return false, err
 	}
@@ -81,13 +82,13 @@ func (r *Recovery) startedLocally(ctx context.Context) (bool, error) {
 	return unfinished(m) || holdsLock(state, m), nil
 }
 
-func holdsLock(state *statefile.State, m *recovery.Marker) bool {
+func holdsLock(state *clusterstate.State, m *recovery.Marker) bool {
 	return state.Lock != nil && state.Lock.Holder == m.ID
 }
 
 // superseded reports whether another restore has replaced one whose marker it could not see.
 // Resuming that marker could wipe the restored etcd.
-func (r *Recovery) superseded(m *recovery.Marker, state *statefile.State) bool {
+func (r *Recovery) superseded(m *recovery.Marker, state *clusterstate.State) bool {
 	if r.state != nil && workSuffix(m.ID) != "" {
 		return !holdsLock(state, m)
 	}
@@ -104,8 +105,8 @@ func (r *Recovery) ownSuffix(ctx context.Context) (string, error) {
 	if !r.ReadOnly() {
 		return "", nil
 	}
-	_, err := r.marker.work.Put(ctx, workIDKey, []byte(statefile.NewNonce()[:16]), statefile.IfAbsent())
-	if err != nil && !errors.Is(err, statefile.ErrConflict) {
+	_, err := r.marker.work.Put(ctx, workIDKey, []byte(objectstore.NewNonce()[:16]), objectstore.IfAbsent())
+	if err != nil && !errors.Is(err, objectstore.ErrConflict) {
 		return "", err
 	}
 	id, err := r.marker.work.Get(ctx, workIDKey, "")
@@ -136,7 +137,7 @@ func (r *Recovery) openLocalPin(ctx context.Context, found *recovery.Marker, spo
 	source := *r.source
 	source.File = filepath.Join(r.WorkDir, found.Pinned)
 	if _, err := os.Stat(source.File); errors.Is(err, os.ErrNotExist) {
-		return nil, statefile.ErrNotFound
+		return nil, objectstore.ErrNotFound
 	}
 	ready, err := source.Prepare(ctx, "", spool, raised)
 	if err == nil && ready.Digest != found.Snapshot.SHA256 {

@@ -9,12 +9,13 @@ import (
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 // revisions asks every source in reach how far etcd's revision has come. A source that cannot be
 // read causes a warning, since it may have been lost with the cluster.
-func (r *Recovery) revisions(ctx context.Context, state *statefile.State, before *recovery.Marker) (known recovery.Revisions) {
+func (r *Recovery) revisions(ctx context.Context, state *clusterstate.State, before *recovery.Marker) (known recovery.Revisions) {
 	warn := func(source string, err error) {
 		if err != nil && r.BumpRevision {
 			r.source.Noticef("WARNING: cannot check %s for earlier restores (%s); if there was one, pass its revision with --min-revision",
@@ -55,7 +56,7 @@ func (r *Recovery) addLocalMarker(ctx context.Context, known *recovery.Revisions
 	if _, err := os.Stat(filepath.Join(r.WorkDir, backup.MarkerKey)); errors.Is(err, os.ErrNotExist) {
 		return nil
 	}
-	folder, err := statefile.OpenFolder(r.WorkDir, statefile.FolderOptions{})
+	folder, err := objectstore.OpenFolder(r.WorkDir, objectstore.FolderOptions{})
 	if err != nil {
 		return err
 	}

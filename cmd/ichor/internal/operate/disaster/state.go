@@ -10,18 +10,20 @@ import (
 	"ichor.maesh.dev/internal/helper/sleep"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/talos/secretbundle"
 )
 
 // loadState returns the cluster's state, or an empty one if there is none.
-func (r *Recovery) loadState(ctx context.Context) (*statefile.State, error) {
+func (r *Recovery) loadState(ctx context.Context) (*clusterstate.State, error) {
 	if r.state == nil {
-		return &statefile.State{}, nil
+		return &clusterstate.State{}, nil
 	}
 	state, err := r.state.Load(ctx)
 	switch {
-	case errors.Is(err, statefile.ErrNotFound):
-		return &statefile.State{}, nil
+	case errors.Is(err, objectstore.ErrNotFound):
+		return &clusterstate.State{}, nil
 	case err != nil:
 		return nil, r.stateError(err)
 	}
@@ -42,7 +44,7 @@ func (r *Recovery) checkClusterName(ctx context.Context) error {
 		return nil
 	}
 	_, err := r.state.Load(ctx)
-	if !errors.Is(err, statefile.ErrNotFound) {
+	if !errors.Is(err, objectstore.ErrNotFound) {
 		return nil // Other errors are reported when the state is used.
 	}
 	names, err := statefile.Clusters(ctx, r.store)
@@ -50,14 +52,14 @@ func (r *Recovery) checkClusterName(ctx context.Context) error {
 		return r.stateError(err)
 	}
 	for _, name := range names {
-		other, err := statefile.OpenCluster(r.store, statefile.Options{Name: name, Sealer: r.source.Owner.Sealer, WriterID: statefile.NewNonce(), Clock: r.Clock})
+		other, err := statefile.OpenCluster(r.store, statefile.Options{Name: name, Sealer: r.source.Owner.Sealer, WriterID: objectstore.NewNonce(), Clock: r.Clock})
 		if err != nil {
 			return failure.New(err, "")
 		}
 		var forged *statefile.StateForgedError
 		state, err := other.Load(ctx)
 		switch {
-		case errors.As(err, &forged), errors.Is(err, statefile.ErrNotFound): // another bundle's
+		case errors.As(err, &forged), errors.Is(err, objectstore.ErrNotFound): // another bundle's
 		case err != nil:
 			return r.stateError(err)
 		case state.Cluster.ID == r.source.Owner.ClusterID:
@@ -106,7 +108,7 @@ func (r *Recovery) takeFence(ctx context.Context, m *recovery.Marker) (recovery.
 	fence := r.fence(m.ID)
 	fence.Revision, fence.Replaces = m.Snapshot.Highest(), replaced
 	// A new state starts at the current bundle. The agent finds a rotation on the machines.
-	identity := statefile.ClusterIdentity{Name: r.Name, ID: r.source.Owner.ClusterID, BundleFingerprint: r.source.Bundle.Fingerprint(), CAs: r.source.Bundle.At(secretbundle.CAOld).CAs()}
+	identity := clusterstate.ClusterIdentity{Name: r.Name, ID: r.source.Owner.ClusterID, BundleFingerprint: r.source.Bundle.Fingerprint(), CAs: r.source.Bundle.At(secretbundle.CAOld).CAs()}
 	if err := fence.Take(ctx, identity, r.Clock.Now().UTC()); err != nil {
 		return nil, r.stateError(err)
 	}

@@ -8,7 +8,7 @@ import (
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 func TestFailedAdoptionOffersNoRevert(t *testing.T) {
@@ -18,7 +18,7 @@ func TestFailedAdoptionOffersNoRevert(t *testing.T) {
 	c.Problems = []status.Problem{{Reason: c.Sync.Reason, Remedies: remedies}}
 	require.Equal(t, remedies[1:], FailedCommit(c).Problem.Remedies)
 
-	c.Sync.LastSuccessful = &statefile.Commit{}
+	c.Sync.LastSuccessful = &clusterstate.Commit{}
 	require.Equal(t, remedies, FailedCommit(c).Problem.Remedies)
 }
 

@@ -10,7 +10,7 @@ import (
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/report/status"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // shownLogLines keeps an ending on one screen. The run's log has more.
@@ -86,7 +86,7 @@ func stillWorks(c status.ClusterStatus) string {
 	}
 	etcdFails := slices.ContainsFunc(c.Problems, func(p status.Problem) bool { return p.Kind == "etcd" })
 	if c.Etcd != nil && !etcdFails {
-		members := xslices.Filter(c.Etcd.Members, func(m statefile.EtcdMemberSummary) bool { return m.Healthy })
+		members := xslices.Filter(c.Etcd.Members, func(m clusterstate.EtcdMemberSummary) bool { return m.Healthy })
 		works = append(works, fmt.Sprintf("%d of %s", len(members), plural.Count(len(c.Etcd.Members), "etcd member")))
 	}
 	return strings.Join(works, ", ")

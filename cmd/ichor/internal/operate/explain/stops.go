@@ -11,12 +11,12 @@ import (
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // OfVerdict returns the stop of a cluster whose verdict is not ok.
 func OfVerdict(c status.ClusterStatus) Stop {
-	if c.Sync.Result == statefile.ResultFailure {
+	if c.Sync.Result == clusterstate.ResultFailure {
 		return FailedCommit(c)
 	}
 	fault := c.Fault()
@@ -31,7 +31,7 @@ func OfVerdict(c status.ClusterStatus) Stop {
 		return stop
 	}
 	for _, op := range c.Operations {
-		if op.Phase == string(statefile.OperationPending) || op.Phase == string(statefile.OperationRunning) {
+		if op.Phase == string(clusterstate.OperationPending) || op.Phase == string(clusterstate.OperationRunning) {
 			return Operation(c, op)
 		}
 	}
@@ -130,14 +130,14 @@ func Operation(c status.ClusterStatus, op status.OperationStatus) Stop {
 	}
 	message := op.Diagnose()
 	p := status.Problem{Title: fmt.Sprintf("operation %s is %s", op.Name, strings.ToLower(op.Phase)), Cause: message.Cause()}
-	switch statefile.OperationPhase(op.Phase) {
-	case statefile.OperationRefused:
+	switch clusterstate.OperationPhase(op.Phase) {
+	case clusterstate.OperationRefused:
 		p.Remedies = c.Renderer("").Complete(reason.Refusal.Of(op.FailureReason).Remedies)
-	case statefile.OperationPaused: // A status that has expired lists no problem for it.
+	case clusterstate.OperationPaused: // A status that has expired lists no problem for it.
 		p.Remedies = c.Renderer("").Complete(op.PauseRemedies())
-	case statefile.OperationCancelled:
+	case clusterstate.OperationCancelled:
 		p.Title = op.Name + " was cancelled"
-	case statefile.OperationPending, statefile.OperationRunning:
+	case clusterstate.OperationPending, clusterstate.OperationRunning:
 		p.Title = op.Name + " waits"
 		p.Remedies = thenApply(c, c.Renderer("").Complete(message.Remedies()))
 	}

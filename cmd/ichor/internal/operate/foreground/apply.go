@@ -16,7 +16,8 @@ import (
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/reconcile"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 // Apply applies HEAD to the cluster that args names, or to all.
@@ -102,7 +103,7 @@ func (r *Runner) runInTurn(ctx context.Context, clusters []string, planAndRun fu
 		if holder, err = r.awaitOtherRuns(ctx, clusters); holder != "" || err != nil {
 			return holder, err
 		}
-		if err = planAndRun(); !errors.Is(err, statefile.ErrFolderInUse) {
+		if err = planAndRun(); !errors.Is(err, objectstore.ErrFolderInUse) {
 			break
 		}
 		fmt.Fprintln(r.Err, "Another run started first. This one plans again after it.")
@@ -186,7 +187,7 @@ func (r *Runner) runApply(ctx context.Context, target applyTarget, agent *reconc
 }
 
 // installsMachine reports whether a machine is receiving its first config. s may be nil.
-func installsMachine(s *statefile.State) bool {
+func installsMachine(s *clusterstate.State) bool {
 	if s == nil {
 		return false
 	}

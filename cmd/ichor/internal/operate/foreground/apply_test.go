@@ -15,7 +15,7 @@ import (
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/reconcile/plan"
 	"ichor.maesh.dev/reconcile/report/status"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/test/support/fleettest"
 )
 
@@ -28,12 +28,12 @@ type rebootingHost struct {
 
 func (*rebootingHost) PrepareState() error { return nil }
 
-func (h *rebootingHost) OpenState(context.Context, *scrub.Scrubber) (statefile.Store, error) {
-	return statefile.OpenFolder(h.state, statefile.FolderOptions{})
+func (h *rebootingHost) OpenState(context.Context, *scrub.Scrubber) (objectstore.Store, error) {
+	return objectstore.OpenFolder(h.state, objectstore.FolderOptions{})
 }
 
 func (*rebootingHost) Status(context.Context, string) (status.ClusterStatus, error) {
-	return status.ClusterStatus{}, statefile.ErrNotFound
+	return status.ClusterStatus{}, objectstore.ErrNotFound
 }
 
 func (h *rebootingHost) Plan(ctx context.Context, _ PlanRequest) (*plan.Report, error) {

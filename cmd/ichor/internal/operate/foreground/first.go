@@ -12,6 +12,7 @@ import (
 	"ichor.maesh.dev/reconcile/plan"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // operationsFirstError means that signed operations must complete before HEAD is planned.
@@ -43,7 +44,7 @@ func (r *Runner) awaitedRemovals(ctx context.Context, cluster string, report *pl
 	}
 	var removals []signedOperation
 	for _, op := range status.Operations {
-		advances := op.Phase == string(statefile.OperationPending) || op.Phase == string(statefile.OperationRunning)
+		advances := op.Phase == string(clusterstate.OperationPending) || op.Phase == string(clusterstate.OperationRunning)
 		if advances && op.Action == schema.ActionRemove {
 			removals = append(removals, signedOperation{op.Name, op.Digest})
 		}
@@ -86,7 +87,7 @@ func (r *Runner) interruptedRestore(ctx context.Context, cluster, usable string)
 	}
 	for _, op := range status.Operations {
 		hasMarker := op.WayOut != "" // Until then, etcd is unchanged and the restore can wait.
-		if hasMarker && op.Phase == string(statefile.OperationRunning) && r.mayRunAt(status.Revision.Applied, cluster) {
+		if hasMarker && op.Phase == string(clusterstate.OperationRunning) && r.mayRunAt(status.Revision.Applied, cluster) {
 			return &operationsFirstError{cluster: cluster, because: "A restore of " + cluster + " was interrupted", operations: []signedOperation{{op.Name, op.Digest}}}
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // Follow shows the progress of an operation that another process runs. It returns nil if it succeeds.
@@ -92,7 +93,7 @@ func following(d *progress.ClusterDisplay, look runop.Look, cluster, digest stri
 // unattended returns an error if an operation needs more work, and no process is left to do it.
 func unattended(c *status.ClusterStatus, digest string, waited time.Duration) error {
 	if slices.ContainsFunc(c.Operations, func(op status.OperationStatus) bool {
-		return op.Digest == digest && op.Phase != string(statefile.OperationPending) && op.Phase != string(statefile.OperationRunning)
+		return op.Digest == digest && op.Phase != string(clusterstate.OperationPending) && op.Phase != string(clusterstate.OperationRunning)
 	}) {
 		return nil
 	}

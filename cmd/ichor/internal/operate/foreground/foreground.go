@@ -18,7 +18,7 @@ import (
 	"ichor.maesh.dev/reconcile/plan"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 // Console is where a command prints and asks.
@@ -44,7 +44,7 @@ type Host interface {
 	// PrepareState selects the state backend, and creates it if it is a directory.
 	PrepareState() error
 	// OpenState opens the state backend for reading, and adds its keys to the scrubber.
-	OpenState(context.Context, *scrub.Scrubber) (statefile.Store, error)
+	OpenState(context.Context, *scrub.Scrubber) (objectstore.Store, error)
 	// Status returns a cluster's stored status and its queued operations, or [statefile.ErrNotFound].
 	Status(ctx context.Context, cluster string) (status.ClusterStatus, error)
 	// Plan returns the live plan of one cluster. It changes nothing.

@@ -8,14 +8,14 @@ import (
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // openOperations returns the operations that the next run would continue without being asked again.
 // The first signed one is included even if the run ended before it had read it.
 func openOperations(known []status.OperationStatus, signed []signedOperation) []status.OperationStatus {
 	open := xslices.Filter(known, func(op status.OperationStatus) bool {
-		unfinished := op.Phase == string(statefile.OperationPending) || op.Phase == string(statefile.OperationRunning)
+		unfinished := op.Phase == string(clusterstate.OperationPending) || op.Phase == string(clusterstate.OperationRunning)
 		return unfinished && schema.OperationKind(op.Kind).Type(op.Action).Target != schema.TargetOperation
 	})
 	// A second entry means that the first only resumes, pauses or cancels it.

@@ -12,6 +12,7 @@ import (
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 // awaitOtherRuns waits until no single run holds the lease of one of the clusters. It returns the
@@ -45,7 +46,7 @@ func (r *Runner) awaitOtherRuns(ctx context.Context, clusters []string) (string,
 
 // watchLease reports whether an agent renews a cluster's lease. The lease of a process that was
 // killed still looks held, so only a renewal counts.
-func (r *Runner) watchLease(ctx context.Context, store statefile.Store, cluster string) (beat statefile.Heartbeat, running bool, err error) {
+func (r *Runner) watchLease(ctx context.Context, store objectstore.Store, cluster string) (beat statefile.Heartbeat, running bool, err error) {
 	var last time.Time
 	for changed := r.Clock.Now(); r.Clock.Since(changed) < statefile.LeaseTTL; {
 		if beat, err = access.ReadHeartbeat(ctx, store, cluster); err != nil || !beat.Lease.Held {

@@ -16,7 +16,7 @@ import (
 	"ichor.maesh.dev/internal/file/userfile"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/reconcile/runop"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 const (
@@ -30,7 +30,7 @@ const (
 func LookInState(reader status.StatusReader, cluster string, scrubbed func(error) error) runop.Look {
 	return func(ctx context.Context) (*status.ClusterStatus, error) {
 		current, err := reader.Read(ctx, []string{cluster})
-		if errors.Is(err, statefile.ErrNotFound) {
+		if errors.Is(err, objectstore.ErrNotFound) {
 			return &status.ClusterStatus{Name: cluster}, nil
 		}
 		if err != nil {

@@ -10,7 +10,7 @@ import (
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 // signedOperation identifies an operation file.
@@ -61,7 +61,7 @@ func (r *Runner) RunOperation(ctx context.Context, planned *OperationPlan, recei
 // the new plan, so it must contain nothing but the operation.
 func (r *Runner) refresh(ctx context.Context, planned *OperationPlan) (*OperationPlan, error) {
 	status, err := r.Host.Status(ctx, planned.cluster.Name)
-	if err != nil && !errors.Is(err, statefile.ErrNotFound) {
+	if err != nil && !errors.Is(err, objectstore.ErrNotFound) {
 		return nil, err
 	}
 	if status.Revision.Applied == planned.cluster.base.commit {

@@ -16,7 +16,7 @@ import (
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // result is how a run of the reconciler ended.
@@ -157,8 +157,8 @@ func (r *Runner) unlisted(report reconcile.Report, agreed agreement) *unlistedEr
 func endOfRun(c status.ClusterStatus, started time.Time) (status.VerdictStatus, explain.Stop) {
 	for _, op := range c.Operations {
 		ended, _ := time.Parse(time.RFC3339, op.FinishedAt)
-		refused := op.Phase == string(statefile.OperationRefused) && !ended.Before(started)
-		if refused && c.Sync.Result != statefile.ResultFailure {
+		refused := op.Phase == string(clusterstate.OperationRefused) && !ended.Before(started)
+		if refused && c.Sync.Result != clusterstate.ResultFailure {
 			return status.VerdictFault, explain.Operation(c, op)
 		}
 	}
@@ -169,7 +169,7 @@ func endOfRun(c status.ClusterStatus, started time.Time) (status.VerdictStatus, 
 }
 
 // warnUnfinished names what an interrupted run leaves on the machines.
-func (r *Runner) warnUnfinished(s *statefile.State) {
+func (r *Runner) warnUnfinished(s *clusterstate.State) {
 	for _, line := range reconcile.Unfinished(s) {
 		fmt.Fprintf(r.Err, "warning: %s\n", printable.Text(line))
 	}
@@ -196,10 +196,10 @@ func endOfOperation(c status.ClusterStatus, op status.OperationStatus, logs []re
 	stop := explain.Operation(c, op)
 	stop.Logs = logs
 	ending := &explain.Ending{Stops: []explain.Stop{stop}, LogPath: logPath}
-	switch statefile.OperationPhase(op.Phase) {
-	case statefile.OperationCompleted, statefile.OperationShutDown:
+	switch clusterstate.OperationPhase(op.Phase) {
+	case clusterstate.OperationCompleted, clusterstate.OperationShutDown:
 		return nil
-	case statefile.OperationPending, statefile.OperationRunning:
+	case clusterstate.OperationPending, clusterstate.OperationRunning:
 		return &WaitError{Err: ending}
 	}
 	return failure.Refuse(ending, "")

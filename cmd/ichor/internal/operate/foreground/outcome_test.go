@@ -10,6 +10,7 @@ import (
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 func TestApply_ProgressOmitsAdvice(t *testing.T) {
@@ -62,7 +63,7 @@ func TestApply_EndsWithTheVerdict(t *testing.T) {
 func TestApply_FailsIfItsLastReportHasExpired(t *testing.T) {
 	observed := time.Date(2026, 12, 1, 10, 0, 0, 0, time.UTC)
 	now := observed.Add(2 * time.Minute)
-	state := &statefile.State{Ready: statefile.Condition{Reason: "MachinesNotReady"}}
+	state := &clusterstate.State{Ready: clusterstate.Condition{Reason: "MachinesNotReady"}}
 	state.Cluster.Name = "prod"
 	state.Revision.Applied = "7d1e5ca0c0ffee"
 	report := reconcile.ClusterReport{State: state, Heartbeat: &statefile.Heartbeat{

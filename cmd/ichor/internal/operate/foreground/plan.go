@@ -15,6 +15,7 @@ import (
 	"ichor.maesh.dev/reconcile/plan"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 // clusterPlan is the live plan of one cluster for a foreground run.
@@ -71,7 +72,7 @@ const maxSquashSearch = 1000
 func (r *Runner) appliedBase(ctx context.Context, target applyTarget, cluster string) (appliedBase, error) {
 	status, err := r.Host.Status(ctx, cluster)
 	switch {
-	case errors.Is(err, statefile.ErrNotFound):
+	case errors.Is(err, objectstore.ErrNotFound):
 		return appliedBase{}, nil
 	case errors.Is(err, statefile.ErrOtherBundle):
 		return appliedBase{}, failure.New(err, "to create a new cluster of this name instead, set --state to a new directory")

@@ -26,6 +26,8 @@ import (
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/test/support/fleettest"
 	"ichor.maesh.dev/test/support/gittest"
@@ -52,12 +54,12 @@ func (k *countingKey) Sign(random io.Reader, data []byte) (*ssh.Signature, error
 
 // flakyStore fails reads while down is set.
 type flakyStore struct {
-	statefile.Store
+	objectstore.Store
 	down  atomic.Bool
 	reads atomic.Int32
 }
 
-func (s *flakyStore) Get(ctx context.Context, key, etag string) (*statefile.Object, error) {
+func (s *flakyStore) Get(ctx context.Context, key, etag string) (*objectstore.Object, error) {
 	if s.reads.Add(1); s.down.Load() {
 		return nil, errors.New("connection refused")
 	}
@@ -135,7 +137,7 @@ func (f *fixture) start(config Config) {
 }
 
 func (f *fixture) createState() {
-	folder, err := statefile.OpenFolder(f.t.TempDir(), statefile.FolderOptions{})
+	folder, err := objectstore.OpenFolder(f.t.TempDir(), objectstore.FolderOptions{})
 	require.NoError(f.t, err)
 	f.t.Cleanup(func() { _ = folder.Close() })
 	f.store = &flakyStore{Store: folder}
@@ -143,10 +145,10 @@ func (f *fixture) createState() {
 	require.NoError(f.t, err)
 	f.state, err = statefile.OpenCluster(folder, statefile.Options{Name: "prod", Sealer: sealer, WriterID: "agent", Clock: f.clock})
 	require.NoError(f.t, err)
-	ready := statefile.Condition{Status: true, Reason: "Ready"}
-	require.NoError(f.t, f.state.Create(f.t.Context(), &statefile.State{
-		SchemaVersion: 1, Cluster: statefile.ClusterIdentity{Name: "prod", ID: "1f3a9c0d2b4e6f78"}, Ready: ready, OperationsFrom: f.repo.Tip("main"),
-		Machines: map[string]*statefile.MachineState{
+	ready := clusterstate.Condition{Status: true, Reason: "Ready"}
+	require.NoError(f.t, f.state.Create(f.t.Context(), &clusterstate.State{
+		SchemaVersion: 1, Cluster: clusterstate.ClusterIdentity{Name: "prod", ID: "1f3a9c0d2b4e6f78"}, Ready: ready, OperationsFrom: f.repo.Tip("main"),
+		Machines: map[string]*clusterstate.MachineState{
 			"cp-1": {Role: "controlplane", Managed: true, MemberID: "1f", Ready: ready}, "w-1": {Role: "worker", Managed: true, Ready: ready},
 		},
 	}))
@@ -160,8 +162,8 @@ type leaseClocks struct{ clock *testclock.FakeClock }
 
 func (c leaseClocks) Now() statefile.Instant { return statefile.Instant{Wall: c.clock.Now()} }
 
-func (f *fixture) changeState(change func(*statefile.State)) {
-	require.NoError(f.t, f.state.Swap(f.t.Context(), func(s *statefile.State) error { change(s); return nil }))
+func (f *fixture) changeState(change func(*clusterstate.State)) {
+	require.NoError(f.t, f.state.Swap(f.t.Context(), func(s *clusterstate.State) error { change(s); return nil }))
 }
 
 func (f *fixture) allowedSigners() (*operation.AllowedSigners, error) {

@@ -9,7 +9,7 @@ import (
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // Foreground does an agent's part for a cluster that has none.
@@ -17,7 +17,7 @@ type Foreground interface {
 	// Route chooses where a request goes, given the configured destination.
 	Route(ctx context.Context, request runop.Request, destination submit.Destination) (submit.Route, error)
 	// Observe updates a stored state from the machines.
-	Observe(ctx context.Context, stored *statefile.State) (*statefile.State, *statefile.Details, error)
+	Observe(ctx context.Context, stored *clusterstate.State) (*clusterstate.State, *clusterstate.Details, error)
 	// Check returns why an operation could not be run by itself, or nil.
 	Check(ctx context.Context, p *submit.Proposal) error
 	// Run runs a delivered operation to its end, and nothing else that disrupts a machine.

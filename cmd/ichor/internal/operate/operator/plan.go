@@ -16,6 +16,7 @@ import (
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/web/ui"
 )
 
@@ -70,7 +71,7 @@ func (s *Server) prepareOperation(ctx context.Context, p *prepared, choice ui.Ch
 	sources := submit.Sources{
 		Workspace: p.workspace, IdentityFiles: s.config.IdentityFiles, Rules: s.config.Rules,
 		Scrubber: s.config.Scrubber, Clock: s.config.Clock, Restore: s.config.Restore, OpenKubernetes: reconcile.OpenKubernetes(s.config.Clock.Now),
-		State: func(context.Context) (statefile.Store, error) { return s.config.Store, nil },
+		State: func(context.Context) (objectstore.Store, error) { return s.config.Store, nil },
 		Warn:  func(message string) { p.notes = append(p.notes, message) },
 	}
 	if p.route.NoAgent && !p.route.Running {

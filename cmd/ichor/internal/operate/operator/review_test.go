@@ -14,6 +14,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/operate/submit"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 )
 
@@ -107,10 +108,10 @@ func TestSubmit_ControlsAndClusterShutdown(t *testing.T) {
 	f.post(shutdown.submitURL, "accept=override&confirm=prod", http.StatusOK)
 	require.Contains(t, f.file("main", "operations/20261130-shutdown-prod.yaml"), "kind: shutdown")
 
-	op := statefile.OperationState{Name: "drain", Digest: strings.Repeat("ab", 32), Kind: "node", Action: "reboot", Target: "w-1", Pause: 2, AcceptedAt: f.clock.Now()}
-	for action, phase := range map[string]statefile.OperationPhase{"pause": "Running", "resume": "Paused", "cancel": "Pending"} {
+	op := clusterstate.OperationState{Name: "drain", Digest: strings.Repeat("ab", 32), Kind: "node", Action: "reboot", Target: "w-1", Pause: 2, AcceptedAt: f.clock.Now()}
+	for action, phase := range map[string]clusterstate.OperationPhase{"pause": "Running", "resume": "Paused", "cancel": "Pending"} {
 		op.Phase = phase
-		f.changeState(func(s *statefile.State) { s.Operations = []*statefile.OperationState{new(op)} })
+		f.changeState(func(s *clusterstate.State) { s.Operations = []*clusterstate.OperationState{new(op)} })
 		f.clock.Step(statusTTL)
 		link := match(`href="([^"]*)" data-dialog="`+action+`"`, f.get("/clusters/prod/operations/drain"))
 		path, form, _ := strings.Cut(link, "?")
@@ -129,9 +130,9 @@ func TestSubmit_StalePlan(t *testing.T) {
 			f.repo.Commit(f.files)
 		},
 		"a new warning": func(f *fixture) {
-			f.changeState(func(s *statefile.State) { s.Machines["w-1"].Ready = statefile.Condition{Reason: "NotReady"} })
+			f.changeState(func(s *clusterstate.State) { s.Machines["w-1"].Ready = clusterstate.Condition{Reason: "NotReady"} })
 		},
-		"a new blocker": func(f *fixture) { f.changeState(func(s *statefile.State) { s.Machines["w-1"].Removed = true }) },
+		"a new blocker": func(f *fixture) { f.changeState(func(s *clusterstate.State) { s.Machines["w-1"].Removed = true }) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := newFixture(t, nil)
@@ -190,8 +191,8 @@ func TestApprove(t *testing.T) {
 	f.seen = talos.Observation{} // It is rebooting into its installation.
 	require.Contains(t, f.post("/clusters/prod/actions/approve", "target=w-9", http.StatusUnprocessableEntity), "w-9 is already approved")
 
-	f.changeState(func(s *statefile.State) {
-		s.Machines["w-9"] = &statefile.MachineState{Removed: true, Ready: statefile.Condition{Reason: "Removed"}}
+	f.changeState(func(s *clusterstate.State) {
+		s.Machines["w-9"] = &clusterstate.MachineState{Removed: true, Ready: clusterstate.Condition{Reason: "Removed"}}
 	})
 	f.clock.Step(statusTTL)
 	f.seen = talos.Observation{Mode: talos.ModeMaintenance, UUID: newUUID, Fingerprint: newFingerprint, Disks: []talos.Disk{{Path: "/dev/sda", Size: 1 << 40}}}

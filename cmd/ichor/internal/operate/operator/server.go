@@ -19,7 +19,7 @@ import (
 	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/operation"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/validate"
 	"ichor.maesh.dev/web/ui"
@@ -32,7 +32,7 @@ type Config struct {
 	// Announce receives each login URL. A new one follows every login.
 	Announce func(url string)
 
-	Store         statefile.Store
+	Store         objectstore.Store
 	IdentityFiles []string
 	Workspace     submit.WorkspaceOptions
 	// Destination is submit.Git or submit.Inbox. Branch replaces the watched branch.

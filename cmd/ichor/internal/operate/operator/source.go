@@ -15,6 +15,8 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/operate/submit"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/web/ui"
 )
 
@@ -44,7 +46,7 @@ type source struct {
 
 	mu        sync.Mutex
 	clusters  map[string]*cached[reading]
-	histories map[string]*cached[[]statefile.HistoryEntry]
+	histories map[string]*cached[[]clusterstate.HistoryEntry]
 }
 
 // reading is the result of one read of a cluster.
@@ -59,7 +61,7 @@ func newSource(config Config) *source {
 	return &source{
 		config: config, sealers: &sealers{config: config}, reads: semaphore.NewWeighted(parallelReads),
 		clusters: map[string]*cached[reading]{}, queue: newQueue(config),
-		histories: map[string]*cached[[]statefile.HistoryEntry]{},
+		histories: map[string]*cached[[]clusterstate.HistoryEntry]{},
 	}
 }
 
@@ -175,7 +177,7 @@ func (s *source) load(ctx context.Context, name string) (reading, error) {
 	}
 	reader.Checkout = s.localHead(ctx).Status
 	status, err := reader.Read(ctx, []string{name})
-	if errors.Is(err, statefile.ErrNotFound) {
+	if errors.Is(err, objectstore.ErrNotFound) {
 		return reading{}, nil
 	}
 	if err != nil {
@@ -186,17 +188,17 @@ func (s *source) load(ctx context.Context, name string) (reading, error) {
 }
 
 // history is read only for its own page, because it costs another request.
-func (s *source) history(ctx context.Context, name string) ([]statefile.HistoryEntry, error) {
+func (s *source) history(ctx context.Context, name string) ([]clusterstate.HistoryEntry, error) {
 	ctx, cancel := context.WithTimeout(ctx, pageWait)
 	defer cancel()
 	s.mu.Lock()
 	entry := s.histories[name]
 	if entry == nil {
-		entry = &cached[[]statefile.HistoryEntry]{}
+		entry = &cached[[]clusterstate.HistoryEntry]{}
 		s.histories[name] = entry
 	}
 	s.mu.Unlock()
-	entries, _, err := entry.get(ctx, s.config.Clock, statusTTL, func(ctx context.Context) ([]statefile.HistoryEntry, error) {
+	entries, _, err := entry.get(ctx, s.config.Clock, statusTTL, func(ctx context.Context) ([]clusterstate.HistoryEntry, error) {
 		sealer, _ := s.sealers.get(ctx, name) // The cluster's page reports that integrity is not checked.
 		handle, err := statefile.OpenCluster(s.config.Store, statefile.Options{Name: name, Sealer: sealer})
 		if err != nil {

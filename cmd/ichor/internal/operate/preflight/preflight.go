@@ -22,7 +22,7 @@ import (
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/validate"
@@ -64,7 +64,7 @@ type Environment struct {
 	Rules   *validate.Engine
 
 	// OpenState opens the state backend. Run closes it.
-	OpenState   func(context.Context) (statefile.Store, error)
+	OpenState   func(context.Context) (objectstore.Store, error)
 	SingleAgent bool
 	// Backups returns the opener for backup buckets. The state's location is empty if unknown.
 	Backups func(stateLocation string) keeper.Opener
@@ -91,7 +91,7 @@ type checker struct {
 	fleet         *schema.Fleet
 	stateLocation string
 	// store is open until Run returns, or nil.
-	store statefile.Store
+	store objectstore.Store
 	// skews are the differences between the local clock and each S3 server's.
 	skews []time.Duration
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/test/support/storetest"
 )
@@ -18,8 +18,8 @@ func TestCheckClock(t *testing.T) {
 	require.Equal(t, Skip, checkClock(nil).Status)
 	for skew, want := range map[time.Duration]Status{time.Second: OK, time.Minute: Warn, -time.Minute: Warn, -6 * time.Minute: Fail} {
 		c, now := &checker{}, time.Unix(1e9, 0)
-		c.recordSkew(&statefile.ProbeResult{StoreTime: now, LocalTime: now})
-		c.recordSkew(&statefile.ProbeResult{StoreTime: now, LocalTime: now.Add(skew)})
+		c.recordSkew(&objectstore.ProbeResult{StoreTime: now, LocalTime: now})
+		c.recordSkew(&objectstore.ProbeResult{StoreTime: now, LocalTime: now.Add(skew)})
 		require.Equal(t, want, checkClock(c.skews).Status, skew)
 	}
 }
@@ -61,17 +61,17 @@ func TestCheckNode(t *testing.T) {
 }
 
 // ignoresConditions is a store that makes every write.
-type ignoresConditions struct{ statefile.Store }
+type ignoresConditions struct{ objectstore.Store }
 
-func (s ignoresConditions) Put(ctx context.Context, key string, data []byte, _ statefile.If) (string, error) {
-	return s.Store.Put(ctx, key, data, statefile.If{})
+func (s ignoresConditions) Put(ctx context.Context, key string, data []byte, _ objectstore.If) (string, error) {
+	return s.Store.Put(ctx, key, data, objectstore.If{})
 }
 
 func TestCheckState_WarnsAUserWithoutConditionalWrites(t *testing.T) {
 	c := &checker{}
 	c.Personal = true
 	c.Timeout = time.Minute
-	c.OpenState = func(context.Context) (statefile.Store, error) { return ignoresConditions{storetest.NewMemory()}, nil }
+	c.OpenState = func(context.Context) (objectstore.Store, error) { return ignoresConditions{storetest.NewMemory()}, nil }
 	got := c.checkState(t.Context())
 	require.Equal(t, Warn, got.Status, got.Message)
 	require.Contains(t, got.Message, "lacks conditional writes")

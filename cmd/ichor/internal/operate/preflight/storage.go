@@ -12,6 +12,7 @@ import (
 	"ichor.maesh.dev/reconcile/setup"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/talos/secretbundle"
 )
 
@@ -30,7 +31,7 @@ func (c *checker) checkState(ctx context.Context) Result {
 		return failed(err, fix)
 	}
 	c.store, c.stateLocation = store, store.Location()
-	probe, err := statefile.Probe(ctx, store)
+	probe, err := objectstore.Probe(ctx, store)
 	where := "the state directory"
 	if setup.StoreHost(store) != "" {
 		where = backup.DisplayLocation(c.stateLocation)
@@ -42,15 +43,15 @@ func (c *checker) checkState(ctx context.Context) Result {
 		if err := readState(ctx, store); err != nil {
 			return failed(err, fix)
 		}
-		if errors.Is(err, statefile.ErrNoConditions) {
+		if errors.Is(err, objectstore.ErrNoConditions) {
 			return warned(where+" is readable, but lacks conditional writes", setup.NoConditionsFix)
 		}
 		return passed("%s is readable", where)
-	case errors.Is(err, statefile.ErrNoConditions) && c.SingleAgent:
+	case errors.Is(err, objectstore.ErrNoConditions) && c.SingleAgent:
 		return warned(where+" lacks conditional writes", "never run a second agent on this state")
-	case errors.Is(err, statefile.ErrNoConditions):
+	case errors.Is(err, objectstore.ErrNoConditions):
 		return failed(err, setup.NoConditionsFix)
-	case errors.Is(err, statefile.ErrLocked):
+	case errors.Is(err, objectstore.ErrLocked):
 		return failed(err, "remove the bucket's lock rule from the state's prefix")
 	case err != nil:
 		return failed(err, fix)
@@ -59,7 +60,7 @@ func (c *checker) checkState(ctx context.Context) Result {
 }
 
 // readState lists the clusters and reads one, as 'ichor status' does.
-func readState(ctx context.Context, store statefile.Store) error {
+func readState(ctx context.Context, store objectstore.Store) error {
 	clusters, err := statefile.Clusters(ctx, store)
 	if err != nil || len(clusters) == 0 {
 		return err
@@ -115,7 +116,7 @@ func (c *checker) checkBackup(ctx context.Context, b *schema.TalosEtcdBackup, bu
 		c.recordSkew(probe)
 	}
 	switch {
-	case errors.Is(err, statefile.ErrLocked):
+	case errors.Is(err, objectstore.ErrLocked):
 		return failed(err, "lock only the snapshots; see docs/security.md#bucket-access")
 	case err != nil:
 		return failed(err, fix)
@@ -127,7 +128,7 @@ func (c *checker) checkBackup(ctx context.Context, b *schema.TalosEtcdBackup, bu
 	return passed("%s is writable", backup.DisplayLocation(bucket.Location()))
 }
 
-func (c *checker) recordSkew(probe *statefile.ProbeResult) {
+func (c *checker) recordSkew(probe *objectstore.ProbeResult) {
 	if probe != nil && !probe.StoreTime.IsZero() {
 		c.skews = append(c.skews, probe.LocalTime.Sub(probe.StoreTime).Abs())
 	}

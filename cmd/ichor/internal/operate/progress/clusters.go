@@ -12,7 +12,7 @@ import (
 	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/reconcile/runop"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // Tracker turns successive statuses of clusters into frames and events. It does no I/O.
@@ -148,7 +148,7 @@ func (t *Tracker) awaited(c status.ClusterStatus) string {
 			return "the operation has not been accepted yet"
 		}
 	}
-	if c.Sync.Result == statefile.ResultPending {
+	if c.Sync.Result == clusterstate.ResultPending {
 		return c.Sync.Message
 	}
 	return ""
@@ -261,8 +261,8 @@ func (k *cluster) followMachines(c status.ClusterStatus, now time.Time) (events 
 
 func (k *cluster) followOperations(c status.ClusterStatus, only []string, first bool) (events []Event) {
 	for _, op := range c.Operations {
-		phase, named := statefile.OperationPhase(op.Phase), slices.Contains(only, op.Digest)
-		active := phase == statefile.OperationRunning || phase == statefile.OperationPending
+		phase, named := clusterstate.OperationPhase(op.Phase), slices.Contains(only, op.Digest)
+		active := phase == clusterstate.OperationRunning || phase == clusterstate.OperationPending
 		if only != nil && !named {
 			continue
 		}
@@ -278,25 +278,25 @@ func (k *cluster) followOperations(c status.ClusterStatus, only []string, first 
 		for n := k.operations[op.Digest]; n < len(op.Steps)-1; n++ {
 			from, _ := time.Parse(time.RFC3339, op.Steps[n].At) // The state has valid times.
 			to, _ := time.Parse(time.RFC3339, op.Steps[n+1].At)
-			events = append(events, Event{Text: fmt.Sprintf("%s: finished step %q (%s)", subject, statefile.StepName(op.Steps[n].Name), to.Sub(from))})
+			events = append(events, Event{Text: fmt.Sprintf("%s: finished step %q (%s)", subject, clusterstate.StepName(op.Steps[n].Name), to.Sub(from))})
 		}
 		if k.operations[op.Digest] = max(len(op.Steps)-1, 0); active {
 			row := Row{subject, stepWaiting, calm(op.Diagnose().Cause()), TimesOut(c.OperationDeadline(op))}
 			if op.Step != "" {
-				row.Step = fmt.Sprintf("at step %q", statefile.StepName(op.Step))
+				row.Step = fmt.Sprintf("at step %q", clusterstate.StepName(op.Step))
 			}
 			k.frame.Rows = append(k.frame.Rows, row)
 			continue
 		}
 		k.stopped[op.Digest] = op.Phase
 		end := Event{runop.Sentence(op), Failed}
-		if phase == statefile.OperationPaused { // Its problem has the cause.
+		if phase == clusterstate.OperationPaused { // Its problem has the cause.
 			end.Text = runop.Sentence(status.OperationStatus{Phase: op.Phase, Step: op.Step})
 		}
 		if len(only) != 1 {
 			end.Text = subject + ": " + end.Text
 		}
-		if phase == statefile.OperationCompleted || phase == statefile.OperationShutDown {
+		if phase == clusterstate.OperationCompleted || phase == clusterstate.OperationShutDown {
 			end.Kind = Finished
 		}
 		events = append(events, end)

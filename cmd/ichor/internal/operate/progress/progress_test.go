@@ -12,7 +12,7 @@ import (
 
 	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/reconcile/report/status"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 var noon = time.Date(2026, 11, 29, 12, 0, 0, 0, time.UTC)
@@ -156,7 +156,7 @@ func TestTracker_ShowsNoFullBarBeforeTheWork(t *testing.T) {
 
 func TestDisplay_SoonTellsAPipeWhatARunWaitsFor(t *testing.T) {
 	pending := status.ClusterStatus{Name: "prod", Ready: true}
-	pending.Sync.Result = statefile.ResultPending
+	pending.Sync.Result = clusterstate.ResultPending
 	pending.Sync.Message = "the manifests are not synced"
 	for why, only := range map[string][]string{pending.Sync.Message: nil, "the operation has not been accepted yet": {"digest"}} {
 		d, out, clock := stopped(nil, true)

@@ -6,6 +6,7 @@ import (
 
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 // A new state skips the operation files that it finds, because they may have run before it existed.
@@ -18,7 +19,7 @@ func (p *preparer) ownStateID() string {
 	if !withoutAgent || p.store == nil {
 		return ""
 	}
-	return statefile.LocationHash(p.store)
+	return objectstore.LocationHash(p.store)
 }
 
 // adoptsIntoNewState reports whether the request is an adoption that the next 'ichor apply' would skip.
@@ -34,7 +35,7 @@ func (p *preparer) adoptsIntoNewState() bool {
 }
 
 // InboxAdoptions returns the names of the adoptions that were signed for this state.
-func InboxAdoptions(ctx context.Context, store statefile.Store, cluster string, now time.Time) ([]string, error) {
+func InboxAdoptions(ctx context.Context, store objectstore.Store, cluster string, now time.Time) ([]string, error) {
 	files, _, err := statefile.ReadInbox(ctx, store, cluster, operation.OldestRemembered(now))
 	var names []string
 	for _, file := range files {

@@ -13,6 +13,8 @@ import (
 	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/validate"
 )
 
@@ -66,14 +68,14 @@ func findTarget(ctx context.Context, sources Sources, request runop.Request) (ta
 	return newest, false, err
 }
 
-func (w *Workspace) applied(store statefile.Store) access.Applied {
+func (w *Workspace) applied(store objectstore.Store) access.Applied {
 	return access.Applied{Store: store, Checkout: w.checkout, Paths: w.roots, Newest: w.newest}
 }
 
 // Reveal switches the workspace to a cluster's applied commit if the newest one lacks a machine of
 // it. An empty name matches any machine. If the newest has errors and the applied one cannot be read,
 // it adds a warning.
-func (w *Workspace) Reveal(ctx context.Context, store statefile.Store, cluster, machine string) {
+func (w *Workspace) Reveal(ctx context.Context, store objectstore.Store, cluster, machine string) {
 	if access.Declares(w.newest, cluster, machine) {
 		return
 	}
@@ -146,7 +148,7 @@ func deliversChange(request runop.Request, progress rollout, newest declaration)
 
 // rollout is how far the applied commit got.
 type rollout struct {
-	state     *statefile.State
+	state     *clusterstate.State
 	succeeded bool
 }
 
@@ -156,7 +158,7 @@ func (r rollout) reached(machine string) bool {
 	return r.succeeded || m != nil && m.Ready.Status
 }
 
-func hasSucceeded(ctx context.Context, store statefile.Store, state *statefile.State) bool {
+func hasSucceeded(ctx context.Context, store objectstore.Store, state *clusterstate.State) bool {
 	beat, err := access.ReadHeartbeat(ctx, store, state.Cluster.Name)
 	return err == nil && beat.LastSuccess != nil && beat.LastSuccess.Hash == state.Revision.Applied
 }

@@ -11,7 +11,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 func TestNeedsNewest(t *testing.T) {
@@ -40,7 +40,7 @@ func TestNeedsNewest(t *testing.T) {
 		{runop.Request{Kind: schema.OperationAdoptCluster}, []string{"patch", "revert", "new CA"}},
 	} {
 		for name, newest := range later {
-			require.Equal(t, slices.Contains(test.needs, name), needsNewest(test.request, rollout{state: &statefile.State{}}, applied, newest), "%s %s after a %s", test.request.Kind, test.request.Action, name)
+			require.Equal(t, slices.Contains(test.needs, name), needsNewest(test.request, rollout{state: &clusterstate.State{}}, applied, newest), "%s %s after a %s", test.request.Kind, test.request.Action, name)
 		}
 	}
 }
@@ -57,9 +57,9 @@ spec: {id: 1f3a9c0d2b4e6f78, endpoint: "https://10.0.0.10:6443", talosVersion: v
 		require.Len(t, fleet.Clusters, 1, problems)
 		return declaration{fleet, &runop.Target{Cluster: core.Cluster{Object: fleet.Clusters[0]}, Machine: &schema.TalosMachine{}}}
 	}
-	state := &statefile.State{Machines: map[string]*statefile.MachineState{
-		"in-sync": {Ready: statefile.Condition{Status: true}},
-		"waiting": {Ready: statefile.Condition{Reason: "RebootRequired"}},
+	state := &clusterstate.State{Machines: map[string]*clusterstate.MachineState{
+		"in-sync": {Ready: clusterstate.Condition{Status: true}},
+		"waiting": {Ready: clusterstate.Condition{Reason: "RebootRequired"}},
 	}}
 	applied := declare("", "patches: {all: [{inline: {machine: {env: {A: b}}}}]}")
 	needs := func(machine string, newest declaration) bool {
@@ -82,7 +82,7 @@ func TestNeedsNewest_RemovalAfterAllowDelete(t *testing.T) {
 	}
 	plain, annotated := declare(nil), declare(map[string]string{schema.AnnotationAllowDelete: "cp-2"})
 	remove := runop.Request{Kind: schema.OperationNode, Action: schema.ActionRemove, Target: "cp-2"}
-	progress := rollout{state: &statefile.State{}}
+	progress := rollout{state: &clusterstate.State{}}
 	require.True(t, needsNewest(remove, progress, plain, annotated))
 	require.True(t, needsNewest(remove, progress, annotated, plain))
 	require.False(t, needsNewest(remove, progress, annotated, annotated))

@@ -17,6 +17,8 @@ import (
 	"ichor.maesh.dev/reconcile/setup"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 // RouteRequest is what the user has said about an operation's delivery.
@@ -29,7 +31,7 @@ type RouteRequest struct {
 
 // ChooseRoute chooses where an operation goes. It is committed in the checkout if that, and not a remote,
 // is what the cluster follows. store may be nil.
-func ChooseRoute(ctx context.Context, clock clock.PassiveClock, getenv func(string) string, store statefile.Store, r RouteRequest) (Route, error) {
+func ChooseRoute(ctx context.Context, clock clock.PassiveClock, getenv func(string) string, store objectstore.Store, r RouteRequest) (Route, error) {
 	route, tree := Route{Destination: r.Destination}, worktree.Tree{Dir: r.Workspace.Repo}
 	var beat statefile.Heartbeat
 	if store != nil {
@@ -43,7 +45,7 @@ func ChooseRoute(ctx context.Context, clock clock.PassiveClock, getenv func(stri
 	if r.Branch+r.Workspace.Remote != "" || strings.Contains(r.Workspace.Repo, "://") {
 		return route, nil
 	}
-	followed := cmp.Or(beat.Branch, &statefile.Branch{})
+	followed := cmp.Or(beat.Branch, &clusterstate.Branch{})
 	onThisHost := store != nil && setup.StoreHost(store) == ""
 	applies := beat.Runner == statefile.RunnerApply
 	route.Alone = onThisHost && applies
@@ -65,6 +67,6 @@ func ChooseRoute(ctx context.Context, clock clock.PassiveClock, getenv func(stri
 
 // hasNoAgent reports whether 'ichor apply' manages a state. A directory that was never used counts,
 // because an agent for it would have to run on this host.
-func hasNoAgent(store statefile.Store, beat statefile.Heartbeat) bool {
+func hasNoAgent(store objectstore.Store, beat statefile.Heartbeat) bool {
 	return beat.Runner == statefile.RunnerApply || beat.RenewedAt.IsZero() && setup.StoreHost(store) == ""
 }

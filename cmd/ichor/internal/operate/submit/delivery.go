@@ -5,12 +5,12 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/reconcile"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // ignoredDelivery returns why the agent would not see an operation at a destination, or "". It
 // would run unexpectedly later, once someone has repaired the branch or the agent's access.
-func ignoredDelivery(state *statefile.State, destination Destination) string {
+func ignoredDelivery(state *clusterstate.State, destination Destination) string {
 	if state == nil {
 		return ""
 	}

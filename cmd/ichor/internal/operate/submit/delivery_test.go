@@ -6,11 +6,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/reconcile"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 func TestIgnoredDelivery_GitUnreadable(t *testing.T) {
-	state := &statefile.State{}
+	state := &clusterstate.State{}
 	state.Revision.Observed, state.Revision.Applied = "a", "a"
 	require.Empty(t, ignoredDelivery(state, Git))
 
@@ -21,7 +21,7 @@ func TestIgnoredDelivery_GitUnreadable(t *testing.T) {
 	require.Empty(t, ignoredDelivery(state, Inbox))
 
 	// A force push is a Git problem too, and keeps its own message.
-	state.Revision.Refused = &statefile.RefusedRevision{Commit: "b", Findings: []string{reconcile.ForcePushed}}
+	state.Revision.Refused = &clusterstate.RefusedRevision{Commit: "b", Findings: []string{reconcile.ForcePushed}}
 	require.Regexp(t, "force-pushed.*--via-state", ignoredDelivery(state, Git))
 	require.Empty(t, ignoredDelivery(state, Inbox))
 }

@@ -11,7 +11,7 @@ import (
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // readQueue reads the signed operations that the state may not have yet.
@@ -91,12 +91,12 @@ func (p *preparer) knownToWait(op runop.Waiting) bool {
 }
 
 // interrupted returns the operation that a draft would repeat, if no process is left to finish it.
-func (p *preparer) interrupted(draft *runop.Draft) *statefile.OperationState {
+func (p *preparer) interrupted(draft *runop.Draft) *clusterstate.OperationState {
 	if p.Observe == nil || p.state == nil || draft.Target.Machine == nil {
 		return nil
 	}
 	for _, op := range p.state.Operations {
-		if op.Phase == statefile.OperationRunning && op.Action == p.request.Action && op.Target == draft.Target.Machine.Metadata.Name {
+		if op.Phase == clusterstate.OperationRunning && op.Action == p.request.Action && op.Target == draft.Target.Machine.Metadata.Name {
 			return op
 		}
 	}

@@ -9,12 +9,13 @@ import (
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 // ListInbox lists a cluster's inbox. A reader may lack the right to do so, and then gets an empty one.
-func ListInbox(ctx context.Context, store statefile.Store, cluster string) (*statefile.Inbox, error) {
+func ListInbox(ctx context.Context, store objectstore.Store, cluster string) (*statefile.Inbox, error) {
 	inbox, err := statefile.ListInbox(ctx, store, cluster)
-	if errors.Is(err, statefile.ErrPermission) {
+	if errors.Is(err, objectstore.ErrPermission) {
 		return &statefile.Inbox{}, nil
 	}
 	return inbox, err
@@ -23,7 +24,7 @@ func ListInbox(ctx context.Context, store statefile.Store, cluster string) (*sta
 // SignedIn returns the operations among the wanted files of an inbox that have a signature file.
 func SignedIn(ctx context.Context, inbox *statefile.Inbox, wanted func(statefile.InboxFile) bool) (signed []status.QueuedOperation, err error) {
 	files, _, err := inbox.Read(ctx, wanted)
-	if errors.Is(err, statefile.ErrPermission) {
+	if errors.Is(err, objectstore.ErrPermission) {
 		return nil, nil
 	}
 	for _, file := range files {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 // relistAfter bounds the age of a listing, because a file can be put into an inbox by hand.
@@ -22,7 +23,7 @@ type inboxWatch struct {
 }
 
 // refresh forgets the listings unless they are known to be current.
-func (w *inboxWatch) refresh(ctx context.Context, store statefile.Store, now time.Time) {
+func (w *inboxWatch) refresh(ctx context.Context, store objectstore.Store, now time.Time) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.bell == nil { // The first read has nothing to forget, and is often the only one.
@@ -45,7 +46,7 @@ func (w *inboxWatch) isCurrent(ctx context.Context, now time.Time) bool {
 }
 
 // list returns the listing of a cluster's inbox. It must follow refresh.
-func (w *inboxWatch) list(ctx context.Context, store statefile.Store, cluster string) (*statefile.Inbox, error) {
+func (w *inboxWatch) list(ctx context.Context, store objectstore.Store, cluster string) (*statefile.Inbox, error) {
 	w.mu.Lock()
 	listed := w.listed // If a refresh replaces the map meanwhile, it drops this listing too.
 	inbox := listed[cluster]

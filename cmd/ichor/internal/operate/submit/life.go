@@ -7,7 +7,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/ops"
 	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // defaultLife returns how long the operation may wait to start if the user has not chosen that.
@@ -23,7 +23,7 @@ func (p *preparer) startsRestore() bool {
 	if p.request.Kind != schema.OperationResume || p.state == nil {
 		return p.request.Kind == schema.OperationEtcdRestore
 	}
-	return slices.ContainsFunc(p.state.Operations, func(op *statefile.OperationState) bool {
+	return slices.ContainsFunc(p.state.Operations, func(op *clusterstate.OperationState) bool {
 		return op.Name == p.request.Target && op.Kind == string(schema.OperationEtcdRestore) && !op.Marked
 	})
 }

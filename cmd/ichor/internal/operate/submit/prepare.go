@@ -26,6 +26,8 @@ import (
 	"ichor.maesh.dev/reconcile/setup"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/validate"
 )
@@ -35,7 +37,7 @@ type Sources struct {
 	Workspace *Workspace
 	// State opens the state backend once the target is found. The caller closes it after [Submit].
 	// If State is nil, the plan ignores running and paused operations.
-	State func(context.Context) (statefile.Store, error)
+	State func(context.Context) (objectstore.Store, error)
 	// IdentityFiles hold the age identities that decrypt the cluster's secrets.
 	IdentityFiles []string
 	// Rules returns the engine that validates the operation.
@@ -47,7 +49,7 @@ type Sources struct {
 	Warn    func(message string)
 	Restore RestoreSources
 	// Observe, if set, updates a stored state from the machines, because no agent does.
-	Observe func(context.Context, *statefile.State) (*statefile.State, *statefile.Details, error)
+	Observe func(context.Context, *clusterstate.State) (*clusterstate.State, *clusterstate.Details, error)
 	// PreferApplied drafts the operation for the cluster's applied commit, unless it needs a later one.
 	// Prepare then replaces the Fleet and ReadAt of the workspace.
 	PreferApplied bool
@@ -91,7 +93,7 @@ type Proposal struct {
 	copyToInbox bool
 	destination Destination
 	workspace   *Workspace
-	store       statefile.Store
+	store       objectstore.Store
 	scrubber    *scrub.Scrubber
 }
 
@@ -109,9 +111,9 @@ type preparer struct {
 	Sources
 	request Request
 	target  *runop.Target
-	store   statefile.Store  // nil without a state backend
-	state   *statefile.State // nil if the cluster has no state
-	inbox   *statefile.Inbox // nil without a state backend
+	store   objectstore.Store   // nil without a state backend
+	state   *clusterstate.State // nil if the cluster has no state
+	inbox   *statefile.Inbox    // nil without a state backend
 	queued  []status.QueuedOperation
 
 	// disks is what the machine's disks add to the plan of a reclaim or a removal.
@@ -278,7 +280,7 @@ func (p *preparer) loadState(ctx context.Context) (err error) {
 	}
 	p.state, err = access.LoadState(ctx, p.store, cluster.Name(), sealer)
 	switch {
-	case errors.Is(err, statefile.ErrNotFound):
+	case errors.Is(err, objectstore.ErrNotFound):
 		p.warnf("cluster %s has no state yet", cluster.Name())
 	case err != nil:
 		return failure.New(p.Scrubber.Error(err), "make the state readable, and run the command again; no operation can start until then")

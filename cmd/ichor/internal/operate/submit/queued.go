@@ -15,12 +15,12 @@ import (
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 // Queue finds the signed operations that no agent has seen. It is safe for concurrent use.
 type Queue struct {
-	Store statefile.Store
+	Store objectstore.Store
 	// Checkout is nil if there is none.
 	Checkout *access.Checkout
 	// OnServer, if set, returns the signed operations on the Git server.
@@ -82,7 +82,7 @@ func (q *Queue) inGit(ctx context.Context, c *status.ClusterStatus) ([]status.Qu
 	}
 	// An agent may know the state under another address, so only a run's ID can be compared.
 	forAnotherState := func(op status.QueuedOperation) bool {
-		return byApply && op.Spec.StateID != "" && op.Spec.StateID != statefile.LocationHash(q.Store)
+		return byApply && op.Spec.StateID != "" && op.Spec.StateID != objectstore.LocationHash(q.Store)
 	}
 	return slices.DeleteFunc(queued, forAnotherState), failed
 }

@@ -19,24 +19,26 @@ import (
 	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/test/support/gittest"
 )
 
 var tenOClock = time.Date(2026, 11, 30, 10, 0, 0, 0, time.UTC)
 
 // withState creates the state of an agent that has applied the first commit.
-func (f *fixture) withState(t *testing.T) (change func(func(*statefile.State))) {
+func (f *fixture) withState(t *testing.T) (change func(func(*clusterstate.State))) {
 	sealer, err := statefile.NewSealer("cluster id", "an encryption secret of the bundle", "")
 	require.NoError(t, err)
 	state, err := statefile.OpenCluster(f.store, statefile.Options{Name: "prod", Sealer: sealer, WriterID: "agent"})
 	require.NoError(t, err)
 	tip := f.server.Tip("main")
-	require.NoError(t, state.Create(t.Context(), &statefile.State{
-		SchemaVersion: 1, Cluster: statefile.ClusterIdentity{Name: "prod"}, OperationsFrom: tip, Revision: statefile.RevisionState{Applied: tip},
-		Machines: map[string]*statefile.MachineState{"cp-1": {Managed: true}, "w-1": {Managed: true}},
+	require.NoError(t, state.Create(t.Context(), &clusterstate.State{
+		SchemaVersion: 1, Cluster: clusterstate.ClusterIdentity{Name: "prod"}, OperationsFrom: tip, Revision: clusterstate.RevisionState{Applied: tip},
+		Machines: map[string]*clusterstate.MachineState{"cp-1": {Managed: true}, "w-1": {Managed: true}},
 	}))
-	return func(change func(*statefile.State)) {
-		require.NoError(t, state.Swap(t.Context(), func(s *statefile.State) error { change(s); return nil }))
+	return func(change func(*clusterstate.State)) {
+		require.NoError(t, state.Swap(t.Context(), func(s *clusterstate.State) error { change(s); return nil }))
 	}
 }
 
@@ -84,15 +86,15 @@ func TestPrepare_EqualOperationFollowsTheState(t *testing.T) {
 	first := f.submit(t, backup).Draft
 
 	// The inbox is the way around a repository that the agent cannot read.
-	change(func(s *statefile.State) { s.Revision.Problem = "connection refused" })
+	change(func(s *clusterstate.State) { s.Revision.Problem = "connection refused" })
 	backup.Destination = Inbox
 	plan := f.prepare(t, backup).Plan
 	require.Empty(t, plan.Blockers)
 	require.Contains(t, strings.Join(plan.Warnings, ""), "if it has not run yet, both will")
 
-	for phase, blockers := range map[statefile.OperationPhase]int{statefile.OperationPending: 1, statefile.OperationCompleted: 0} {
-		change(func(s *statefile.State) {
-			s.Operations = []*statefile.OperationState{{Name: first.Operation.Metadata.Name, Digest: operation.Digest(first.Data), Data: string(first.Data), Phase: phase}}
+	for phase, blockers := range map[clusterstate.OperationPhase]int{clusterstate.OperationPending: 1, clusterstate.OperationCompleted: 0} {
+		change(func(s *clusterstate.State) {
+			s.Operations = []*clusterstate.OperationState{{Name: first.Operation.Metadata.Name, Digest: operation.Digest(first.Data), Data: string(first.Data), Phase: phase}}
 		})
 		require.Len(t, f.prepare(t, backup).Plan.Blockers, blockers, phase)
 	}
@@ -134,17 +136,17 @@ func hintOf(t *testing.T, err error) string {
 
 // unlistable fails every listing.
 type unlistable struct {
-	statefile.Store
+	objectstore.Store
 	err error
 }
 
-func (s unlistable) List(context.Context, string, string, func(statefile.ObjectInfo) error) error {
+func (s unlistable) List(context.Context, string, string, func(objectstore.ObjectInfo) error) error {
 	return s.err
 }
 
 func agentStatus() *status.Status {
 	return &status.Status{Clusters: []status.ClusterStatus{{
-		Name: "prod", ID: "1f3a9c0d2b4e6f78", Branch: &statefile.Branch{Name: "main"}, Backups: []status.BackupStatus{{Name: "hourly"}},
+		Name: "prod", ID: "1f3a9c0d2b4e6f78", Branch: &clusterstate.Branch{Name: "main"}, Backups: []status.BackupStatus{{Name: "hourly"}},
 	}}}
 }
 
@@ -165,9 +167,9 @@ func TestAddQueued(t *testing.T) {
 	require.Equal(t, []string{"20261130-reboot-w-1 git Pending", "20261130-etcd-backup-hourly inbox Pending"}, listed)
 	require.Equal(t, "20261130-etcd-backup-hourly", status.Clusters[0].Backups[0].PendingRequest.Operation)
 
-	queue = &Queue{Store: unlistable{f.store, statefile.ErrUnavailable}}
-	require.ErrorIs(t, AddQueued(t.Context(), agentStatus(), queue, tenOClock), statefile.ErrUnavailable)
-	queue = &Queue{Store: unlistable{f.store, statefile.ErrPermission}}
+	queue = &Queue{Store: unlistable{f.store, objectstore.ErrUnavailable}}
+	require.ErrorIs(t, AddQueued(t.Context(), agentStatus(), queue, tenOClock), objectstore.ErrUnavailable)
+	queue = &Queue{Store: unlistable{f.store, objectstore.ErrPermission}}
 	require.NoError(t, AddQueued(t.Context(), agentStatus(), queue, tenOClock))
 }
 
@@ -186,16 +188,16 @@ func TestChooseRoute_ReportsAStoppedAgent(t *testing.T) {
 
 // countingInbox counts the requests for a cluster's inbox.
 type countingInbox struct {
-	statefile.Store
+	objectstore.Store
 	lists, reads atomic.Int32
 }
 
-func (s *countingInbox) List(ctx context.Context, prefix, after string, each func(statefile.ObjectInfo) error) error {
+func (s *countingInbox) List(ctx context.Context, prefix, after string, each func(objectstore.ObjectInfo) error) error {
 	s.lists.Add(1)
 	return s.Store.List(ctx, prefix, after, each)
 }
 
-func (s *countingInbox) Get(ctx context.Context, key, known string) (*statefile.Object, error) {
+func (s *countingInbox) Get(ctx context.Context, key, known string) (*objectstore.Object, error) {
 	if strings.HasPrefix(key, "prod/inbox/") {
 		s.reads.Add(1)
 	}

@@ -11,7 +11,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/ops"
 	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/reconcile/runop"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/talos"
 )
 
@@ -28,7 +28,7 @@ func (p *preparer) prepareReclaim(ctx context.Context) error {
 			"set --age-identity to a key that decrypts the secrets bundle")
 	}
 	if p.store != nil {
-		facts.Mark = statefile.LocationHash(p.store)
+		facts.Mark = objectstore.LocationHash(p.store)
 	}
 	if bundle != nil && facts.Seen.Mode == talos.ModeMaintenance {
 		if view := compare.New(p.Workspace.Fleet, p.target.Cluster.Object, bundle, identities, facts.Mark).View(m, facts.Seen); view.DiskProblem != "" {

@@ -5,6 +5,8 @@ import (
 
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 )
 
 // reportedKey names the empty object which records that a signer has seen a refusal. It is in the
@@ -14,14 +16,14 @@ func reportedKey(cluster string, op status.OperationStatus) string {
 }
 
 func isRefused(op status.OperationStatus) bool {
-	return op.Phase == string(statefile.OperationRefused)
+	return op.Phase == string(clusterstate.OperationRefused)
 }
 
 // RecordReported records that the signer knows of an operation's refusal. It ignores other operations.
-func RecordReported(ctx context.Context, store statefile.Store, c *status.ClusterStatus, digest string) error {
+func RecordReported(ctx context.Context, store objectstore.Store, c *status.ClusterStatus, digest string) error {
 	for _, op := range c.Operations {
 		if op.Digest == digest && isRefused(op) && !op.Reported {
-			_, err := store.Put(ctx, reportedKey(c.Name, op), []byte{}, statefile.IfAbsent())
+			_, err := store.Put(ctx, reportedKey(c.Name, op), []byte{}, objectstore.IfAbsent())
 			return err
 		}
 	}

@@ -22,7 +22,8 @@ import (
 	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/reconcile/setup"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/bundles"
 	"ichor.maesh.dev/talos/secretbundle"
@@ -78,7 +79,7 @@ func (p *preparer) prepareRestore(ctx context.Context) error {
 		p.known.Unlisted = "the index was not read"
 	}
 	if p.known.Mark == "" && p.store != nil {
-		p.known.Mark = statefile.LocationHash(p.store)
+		p.known.Mark = objectstore.LocationHash(p.store)
 	}
 	p.checkStoreLocations()
 	p.request.Restore.RequireCopy = p.promisesCopy()
@@ -154,7 +155,7 @@ func (p *preparer) observeControlPlanes(ctx context.Context, bundle *secretbundl
 	}
 	client := talos.NewClient(bundle, talos.ClientOptions{Clock: p.Clock, Scrubber: p.Scrubber, ReadOnly: true})
 	defer func() { _ = client.Close() }()
-	state := cmp.Or(p.state, &statefile.State{})
+	state := cmp.Or(p.state, &clusterstate.State{})
 	targets := xslices.Filter(core.Targets(p.target.Cluster, state), func(target talos.Target) bool { return target.ControlPlane })
 	observed := p.observeWithRetry(ctx, gate.NewNodes(client), targets)
 	if rotation := bundle.Rotation(); p.state == nil && rotation != (secretbundle.Rotation{}) {

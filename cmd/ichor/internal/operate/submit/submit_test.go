@@ -20,7 +20,7 @@ import (
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/test/support/gittest"
 	"ichor.maesh.dev/validate"
 )
@@ -61,7 +61,7 @@ var (
 // fixture is a fleet repository with a checkout and an empty state backend.
 type fixture struct {
 	server   *gittest.Repository
-	store    statefile.Store
+	store    objectstore.Store
 	options  WorkspaceOptions
 	stateDir string
 	warnings []string
@@ -76,7 +76,7 @@ func newFixture(t *testing.T) *fixture {
 	f.server.Commit(gittest.Files{"fleet.yaml": fleet, "secrets.age": "unreadable"})
 	out, err := exec.Command("git", "clone", "-c", "user.name=test", "-c", "user.email=test@example.com", f.server.Dir, f.options.Repo).CombinedOutput()
 	require.NoError(t, err, "%s", out)
-	f.store, err = statefile.OpenFolder(f.stateDir, statefile.FolderOptions{})
+	f.store, err = objectstore.OpenFolder(f.stateDir, objectstore.FolderOptions{})
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = f.store.Close() })
 	return f
@@ -90,7 +90,7 @@ func (f *fixture) sources(t *testing.T) Sources {
 	return Sources{
 		Workspace: workspace, Rules: rules, Scrubber: scrub.New(),
 		Clock: testclock.NewFakeClock(time.Date(2026, 11, 30, 10, 0, 0, 0, time.UTC)),
-		State: func(context.Context) (statefile.Store, error) { return f.store, nil },
+		State: func(context.Context) (objectstore.Store, error) { return f.store, nil },
 		Warn:  func(message string) { f.warnings = append(f.warnings, message) },
 	}
 }

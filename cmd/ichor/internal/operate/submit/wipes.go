@@ -16,7 +16,7 @@ import (
 	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/reconcile/plan"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 )
 
@@ -129,9 +129,9 @@ func (p *preparer) readInventory(ctx context.Context, timeout time.Duration) sto
 	return plan.StorageInventory(ctx, p.kubernetes, p.target.Cluster)
 }
 
-func (p *preparer) record(name string) *statefile.MachineState {
+func (p *preparer) record(name string) *clusterstate.MachineState {
 	if p.state == nil || p.state.Machines[name] == nil {
-		return &statefile.MachineState{}
+		return &clusterstate.MachineState{}
 	}
 	return p.state.Machines[name]
 }

@@ -1,0 +1,54 @@
+package clusterstate
+
+import "time"
+
+// Unhealthy tracks a machine from when it stops being healthy until it has been ready for the
+// quiet period. The zero value is a machine that does not respond with a config.
+type Unhealthy struct {
+	// Since is when it was first observed unhealthy in its current boot.
+	Since time.Time `json:"since,omitzero"`
+	// QuietSince is when the quiet period began; zero while a component fails.
+	QuietSince time.Time `json:"quietSince,omitzero"`
+	// Instance identifies the boot, config and processes that have been quiet.
+	Instance string `json:"instance,omitempty"`
+}
+
+// Rollback returns one machine to its previous config. No other machine changes meanwhile.
+type Rollback struct {
+	Machine string `json:"machine"`
+	// Digest is the config that failed, and To the one that the machine ran before.
+	Digest string `json:"digest"`
+	To     string `json:"to"`
+	// Cause names the failing component.
+	Cause string `json:"cause"`
+	// Commit is the last one with which the machine was compared. A later one may have corrected the config.
+	Commit string `json:"commit,omitempty"`
+	// Superseded is set while Git has replaced the failed config. The rollback then fails no commit.
+	Superseded bool `json:"superseded,omitempty"`
+}
+
+// UnprovedChange is a config that a machine has not yet been seen to be healthy with.
+type UnprovedChange struct {
+	// Change is its key in State.Proved, or "" if it will not count there.
+	Change string `json:"change,omitempty"`
+	Digest string `json:"digest"`
+}
+
+// DeferredChange is a config change that Talos accepts but does not act on.
+type DeferredChange struct {
+	Field string `json:"field"`
+	// InEffect is a keyed hash of the field's value before the change.
+	InEffect string `json:"inEffect"`
+	// While is a hash of the circumstances. The record ends when they change, as at an upgrade.
+	While string `json:"while"`
+	// Sync lets the change start a manifest sync.
+	Sync bool `json:"sync,omitempty"`
+}
+
+// NodeMetadata records the labels and taints that Ichor sets on a worker's Node.
+type NodeMetadata struct {
+	// Owned are the entries that Ichor removes once Git no longer declares them.
+	Owned []string `json:"owned"`
+	// InSync reports that the Node had all of them when it was last read.
+	InSync bool `json:"inSync,omitempty"`
+}

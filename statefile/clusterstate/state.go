@@ -1,0 +1,491 @@
+package clusterstate
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"time"
+
+	"ichor.maesh.dev/problem/diag"
+)
+
+// SchemaVersion is the version of the state's format that this program reads and writes.
+const SchemaVersion = 1
+
+// State is everything that the agent persists about one cluster. See docs/dev/formats.md for each
+// field.
+type State struct {
+	SchemaVersion int             `json:"schemaVersion"`
+	Cluster       ClusterIdentity `json:"cluster"`
+	// Writer is the process allowed to act on the cluster. An agent that finds another writer
+	// stops.
+	Writer Writer `json:"writer"`
+	// AgentOn is the machine that the writer runs on, or empty if it runs outside the cluster.
+	AgentOn string `json:"agentOn,omitempty"`
+	// Origin is "new" if every desired control plane was in maintenance mode and there was no
+	// evidence of an earlier cluster, or "lost" if the cluster may have history that this state
+	// lacks.
+	Origin Origin `json:"origin,omitempty"`
+	// Latest is the latest time recorded by any writer. Expiry checks never use an earlier time.
+	Latest   time.Time                `json:"latest,omitzero"`
+	Revision RevisionState            `json:"revision"`
+	Ready    Condition                `json:"ready"`
+	Machines map[string]*MachineState `json:"machines,omitempty"`
+	// Bootstrap is written before the Bootstrap call and is never removed. Only a signed bootstrap replaces it.
+	Bootstrap *BootstrapRecord `json:"bootstrap,omitempty"`
+	// InitialNetworks identifies the pod network, service network and DNS domain that etcd starts with.
+	// It is set from a change of those before etcd has data, until every machine has the ones in Git.
+	InitialNetworks string `json:"initialNetworks,omitempty"`
+	// Intent is the mutating call whose outcome has not yet been observed on the node. Only the
+	// Flights have more than one.
+	Intent *Intent `json:"intent,omitempty"`
+	Lock   *Lock   `json:"lock,omitempty"`
+	// Joins tracks the etcd members that have not finished joining, by hex member ID.
+	Joins map[string]*JoinState `json:"joins,omitempty"`
+	// Rollout is the config rollout in progress, if any.
+	Rollout *RolloutState `json:"rollout,omitempty"`
+	// Rollback is set while a failed change is being rolled back.
+	Rollback *Rollback `json:"rollback,omitempty"`
+	// Flights are the workers that are changed together, with spec.rollout.parallelWorkers. Proved
+	// counts the machines that have survived each change, with that setting or with manual reboots.
+	Flights []Flight       `json:"flights,omitempty"`
+	Proved  map[string]int `json:"proved,omitempty"`
+	// Cordons are left over from rollouts that ended before they could uncordon a node.
+	Cordons []LeftCordon `json:"cordons,omitempty"`
+	// GateWaits are the waits for health gates. Evictions are the Longhorn Nodes to restore.
+	GateWaits []*GateWait       `json:"gateWaits,omitempty"`
+	Evictions []ReplicaEviction `json:"evictions,omitempty"`
+	// Trial is set while the effect of a change on the workloads is being checked.
+	Trial *Trial `json:"trial,omitempty"`
+	// FirstWorker ran the most workloads when the pending change began, and gets it before the other workers.
+	FirstWorker string `json:"firstWorker,omitempty"`
+	// Workloads and Changed are a stored form of Trial that is only read. The next decision converts them.
+	Workloads []*WorkloadCheck `json:"workloads,omitempty"`
+	Changed   []string         `json:"changed,omitempty"`
+	// Handover is set while the last working controller manager waits for a changed one.
+	Handover *Handover `json:"handover,omitempty"`
+	// Operations lists the signed operations in the order first seen. Finished ones are kept until
+	// 30 days after they expire. RefusedMore counts the refusals that did not fit.
+	Operations  []*OperationState `json:"operations,omitempty"`
+	RefusedMore int               `json:"refusedMore,omitempty"`
+	// UnlistedRefusals is set once a final refusal did not fit, until such operations have expired.
+	UnlistedRefusals *UnlistedRefusals `json:"unlistedRefusals,omitempty"`
+	// OperationsFrom is the first commit that was scanned for operation files. If Origin is "lost",
+	// the files already in that commit are skipped.
+	OperationsFrom string `json:"operationsFrom,omitempty"`
+	// StateID is the [LocationHash] that the writer uses, for which commands sign their operations. It is
+	// set once a machine has needed an adoption. A reader may reach the store at another address.
+	StateID string `json:"stateID,omitempty"`
+	// TakenOver is when this state last adopted a machine of another state, or gave a control plane its own ID.
+	TakenOver time.Time `json:"takenOver,omitzero"`
+	// LastRestore is the last etcd restore, whether by an agent or the CLI.
+	LastRestore *RestoreRecord `json:"lastRestore,omitempty"`
+	// RaisedRevision is the highest etcd revision that any restore was to start at. It is written
+	// before the restore starts.
+	RaisedRevision int64 `json:"raisedRevision,omitempty"`
+	// Backups holds the state of each TalosEtcdBackup, by name.
+	Backups map[string]*BackupState `json:"backups,omitempty"`
+	Audit   AuditHead               `json:"audit"`
+	// SingleAgent is set if the store lacks conditional writes and the agent runs with
+	// --single-agent.
+	SingleAgent bool `json:"singleAgent,omitempty"`
+	// Upgrade is set from the commit that changes a version until every machine runs it.
+	Upgrade *Upgrade `json:"upgrade,omitempty"`
+	// Manifests is set while a sync is due, or has left objects alone.
+	Manifests *ManifestSync `json:"manifests,omitempty"`
+	// InitialManifests is set from just before the bootstrap until the objects exist.
+	InitialManifests *InitialManifests `json:"initialManifests,omitempty"`
+	// KubeProxy is set while kube-proxy is being removed.
+	KubeProxy *KubeProxyRemoval `json:"kubeProxy,omitempty"`
+	// Authorities lets commands show and check the CAs without the secrets bundle.
+	Authorities Authorities `json:"authorities,omitempty"`
+	// Rotation is set while a CA is rotated.
+	Rotation *CARotation `json:"rotation,omitempty"`
+	// Defragmentation is set while Git has a schedule for it.
+	Defragmentation *Defragmentation `json:"defragmentation,omitempty"`
+	// Observing is set while the applied commit has the cluster in observe mode.
+	Observing bool `json:"observing,omitempty"`
+	// Freeze is set while one of spec.rollout.freezes applies.
+	Freeze *Freeze `json:"freeze,omitempty"`
+	// Soaks is set while another cluster names this one in spec.rollout.after.
+	Soaks *Soaks `json:"soaks,omitempty"`
+	// Succeeded is set with Soaks, once a commit has succeeded.
+	Succeeded *SucceededFiles `json:"succeeded,omitempty"`
+	// SharedWait is set while no change starts, because of the cluster in spec.rollout.after.
+	SharedWait *SharedWait `json:"sharedWait,omitempty"`
+}
+
+// Origin describes how a state was created.
+type Origin string
+
+// The origins of a state.
+const (
+	OriginNew  Origin = "new"
+	OriginLost Origin = "lost"
+)
+
+// ClusterIdentity identifies the cluster that owns a state. A secrets bundle with a different
+// fingerprint is rejected.
+type ClusterIdentity struct {
+	Name              string `json:"name"`
+	ID                string `json:"id"`
+	BundleFingerprint string `json:"bundleFingerprint"`
+	// CAs are the SHA-256 fingerprints (hex) of the bundle's certificate authorities by name (os,
+	// kubernetes, etcd, aggregator).
+	CAs map[string]string `json:"cas,omitempty"`
+}
+
+// Writer identifies an agent process by a random ID generated at startup. Epoch counts the changes
+// of writer.
+type Writer struct {
+	ID    string `json:"id"`
+	Epoch uint64 `json:"epoch"`
+	// Since is when this writer took over, by its own clock.
+	Since time.Time `json:"since,omitzero"`
+}
+
+// RevisionState records the observed and applied revisions of the repository.
+type RevisionState struct {
+	Observed string `json:"observed,omitempty"`
+	Applied  string `json:"applied,omitempty"`
+	// Verified is the newest commit up to which all commits on the branch, from Applied on, have an
+	// allowed signature. It is empty if signatures are not required.
+	Verified string           `json:"verified,omitempty"`
+	Refused  *RefusedRevision `json:"refused,omitempty"`
+	// Problem is why the repository is currently unreadable, or empty.
+	Problem string `json:"problem,omitempty"`
+	// NotYet lists the documents that are ignored because they need an unimplemented feature.
+	NotYet []string `json:"notYet,omitempty"`
+}
+
+// RefusedRevision records why the newest revision is not applied.
+type RefusedRevision struct {
+	Commit   string   `json:"commit"`
+	Findings []string `json:"findings"`
+	// Origins are the commits that have brought the findings, the newest first. It is empty if they are not known.
+	Origins []string `json:"origins,omitempty"`
+	// Diagnosis is the only finding as data, if that has remedies.
+	Diagnosis diag.Message `json:"diagnosis,omitzero"`
+}
+
+// Condition is a boolean status with a CamelCase reason and a message.
+type Condition struct {
+	Type    string    `json:"type,omitempty"`
+	Status  bool      `json:"status"`
+	Reason  string    `json:"reason"`
+	Message string    `json:"message,omitempty"`
+	Since   time.Time `json:"since,omitzero"`
+	// Diagnosis is Message as data, if that has remedies.
+	Diagnosis diag.Message `json:"diagnosis,omitzero"`
+}
+
+// MachineState is the persisted state of a machine.
+type MachineState struct {
+	UUID         string      `json:"uuid,omitempty"`
+	Role         string      `json:"role,omitempty"`
+	Address      string      `json:"address,omitempty"`
+	Hostname     string      `json:"hostname,omitempty"`
+	BootID       string      `json:"bootID,omitempty"`
+	MemberID     string      `json:"memberID,omitempty"`
+	TalosVersion string      `json:"talosVersion,omitempty"`
+	Kubernetes   string      `json:"kubernetesVersion,omitempty"`
+	ConfigDigest string      `json:"configDigest,omitempty"`
+	Ready        Condition   `json:"ready"`
+	Conditions   []Condition `json:"conditions,omitempty"`
+	// FirstApproved is approvalDecision.at, else the committer time of the commit that approved the
+	// machine, as first seen.
+	FirstApproved time.Time `json:"firstApproved,omitzero"`
+	// ConfigSentFor is the RFC 3339 time of the approval for which the initial config was sent. It
+	// is sent once per approval.
+	ConfigSentFor string `json:"configSentFor,omitempty"`
+	// ConfigSentTo is the fingerprint of the maintenance certificate when the config was sent.
+	ConfigSentTo string `json:"configSentTo,omitempty"`
+	// ConfigSentAt is when a control plane was last sent its initial config, until it is an etcd voter.
+	ConfigSentAt time.Time `json:"configSentAt,omitzero"`
+	// Managed is true once Ichor configured or adopted the machine.
+	Managed bool `json:"managed,omitempty"`
+	// TakenFrom is the [LocationHash] of the state that managed the machine before a signed adopt.
+	TakenFrom string `json:"takenFrom,omitempty"`
+	// Removed is set by a removal: the machine is not configured again until Git drops it or
+	// approves it again.
+	Removed bool `json:"removed,omitempty"`
+	// RemovalCreated is spec.createdAt of that removal. A stored removal may lack it.
+	RemovalCreated time.Time `json:"removalCreated,omitzero"`
+	// StaleMember is the ID of its member in an etcd that a restore has replaced without it, if that is known.
+	StaleMember string `json:"staleMember,omitempty"`
+	// PersistentDigest is the digest of the config for the next boot, as Ichor last left it.
+	PersistentDigest string `json:"persistentDigest,omitempty"`
+	// StagedDigest is the digest of a config that Ichor staged and the machine has not yet booted.
+	StagedDigest string `json:"stagedDigest,omitempty"`
+	// Unproved is set until the machine is healthy with a config that no rollout of one machine watches.
+	Unproved *UnprovedChange `json:"unproved,omitempty"`
+	// Withheld is the digest of a config that waited for its reboot while the machine was last healthy.
+	Withheld string `json:"withheld,omitempty"`
+	// LeftWaiting is set while only an operation may reboot the machine, because an earlier release held that back.
+	LeftWaiting EarlierWait `json:"leftWaiting,omitempty"`
+	// PreviousSettings is the settings digest of the config with which the machine was healthy before its last
+	// change. It is kept until the machine has that config again, or gets another Talos image.
+	PreviousSettings string `json:"previousSettings,omitempty"`
+	// PreviousSchematic is the schematic with which the machine was healthy before its last install, if that changed it.
+	PreviousSchematic string `json:"previousSchematic,omitempty"`
+	// FailedEntry is the system of an upgrade that has ended in its boot, until the machine is healthy or runs another.
+	FailedEntry *BootEntry `json:"failedEntry,omitempty"`
+	// HeldCommit is set while the machine is paused with a change that has not worked. Accepting it lets the others continue.
+	HeldCommit string `json:"heldCommit,omitempty"`
+	// Returned is set if the machine's last change was a return, while it is down or other machines have yet to return.
+	Returned bool `json:"returned,omitempty"`
+	// Unhealthy is nil while the machine is healthy.
+	Unhealthy *Unhealthy `json:"unhealthy,omitempty"`
+	// FailedVolumes are the declared volumes that failed while nothing was changing.
+	FailedVolumes []string `json:"failedVolumes,omitempty"`
+	// Kernel is set during a change to a machine that declares sysctls, sysfs values or modules.
+	Kernel *KernelBaseline `json:"kernel,omitempty"`
+	// Paths is set from a config change until the machine has shown that its paths have survived.
+	Paths PathBaseline `json:"paths,omitzero"`
+	// UntestedPaths has, by path, why it could not be tested before that change. It is cleared with Paths.
+	UntestedPaths map[string]string `json:"untestedPaths,omitempty"`
+	// VIPMoves counts the attempts to take the virtual IP off the machine before its next change.
+	VIPMoves int `json:"vipMoves,omitempty"`
+	// KubeletRestarted is set between the restart of a hung kubelet and the call that it prepares.
+	KubeletRestarted bool `json:"kubeletRestarted,omitempty"`
+	// Unstarted is set from the proof that a call never started until its one repeat is resolved.
+	Unstarted UnstartedCall `json:"unstarted,omitzero"`
+	// Deferred are changes that are not in effect.
+	Deferred []DeferredChange `json:"deferred,omitempty"`
+	// Node is nil unless Ichor sets labels or taints for the machine.
+	Node *NodeMetadata `json:"node,omitempty"`
+	// LastReconciled is when the machine was last compared with its desired state.
+	LastReconciled time.Time `json:"lastReconciled,omitzero"`
+	// Upgrade is set while the machine is to be upgraded.
+	Upgrade *UpgradeRequest `json:"upgrade,omitempty"`
+	// FailedDrain is set from a drain that has failed until one succeeds or none is needed.
+	FailedDrain *FailedDrain `json:"failedDrain,omitempty"`
+	// PreviousAddress is where the machine was before Git changed Address, until it has moved.
+	PreviousAddress string `json:"previousAddress,omitempty"`
+	// InstalledOn is the boot to which an install was sent, until that boot ends.
+	InstalledOn string `json:"installedOn,omitempty"`
+	// DefaultEntry is a system that may be the default boot entry and has not been seen to work.
+	DefaultEntry *BootEntry `json:"defaultEntry,omitempty"`
+	// BeforeUpgrade is set from the start of a Talos upgrade until the machine is seen to match it, or Git accepts the change.
+	BeforeUpgrade BootIdentity `json:"beforeUpgrade,omitzero"`
+	// HeldImages has an entry for an etcd or CoreDNS image that a patch sets: the tag in Git that is
+	// not rolled out, or "" if the image follows Git.
+	HeldImages map[string]string `json:"heldImages,omitempty"`
+	// Keys is kept from the first change of the machine's encryption keys on.
+	Keys *DiskKeys `json:"keys,omitempty"`
+	// Installs is set from a first config that runs an unattended install until the machine boots from its disk.
+	Installs bool `json:"installs,omitempty"`
+	// InstallSequence is the same for a first config that runs Talos's older install sequence.
+	InstallSequence bool `json:"installSequence,omitempty"`
+}
+
+// DiskKeys follows a machine's encryption keys. Talos opens STATE with the keys of the config that
+// was active in the previous boot, so a change of those takes two boots.
+type DiskKeys struct {
+	// State and Others identify the keys of STATE and of the other volumes, as last seen active in Boot.
+	State  string `json:"state,omitempty"`
+	Others string `json:"others,omitempty"`
+	Boot   string `json:"boot"`
+	// Opened identifies the keys with which Boot opened STATE. It is empty if that is not known.
+	Opened string `json:"opened,omitempty"`
+	// Unverified is set while changed keys are active, and the machine has not shown them on disk.
+	Unverified bool `json:"unverified,omitempty"`
+}
+
+// BootstrapRecord records the bootstrap of the cluster's etcd.
+type BootstrapRecord struct {
+	Machine string    `json:"machine"`
+	UUID    string    `json:"uuid"`
+	At      time.Time `json:"at"`
+	// Done is when the target's etcd was observed with one member. It is zero until then.
+	Done time.Time `json:"done,omitzero"`
+	// Adopted reports whether etcd already existed when Ichor first observed the cluster.
+	Adopted bool `json:"adopted,omitempty"`
+	// Rebuild is set if the cluster had, or may have had, an earlier etcd.
+	Rebuild bool `json:"rebuild,omitempty"`
+	// Wait is set from a call that has ended without etcd data until Done.
+	Wait BootstrapWait `json:"wait,omitzero"`
+	// AwaitsKubernetes is set from the bootstrap until an API server has run.
+	AwaitsKubernetes bool `json:"awaitsKubernetes,omitempty"`
+	// FirstKubernetes is the version with which the first one answered, while other machines still lack it.
+	FirstKubernetes string `json:"firstKubernetes,omitempty"`
+	// LateWorkers is set if Git left that version before every worker had it, until each has been Ready.
+	LateWorkers bool `json:"lateWorkers,omitempty"`
+}
+
+// BootstrapWait follows a machine whose etcd has not started after a bootstrap.
+type BootstrapWait struct {
+	// AcceptedIn is the last boot in which the machine accepted a bootstrap.
+	AcceptedIn string `json:"acceptedIn,omitempty"`
+	// Progress identifies how far the machine has come, and Since is when that last changed.
+	Progress string    `json:"progress"`
+	Since    time.Time `json:"since"`
+	// Refusal is the error of the last call, and Failure that of the etcd service, since then.
+	Refusal string `json:"refusal,omitempty"`
+	Failure string `json:"failure,omitempty"`
+}
+
+// Outcome is the known result of a call.
+type Outcome string
+
+// Call outcomes. An empty Outcome means that the intent is recorded and the call may or may not
+// have been sent.
+const (
+	OutcomeOK      Outcome = "ok"
+	OutcomeRefused Outcome = "refused"
+	OutcomeUnknown Outcome = "unknown"
+	// OutcomeFailed is an install that ran and failed.
+	OutcomeFailed Outcome = "failed"
+)
+
+// Intent is a mutating call that is about to be made. It is written before the call.
+type Intent struct {
+	// Nonce is a random value by which a writer recognizes its own unacknowledged write.
+	Nonce  string `json:"nonce"`
+	Action string `json:"action"`
+	// Machine, UUID and BootID identify the target. In maintenance mode, BootID is the certificate
+	// fingerprint.
+	Machine string `json:"machine"`
+	UUID    string `json:"uuid"`
+	BootID  string `json:"bootID"`
+	// Carrier is the machine that receives the call if that is not Machine, as when an etcd member
+	// is removed through another member. UUID and BootID then identify Carrier.
+	Carrier string `json:"carrier,omitempty"`
+	// Member is the hex ID of the affected etcd member.
+	Member string `json:"member,omitempty"`
+	// Digest is the digest of the config being sent.
+	Digest string `json:"digest,omitempty"`
+	// Operation is the digest of the requesting operation, or empty for automatic actions.
+	Operation string `json:"operation,omitempty"`
+	// Facts are the action's preconditions, as observed on the connection used for the call.
+	Facts   map[string]string `json:"facts,omitempty"`
+	Attempt int               `json:"attempt"`
+	Writer  Writer            `json:"writer"`
+	At      time.Time         `json:"at"`
+	Outcome Outcome           `json:"outcome,omitempty"`
+	// Message is the node's response, with secrets redacted.
+	Message   string    `json:"message,omitempty"`
+	OutcomeAt time.Time `json:"outcomeAt,omitzero"`
+}
+
+// UnstartedCall is a call whose outcome was lost, and that a boot of a machine never started.
+type UnstartedCall struct {
+	Action string `json:"action"`
+	BootID string `json:"bootID"`
+}
+
+// Lock is the cluster lock, which serializes disruptive actions.
+type Lock struct {
+	Holder string    `json:"holder"`
+	Reason string    `json:"reason"`
+	Since  time.Time `json:"since"`
+}
+
+// JoinState tracks a member that is joining etcd.
+type JoinState struct {
+	Machine   string    `json:"machine,omitempty"`
+	FirstSeen time.Time `json:"firstSeen"`
+	// Acts counts the repair actions taken.
+	Acts int `json:"acts,omitempty"`
+	// Step is the repair in progress: "remove", "reset", "reboot" or empty.
+	Step string `json:"step,omitempty"`
+	// BootID identifies the boot that was sent the last reset or reboot.
+	BootID string    `json:"bootID,omitempty"`
+	ActAt  time.Time `json:"actAt,omitzero"`
+}
+
+// RolloutState tracks a config change that is applied to one machine at a time.
+type RolloutState struct {
+	Machine string    `json:"machine"`
+	Digest  string    `json:"digest"`
+	Phase   string    `json:"phase"`
+	Since   time.Time `json:"since"`
+	// From is the digest that the machine ran before, and WasReady whether it was Ready then.
+	From     string `json:"from,omitempty"`
+	WasReady bool   `json:"wasReady,omitempty"`
+	// Failing lists the components that failed before the change, separated by commas.
+	Failing string `json:"failing,omitempty"`
+	// Passed lists the outside checks that passed before a live change, separated by commas.
+	Passed string `json:"passed,omitempty"`
+	// Cause is the latest reason why the change, or the drain for it, was failing.
+	Cause string `json:"cause,omitempty"`
+	// DrainSettings are those with which the drain failed.
+	DrainSettings string `json:"drainSettings,omitempty"`
+	// Epoch identifies the writer that tried the change. A later writer may retry a change that was
+	// reverted when its predecessor crashed.
+	Epoch uint64 `json:"epoch,omitempty"`
+	// BootID identifies the boot on which the change was tried.
+	BootID string `json:"bootID,omitempty"`
+	// Failures counts the unsuccessful calls to this machine.
+	Failures int `json:"failures,omitempty"`
+	// Evacuation is the progress of the drain before the reboot.
+	Evacuation *Evacuation `json:"evacuation,omitempty"`
+	// Stopped is set if a machine did not recover, which halts the rollout.
+	Stopped string `json:"stopped,omitempty"`
+	// Diagnosis is Stopped as data, if that has remedies.
+	Diagnosis diag.Message `json:"diagnosis,omitzero"`
+}
+
+// AuditHead is the end of the chain of audit events.
+type AuditHead struct {
+	// Sequence is the number of the last event, and Hash the SHA-256 (hex) of its content.
+	Sequence uint64 `json:"sequence"`
+	Hash     string `json:"hash,omitempty"`
+	// Pending holds the latest events, which may not have their own objects yet.
+	Pending []PendingEvent `json:"pending,omitempty"`
+}
+
+// PendingEvent is an event whose object may not exist yet. It is written to the state atomically
+// with the change that it describes.
+type PendingEvent struct {
+	Nonce   string          `json:"nonce"`
+	Content json.RawMessage `json:"content"`
+}
+
+// Time returns the later of now and s.Latest, so that setting the clock back cannot undo an expiry.
+func (s *State) Time(now time.Time) time.Time {
+	if s.Latest.After(now) {
+		return s.Latest
+	}
+	return now
+}
+
+// Hole names an entry that is null, which no agent writes, and which whoever works with the state would stumble over; empty: there is none.
+// A state may be looked at without its seal, so it may be anybody's.
+func (s *State) Hole() string {
+	if slices.Contains(s.Operations, nil) {
+		return "an operation"
+	}
+	if slices.ContainsFunc(s.Flights, func(f Flight) bool {
+		return f.Machine() == "" || s.Upgrade == nil && (f.Node != nil || f.Component != nil)
+	}) {
+		return "a flight"
+	}
+	if slices.Contains(s.Workloads, nil) {
+		return "a workload check"
+	}
+	if t := s.Trial; t != nil {
+		if hole := cmp.Or(emptyIn("the changed machine", t.Machines), emptyIn("the suspect", t.Suspects)); hole != "" {
+			return hole
+		}
+	}
+	if slices.Contains(s.GateWaits, nil) {
+		return "a gate wait"
+	}
+	for _, hole := range []string{emptyIn("the machine", s.Machines), emptyIn("the backup", s.Backups), emptyIn("the member", s.Joins)} {
+		if hole != "" {
+			return hole
+		}
+	}
+	return ""
+}
+
+func emptyIn[T any](what string, entries map[string]*T) string {
+	for name, entry := range entries {
+		if entry == nil {
+			return fmt.Sprintf("%s %.80q", what, name)
+		}
+	}
+	return ""
+}

@@ -1,0 +1,140 @@
+package clusterstate
+
+import (
+	"time"
+
+	"ichor.maesh.dev/problem/diag"
+)
+
+// UpgradeRequest permits the agent to move a machine to the Talos installation in Git.
+type UpgradeRequest struct {
+	// From is the installer that Git declared before. A node cannot show which custom image it
+	// runs.
+	From string `json:"from,omitempty"`
+}
+
+// BootEntry identifies an installed system. It is empty if the machine cannot tell it from the other.
+type BootEntry struct {
+	Version   string `json:"version,omitempty"`
+	Schematic string `json:"schematic,omitempty"`
+	// Incomplete is set if its installer failed, possibly after it made the entry the default.
+	Incomplete bool `json:"incomplete,omitempty"`
+	// Image is the entry's installer. In DefaultEntry, it is set only if the machine was paused before it booted the entry.
+	Image string `json:"image,omitempty"`
+	// Replaceable is set in DefaultEntry while an installer of Talos 1.14 or later would replace the entry and keep the running one.
+	Replaceable bool `json:"replaceable,omitempty"`
+}
+
+// Upgrade is the progress of a Talos or Kubernetes upgrade.
+type Upgrade struct {
+	// Since is when the target last changed.
+	Since time.Time `json:"since"`
+	// Kubernetes permits the agent to raise Kubernetes to the version in Git.
+	Kubernetes bool `json:"kubernetes,omitempty"`
+	// SkippedSoaks lists the versions that an override has freed from spec.rollout.after, separated by commas.
+	SkippedSoaks string `json:"skippedSoaks,omitempty"`
+	// Stage is "Talos" or "Kubernetes". Done and Left count its machines or components.
+	Stage string `json:"stage,omitempty"`
+	Done  int    `json:"done,omitempty"`
+	Left  int    `json:"left,omitempty"`
+	// Reason is "Upgrading" or why the upgrade has stopped. It is empty while it is postponed.
+	Reason string `json:"reason,omitempty"`
+	// Snapshot is the last BackupRequest.Digest of this upgrade that succeeded.
+	Snapshot string `json:"snapshot,omitempty"`
+	// Order is absent unless a step has failed with a config that Git has replaced.
+	Order UpgradeOrder `json:"order,omitempty"`
+	// At most one of Node and Component is set.
+	Node      *NodeUpgrade      `json:"node,omitempty"`
+	Component *ComponentUpgrade `json:"component,omitempty"`
+}
+
+// UpgradeOrder is what a machine gets first, if it awaits both a Kubernetes version and a config.
+type UpgradeOrder string
+
+// The version normally goes first, because the config may have flags that only it accepts.
+const (
+	VersionFirst UpgradeOrder = ""
+	ConfigFirst  UpgradeOrder = "ConfigFirst"
+)
+
+// UpgradeSnapshotPrefix starts the BackupRequest.Digest of a snapshot that precedes an upgrade.
+const UpgradeSnapshotPrefix = "upgrade:"
+
+// NodeUpgrade is the Talos upgrade of one machine.
+type NodeUpgrade struct {
+	Machine string `json:"machine"`
+	// Image is the installer. The node must show Version and, if set, Schematic afterwards.
+	Image     string `json:"image"`
+	Version   string `json:"version"`
+	Schematic string `json:"schematic,omitempty"`
+	// Reinstall is set if the node showed both already, so that they prove nothing.
+	Reinstall bool `json:"reinstall,omitempty"`
+	// AddsKernelArgs is set for a reinstall whose result the kernel's command line shows.
+	AddsKernelArgs bool `json:"addsKernelArgs,omitempty"`
+	// ReplacesDefault is set if another system than the running one was the default entry when the install was sent.
+	ReplacesDefault bool `json:"replacesDefault,omitempty"`
+	// PreviousTitle names the system that ran before the install, as the boot menu does.
+	PreviousTitle string `json:"previousTitle,omitempty"`
+	// Pulled is Image by the digest that the registry had before the drain, if Talos reported it.
+	Pulled string `json:"pulled,omitempty"`
+	// Config is the digest of the config that is staged for the same boot, if any. ConfigFrom is the
+	// one that the machine was Ready with before.
+	Config     string `json:"config,omitempty"`
+	ConfigFrom string `json:"configFrom,omitempty"`
+	// SettingsFrom is the settings digest of ConfigFrom.
+	SettingsFrom string `json:"settingsFrom,omitempty"`
+	// NeedsConfig is set with Config if ConfigFrom may not work with the image, which has other
+	// extensions or kernel arguments, or refuses one of its flags.
+	NeedsConfig bool `json:"needsConfig,omitempty"`
+	// Operation is the digest of the signed operation that drives the upgrade, if any.
+	Operation string    `json:"operation,omitempty"`
+	Phase     string    `json:"phase"`
+	Since     time.Time `json:"since"`
+	// BootID is the boot that the upgrade is to end.
+	BootID     string      `json:"bootID,omitempty"`
+	Evacuation *Evacuation `json:"evacuation,omitempty"`
+	Forfeited  bool        `json:"forfeited,omitempty"`
+	// Installs counts the installs that may have started. Confirmed means that the last succeeded.
+	Installs  int  `json:"installs,omitempty"`
+	Confirmed bool `json:"confirmed,omitempty"`
+	// Failures counts refused calls. With DrainSettings, it counts failed drains too.
+	Failures int `json:"failures,omitempty"`
+	// DrainSettings are those with which a drain failed. They are only read, from a stored state.
+	DrainSettings string `json:"drainSettings,omitempty"`
+	// Reason and Stopped are set once the upgrade has failed.
+	Reason  string `json:"reason,omitempty"`
+	Stopped string `json:"stopped,omitempty"`
+	// Diagnosis is Stopped as data, if that has remedies.
+	Diagnosis diag.Message `json:"diagnosis,omitzero"`
+}
+
+// BootIdentity has the properties of a machine that its installer could change. An empty one is not checked.
+type BootIdentity struct {
+	Platform string `json:"platform,omitempty"`
+	// Hostname is set only if Git declares none.
+	Hostname string `json:"hostname,omitempty"`
+}
+
+// ComponentUpgrade changes the images of Kubernetes components on one machine.
+type ComponentUpgrade struct {
+	Machine   string `json:"machine"`
+	Component string `json:"component"`
+	// From and To are images. They are equal while the step is being reverted.
+	From string `json:"from"`
+	To   string `json:"to"`
+	// These pairs are set for the other components that the step changes.
+	SchedulerFrom         string    `json:"schedulerFrom,omitempty"`
+	SchedulerTo           string    `json:"schedulerTo,omitempty"`
+	ControllerManagerFrom string    `json:"controllerManagerFrom,omitempty"`
+	ControllerManagerTo   string    `json:"controllerManagerTo,omitempty"`
+	ProxyFrom             string    `json:"proxyFrom,omitempty"`
+	ProxyTo               string    `json:"proxyTo,omitempty"`
+	KubeletFrom           string    `json:"kubeletFrom,omitempty"`
+	KubeletTo             string    `json:"kubeletTo,omitempty"`
+	Since                 time.Time `json:"since"`
+	// Failures counts refused calls.
+	Failures int    `json:"failures,omitempty"`
+	Stopped  string `json:"stopped,omitempty"`
+	// Diagnosis is Stopped as data, if that has remedies.
+	Diagnosis diag.Message `json:"diagnosis,omitzero"`
+}
