@@ -13,7 +13,7 @@ import (
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile/engine/core"
-	"ichor.maesh.dev/reconcile/engine/ops"
+	"ichor.maesh.dev/reconcile/engine/intake"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/reconcile/revisions"
 	"ichor.maesh.dev/statefile"
@@ -103,11 +103,11 @@ func (src *operationSource) gather(ctx context.Context, desired core.Cluster, st
 	known.Refused = src.refused.under(head.Commit+" "+desired.Commit, known.Signers)
 	f := src.commits.Load(head)
 	if src.inGit.commit != head.Commit {
-		src.inGit = operationFiles{commit: head.Commit, files: ops.FilesInGit(f.Fleet, f.Problems, src.name, desired.Object.Spec.ID)}
+		src.inGit = operationFiles{commit: head.Commit, files: intake.FilesInGit(f.Fleet, f.Problems, src.name, desired.Object.Spec.ID)}
 	}
 	src.readInbox(ctx, state, gitProblem)
 	// A request that arrives during a confirmed run waits for the next plan, unless it stops work.
-	known.Files = ops.Select(slices.Concat(src.inGit.files, src.inbox.files), state, src.contract.Considered)
+	known.Files = intake.Select(slices.Concat(src.inGit.files, src.inbox.files), state, src.contract.Considered)
 	if src.inbox.problem != "" {
 		known.Stale = cmp.Or(known.Stale, src.inbox.problem)
 	} else if src.inbox.more {
@@ -221,7 +221,7 @@ func (src *operationSource) readInbox(ctx context.Context, state *clusterstate.S
 			src.logOnce("inbox "+file.Key, file.Problem, func() { src.log.Warn("skipping an inbox file", "file", file.Key, "problem", file.Problem) })
 			continue
 		}
-		src.inbox.files = append(src.inbox.files, ops.FileInInbox(file))
+		src.inbox.files = append(src.inbox.files, intake.FileInInbox(file))
 	}
 }
 

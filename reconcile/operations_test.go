@@ -15,7 +15,8 @@ import (
 
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile/engine/core"
-	"ichor.maesh.dev/reconcile/engine/ops"
+	"ichor.maesh.dev/reconcile/engine/intake"
+	"ichor.maesh.dev/reconcile/engine/opplan"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
@@ -24,11 +25,11 @@ import (
 )
 
 // planOf returns the plan that run-op would show for the file that was signed last.
-func (w *world) planOf() ops.OperationPlan {
+func (w *world) planOf() opplan.OperationPlan {
 	file := w.files[len(w.files)-1]
 	op, refusal := operation.Read(file.File, file.Data)
 	require.Nil(w.t, refusal)
-	return ops.DescribeOperation(w.story.Drive.Cluster, w.state(), op)
+	return opplan.DescribeOperation(w.story.Drive.Cluster, w.state(), op)
 }
 
 // reach runs an agent until an operation is in a phase.
@@ -160,7 +161,7 @@ func TestPause_BlocksNothingIfNothingChanged(t *testing.T) {
 }
 
 // plannedCalls reads the calls out of a plan's steps. A step that names no machine is about target.
-func plannedCalls(plan ops.OperationPlan, target string) (calls []string) {
+func plannedCalls(plan opplan.OperationPlan, target string) (calls []string) {
 	phrases := map[string]string{
 		`(\S+) is cordoned and drained`:           "evict",
 		`(\S+) is rebooted once`:                  "reboot",
@@ -247,7 +248,7 @@ func TestTheOperationFilesOfACluster(t *testing.T) {
 	fleet, problems := schema.Load(files, []string{"."})
 	names := func(cluster, id string) []string {
 		var list []string
-		for _, s := range ops.FilesInGit(fleet, problems, cluster, id) {
+		for _, s := range intake.FilesInGit(fleet, problems, cluster, id) {
 			list = append(list, strings.TrimSpace(s.File+" "+string(s.Signature)))
 			require.Equal(t, string(files[s.File].Data), string(s.Data))
 		}
@@ -281,7 +282,7 @@ func TestAnOperationFileWithManyProblemsIsReadOnce(t *testing.T) {
 	files.MapFS["clusters/prod/flood.yaml"] = &fstest.MapFile{Data: []byte(strings.Repeat("---\napiVersion: ichor.maesh.dev/v1alpha1\nkind: TalosOperation\nmetadata: {name: x}\n", 500))}
 	fleet, problems := schema.Load(files, []string{"."})
 	clear(files.read)
-	require.Len(t, ops.FilesInGit(fleet, problems, "prod", prod), 1)
+	require.Len(t, intake.FilesInGit(fleet, problems, "prod", prod), 1)
 	require.Equal(t, 1, files.read["clusters/prod/flood.yaml"])
 }
 

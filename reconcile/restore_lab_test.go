@@ -17,6 +17,7 @@ import (
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/reconcile/engine/opplan"
 	"ichor.maesh.dev/reconcile/engine/ops"
 	"ichor.maesh.dev/reconcile/forecast"
 	"ichor.maesh.dev/recovery"
@@ -244,8 +245,8 @@ func (l *restoreLab) requirePlanned(state *clusterstate.State) func() {
 			o.Etcd.Leader = observed[l.marker().Holder].Etcd.MemberID
 			observed[name] = o
 		}
-		plan := ops.DescribeRestore(cluster, state, &schema.TalosOperation{Spec: schema.OperationSpec{EtcdRestore: spec}},
-			ops.RestoreKnown{Seen: ops.SeenForRestore(observed), Mark: objectstore.LocationHash(l.store)})
+		plan := opplan.DescribeRestore(cluster, state, &schema.TalosOperation{Spec: schema.OperationSpec{EtcdRestore: spec}},
+			opplan.RestoreKnown{Seen: ops.SeenForRestore(observed), Mark: objectstore.LocationHash(l.store)})
 		steps := strings.Join(plan.Steps, "\n")
 		for method, phrase := range map[string]string{"EtcdLeaveCluster": " leave etcd", "Reset": " is reset", "Bootstrap": " recovers etcd from the snapshot", "Reboot": " is rebooted"} {
 			machines := slices.Sorted(maps.Keys(since()[method]))

@@ -7,20 +7,20 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/operation"
-	"ichor.maesh.dev/reconcile/engine/ops"
+	"ichor.maesh.dev/reconcile/engine/opplan"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/schema"
 )
 
 // runOpPlan is the plan in JSON.
 type runOpPlan struct {
-	Name    string            `json:"name"`
-	Cluster string            `json:"cluster"`
-	File    string            `json:"file"`
-	Does    string            `json:"does"`
-	ReadAt  string            `json:"readAt"`
-	Expires string            `json:"expiresAt"`
-	Plan    ops.OperationPlan `json:"plan"`
+	Name    string               `json:"name"`
+	Cluster string               `json:"cluster"`
+	File    string               `json:"file"`
+	Does    string               `json:"does"`
+	ReadAt  string               `json:"readAt"`
+	Expires string               `json:"expiresAt"`
+	Plan    opplan.OperationPlan `json:"plan"`
 }
 
 // showPlan prints the plan: to standard output, unless the file itself goes there.

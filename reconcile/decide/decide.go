@@ -12,6 +12,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/converge"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/handover"
+	"ichor.maesh.dev/reconcile/engine/intake"
 	"ichor.maesh.dev/reconcile/engine/ops"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/reconcile/engine/trial"
@@ -45,7 +46,7 @@ func Decide(in core.Input) core.Plan {
 	d.Plan.NeedKubernetes = d.Plan.NeedKubernetes || d.In.KubernetesRequested() && d.In.Kubernetes == nil
 	d.Plan.Jobs = d.In.RequestedJobs()
 	writeStatus(d)
-	ops.TrackOwnership(d)
+	intake.TrackOwnership(d)
 	noteWaits(d)
 	upgrade.TrackSoaks(d, status.Soaking)
 	trackSucceededFiles(d)
@@ -66,7 +67,7 @@ func decide(d *steps.Decision) {
 	trial.Follow(d)
 	converge.AdoptEtcd(d.In, d.Next, d.Etcd)
 	ops.FollowRotation(d)
-	ops.Admit(d)
+	intake.Admit(d)
 	if reason, is := core.Paused(d.In.Cluster.Object.Metadata); is {
 		d.Cluster = core.Verdict{Reason: "Paused", Message: diag.New("the cluster is paused: " + cmp.Or(reason, "no reason given") + "; no changes are made")}
 		for _, f := range d.Next.AllFlights() {

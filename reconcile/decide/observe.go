@@ -11,6 +11,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/activity"
 	"ichor.maesh.dev/reconcile/engine/converge"
 	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/reconcile/engine/intake"
 	"ichor.maesh.dev/reconcile/engine/ops"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
@@ -37,7 +38,7 @@ func observe(d *steps.Decision) {
 			d.Next.Origin = ""
 		case clusterstate.OriginLost:
 			// This may be a run's only pass. The next run would take new operations for older than the state.
-			ops.Admit(d)
+			intake.Admit(d)
 		}
 	}
 	d.Cluster = core.Verdict{}

@@ -10,7 +10,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/admit"
 	"ichor.maesh.dev/reconcile/engine/converge"
 	"ichor.maesh.dev/reconcile/engine/core"
-	"ichor.maesh.dev/reconcile/engine/ops"
+	"ichor.maesh.dev/reconcile/engine/opplan"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/reconcile/engine/trial"
 	"ichor.maesh.dev/reconcile/engine/upgrade"
@@ -175,7 +175,7 @@ func removalBlocked(d *steps.Decision, m *schema.TalosMachine) bool {
 	case core.Trying(d.Next, name):
 		return true // The change may have cut it off, and Talos rolls that back.
 	}
-	return core.IsControlPlane(m) && ops.Refuses(d.In.Cluster, d.Next, d.In.Now,
+	return core.IsControlPlane(m) && opplan.Refuses(d.In.Cluster, d.Next, d.In.Now,
 		schema.NodeOperation{MachineRef: schema.MachineRef{Name: name, UUID: m.Spec.UUID}, Action: schema.ActionRemove, Gone: true, Confirm: name})
 }
 

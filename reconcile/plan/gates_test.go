@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/reconcile/engine/ops"
+	"ichor.maesh.dev/reconcile/engine/opplan"
 	"ichor.maesh.dev/reconcile/forecast"
 	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/reconcile/plan"
@@ -43,11 +43,11 @@ func TestGates_OperationPlanNamesThem(t *testing.T) {
 	for _, action := range []string{"reboot", "shutdown", "upgrade", "remove"} {
 		op := &schema.TalosOperation{Spec: schema.OperationSpec{Kind: schema.OperationNode, Node: &schema.NodeOperation{Action: action, MachineRef: schema.MachineRef{Name: "w-1"}}}}
 		cluster := forecast.ClusterOf(fleet, "prod", "")
-		text := strings.Join(ops.DescribeOperation(cluster, nil, op).Steps, "\n")
+		text := strings.Join(opplan.DescribeOperation(cluster, nil, op).Steps, "\n")
 		require.Contains(t, text, "health gates (up, down, storage/longhorn)", action)
 		require.Equal(t, action == "remove", strings.Contains(text, "Longhorn moves"), action)
 		op.Spec.Node.SkipGates = true
-		require.Contains(t, strings.Join(ops.DescribeOperation(cluster, nil, op).Warnings, "\n"), "gates are skipped", action)
+		require.Contains(t, strings.Join(opplan.DescribeOperation(cluster, nil, op).Warnings, "\n"), "gates are skipped", action)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/reconcile/engine/intake"
 	"ichor.maesh.dev/reconcile/engine/ops"
 	"ichor.maesh.dev/reconcile/forecast"
 	"ichor.maesh.dev/schema"
@@ -42,11 +43,11 @@ func (c *clusterPlan) loadSubmissions(ctx context.Context, in *core.Input) error
 		return fmt.Errorf("cannot read the operations of %s: %w", c.name, err)
 	}
 	known := &core.Operations{Signers: found.Signers, Problem: "no signers are configured; set --allowed-signers FILE", Commit: in.Cluster.Commit, Nonce: "plan",
-		Files: ops.FilesInGit(cmp.Or(found.Git, c.change.Proposed), c.change.Problems, c.name, in.Cluster.Object.Spec.ID), Gone: map[string]bool{}, RunExisting: map[string]bool{}}
+		Files: intake.FilesInGit(cmp.Or(found.Git, c.change.Proposed), c.change.Problems, c.name, in.Cluster.Object.Spec.ID), Gone: map[string]bool{}, RunExisting: map[string]bool{}}
 	known.WithoutAgent = c.options.Look.Foreground != nil
 	for _, file := range found.Inbox {
 		if file.Problem == "" {
-			known.Files = append(known.Files, ops.FileInInbox(file))
+			known.Files = append(known.Files, intake.FileInInbox(file))
 		}
 	}
 	for _, name := range found.RunExisting {
@@ -59,7 +60,7 @@ func (c *clusterPlan) loadSubmissions(ctx context.Context, in *core.Input) error
 	}
 	// A new state must see every file once, to skip those that may have run before it existed.
 	if found.Only != nil && in.State.OperationsFrom != "" {
-		known.Files = ops.Select(known.Files, in.State, func(digest string) bool { return slices.Contains(found.Only, digest) })
+		known.Files = intake.Select(known.Files, in.State, func(digest string) bool { return slices.Contains(found.Only, digest) })
 	}
 	in.Operations, c.refusedBefore, c.forecastsOperations = known, found.Refused, true
 	return nil

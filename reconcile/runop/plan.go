@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/operation"
-	"ichor.maesh.dev/reconcile/engine/ops"
+	"ichor.maesh.dev/reconcile/engine/opplan"
 	"ichor.maesh.dev/reconcile/revisions"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
@@ -19,7 +19,7 @@ const ruleLocalData = "restore-local-data"
 
 // Plan describes what a draft would do and any objections from the state or the fleet's rules. The
 // state is nil if it was not read, and known is nil except for a restore.
-func Plan(engine *validate.Engine, fleet *schema.Fleet, state *clusterstate.State, draft *Draft, known *ops.RestoreKnown, now time.Time) ops.OperationPlan {
+func Plan(engine *validate.Engine, fleet *schema.Fleet, state *clusterstate.State, draft *Draft, known *opplan.RestoreKnown, now time.Time) opplan.OperationPlan {
 	current := *fleet
 	if draft.Operation.Spec.EtcdRestore != nil {
 		// The rules know only of removals in Git, but the draft also omits machines that were removed through the state.
@@ -47,11 +47,11 @@ func Plan(engine *validate.Engine, fleet *schema.Fleet, state *clusterstate.Stat
 	if why := beingRemoved(fleet, state, draft, now); why != "" {
 		objections = append(objections, why)
 	}
-	var plan ops.OperationPlan
+	var plan opplan.OperationPlan
 	if known != nil {
-		plan = ops.DescribeRestore(draft.Target.Cluster, state, draft.Operation, *known, objections...)
+		plan = opplan.DescribeRestore(draft.Target.Cluster, state, draft.Operation, *known, objections...)
 	} else {
-		plan = ops.DescribeOperation(draft.Target.Cluster, state, draft.Operation, objections...)
+		plan = opplan.DescribeOperation(draft.Target.Cluster, state, draft.Operation, objections...)
 	}
 	plan.Warnings = append(plan.Warnings, warnings...)
 	plan.Namespace = operation.Namespaces(draft.Operation.Spec, draft.Override)[0]

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/operation"
-	"ichor.maesh.dev/reconcile/engine/ops"
+	"ichor.maesh.dev/reconcile/engine/opplan"
 	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
@@ -31,7 +31,7 @@ func TestShutdown_Plan(t *testing.T) {
 		"removed": {Managed: true, UUID: uuid(10), Removed: true},
 	}}
 	draft := draftShutdown(t, files(), state)
-	plan := ops.DescribeOperation(draft.Target.Cluster, state, draft.Operation)
+	plan := opplan.DescribeOperation(draft.Target.Cluster, state, draft.Operation)
 	require.Empty(t, plan.Blockers)
 	require.Equal(t, []string{"prod", "ichor-override@prod"}, []string{plan.Confirm, plan.Namespace})
 	require.Regexp(t, "(?s)hourly takes a snapshot.*workers shut down: w-1, w-2, w-9\n.*leader last: cp-1, cp-3\ncp-2, which runs the agent", strings.Join(plan.Steps, "\n"))
@@ -40,7 +40,7 @@ func TestShutdown_Plan(t *testing.T) {
 	require.Contains(t, strings.Join(plan.Steps, "\n"), "takes at most 24m")
 
 	blockers := func(draft *runop.Draft) string {
-		return strings.Join(ops.DescribeOperation(draft.Target.Cluster, state, draft.Operation).Blockers, "\n")
+		return strings.Join(opplan.DescribeOperation(draft.Target.Cluster, state, draft.Operation).Blockers, "\n")
 	}
 	require.Contains(t, blockers(draftShutdown(t, files(), nil)), "differ from the cluster's in w-9;")
 
@@ -71,9 +71,9 @@ func TestShutdown_FitsAnyClusterSize(t *testing.T) {
 		}
 		draft := draftShutdown(t, tree, nil)
 		require.Equal(t, size > 100, draft.Operation.Spec.Shutdown.Digest != "")
-		require.Empty(t, ops.DescribeOperation(draft.Target.Cluster, nil, draft.Operation).Blockers)
+		require.Empty(t, opplan.DescribeOperation(draft.Target.Cluster, nil, draft.Operation).Blockers)
 		smaller := draftShutdown(t, files(), nil).Target.Cluster
-		require.NotEmpty(t, ops.DescribeOperation(smaller, nil, draft.Operation).Blockers)
+		require.NotEmpty(t, opplan.DescribeOperation(smaller, nil, draft.Operation).Blockers)
 	}
 }
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/backup"
-	"ichor.maesh.dev/reconcile/engine/ops"
+	"ichor.maesh.dev/reconcile/engine/opplan"
 	"ichor.maesh.dev/reconcile/forecast"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/schema"
@@ -153,7 +153,7 @@ func (r *run) downgradeFor(c *wantedCluster, s backup.Snapshot) string {
 	if state == nil || fleet == nil || fleet.Cluster(c.c.Name) == nil {
 		return ""
 	}
-	known := ops.RestoreKnown{Snapshot: &s}
+	known := opplan.RestoreKnown{Snapshot: &s}
 	return known.Downgrade(forecast.ClusterOf(fleet, c.c.Name, ""), state)
 }
 

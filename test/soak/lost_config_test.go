@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/reconcile/engine/ops"
+	"ichor.maesh.dev/reconcile/engine/opplan"
 	"ichor.maesh.dev/reconcile/forecast"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
@@ -148,7 +148,7 @@ func TestLostConfig_ReclaimSaysWhatItDestroys(t *testing.T) {
 			op.Spec.Node = &schema.NodeOperation{Action: schema.ActionReclaim, MachineRef: schema.MachineRef{Name: "cp-1", UUID: s.machine("cp-1").UUID},
 				Reclaim: &schema.Reclaim{Mode: schema.ReclaimMaintenance, Disks: []schema.ReclaimDisk{{Erase: []string{"partition EPHEMERAL xfs 1"}}}}}
 			fleet, _ := schema.Load(s.fleet.tree(), []string{"."})
-			warnings := strings.Join(ops.DescribeOperation(forecast.ClusterOf(fleet, "prod", ""), s.state(), op).Warnings, "\n")
+			warnings := strings.Join(opplan.DescribeOperation(forecast.ClusterOf(fleet, "prod", ""), s.state(), op).Warnings, "\n")
 			require.Contains(s.t, warnings, warning)
 			require.Contains(s.t, warnings, "to keep the data, run 'ichor approve cp-1 --cluster prod --push'")
 		})

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/reconcile/engine/core"
-	"ichor.maesh.dev/reconcile/engine/ops"
+	"ichor.maesh.dev/reconcile/engine/opplan"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/clusterstate"
@@ -40,7 +40,7 @@ func (s *scenario) submitShutdown(life time.Duration) (name string, planned time
 }
 
 // planOfOperation describes an operation that is signed and not yet pushed.
-func (s *scenario) planOfOperation(name string) ops.OperationPlan {
+func (s *scenario) planOfOperation(name string) opplan.OperationPlan {
 	tree := fstest.MapFS{}
 	s.locked(func() {
 		for path, text := range s.fleet.files() {
@@ -52,11 +52,11 @@ func (s *scenario) planOfOperation(name string) ops.OperationPlan {
 	cluster := core.Cluster{Object: fleet.Cluster("prod"), Machines: fleet.Machines, Backups: fleet.Backups}
 	for _, op := range fleet.Operations {
 		if op.Metadata.Name == name {
-			return ops.DescribeOperation(cluster, s.state(), op)
+			return opplan.DescribeOperation(cluster, s.state(), op)
 		}
 	}
 	s.t.Fatal("no operation " + name)
-	return ops.OperationPlan{}
+	return opplan.OperationPlan{}
 }
 
 // timeUntilOff returns how long it takes until only the named machines run.

@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/internal/helper/failure"
-	"ichor.maesh.dev/reconcile/engine/ops"
+	"ichor.maesh.dev/reconcile/engine/opplan"
 	"ichor.maesh.dev/test/support/browser"
 )
 
@@ -168,7 +168,7 @@ func testStalePlan(t *testing.T, tab *browser.Page) {
 	var plans, submissions atomic.Int32
 	f.mux.HandleFunc("POST /clusters/{cluster}/actions/{action}", func(w http.ResponseWriter, _ *http.Request) {
 		f.WriteReview(w, Review{SubmitURL: "/submit", Key: signer.Key, Plan: &Plan{
-			OperationPlan: ops.OperationPlan{Steps: []string{fmt.Sprint("plan ", plans.Add(1))}, Confirm: "w-1"},
+			OperationPlan: opplan.OperationPlan{Steps: []string{fmt.Sprint("plan ", plans.Add(1))}, Confirm: "w-1"},
 		}})
 	})
 	f.mux.HandleFunc("POST /submit", func(w http.ResponseWriter, _ *http.Request) {
@@ -195,7 +195,7 @@ func testUntickedCheck(t *testing.T, tab *browser.Page) {
 	f.Signer = signer
 	f.mux.HandleFunc("POST /clusters/{cluster}/actions/{action}", func(w http.ResponseWriter, _ *http.Request) {
 		f.WriteReview(w, Review{SubmitURL: "/submit", Key: signer.Key, Plan: &Plan{
-			OperationPlan: ops.OperationPlan{Steps: slices.Repeat([]string{"a step"}, 30), Confirm: "w-1"},
+			OperationPlan: opplan.OperationPlan{Steps: slices.Repeat([]string{"a step"}, 30), Confirm: "w-1"},
 			Checks:        []Check{{Name: "override", Label: "Sign as an override", Help: "This needs a permission that allows destroying data and skipping safeguards."}},
 		}})
 	})
@@ -223,7 +223,7 @@ func testConfirmation(t *testing.T, tab *browser.Page) {
 	f.Signer = signer
 	f.mux.HandleFunc("POST /clusters/{cluster}/actions/{action}", func(w http.ResponseWriter, r *http.Request) {
 		f.WriteReview(w, Review{SubmitURL: "/submit", Key: signer.Key, Plan: &Plan{
-			OperationPlan: ops.OperationPlan{Steps: []string{"skip: " + r.FormValue("skipDrain")}, Confirm: "w-1"},
+			OperationPlan: opplan.OperationPlan{Steps: []string{"skip: " + r.FormValue("skipDrain")}, Confirm: "w-1"},
 			Lines:         []string{r.FormValue("reason")}, Checks: []Check{{Name: "override", Label: "Sign as an override"}},
 		}})
 	})

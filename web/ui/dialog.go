@@ -9,7 +9,7 @@ import (
 
 	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/helper/xslices"
-	"ichor.maesh.dev/reconcile/engine/ops"
+	"ichor.maesh.dev/reconcile/engine/opplan"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/schema"
 )
@@ -46,7 +46,7 @@ type Review struct {
 
 // Plan is what the user approves. If any of it changes, it must be reviewed again.
 type Plan struct {
-	ops.OperationPlan
+	opplan.OperationPlan
 	// Facts describe a machine that is being approved.
 	Facts []Fact
 	// File is the path of the file to commit, and Lines are its content.

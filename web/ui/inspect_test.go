@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/reconcile/engine/ops"
+	"ichor.maesh.dev/reconcile/engine/opplan"
 )
 
 func TestInspect_OfferedOnlyByTheOperator(t *testing.T) {
@@ -57,7 +57,7 @@ func TestReport_BoundedText(t *testing.T) {
 }
 
 func TestPlan_ForDialog(t *testing.T) {
-	plan := Plan{OperationPlan: ops.OperationPlan{
+	plan := Plan{OperationPlan: opplan.OperationPlan{
 		Warnings: []string{"emptyDir data is lost", "use --then reboot to verify it"}, Routine: []string{"emptyDir data is lost"},
 		Blockers: []string{"use --gone, as in 'ichor node remove w-1 --gone'"}, Steps: []string{"w-1 is not drained (skipDrain)"},
 	}}

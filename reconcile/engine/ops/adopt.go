@@ -16,7 +16,7 @@ import (
 const stepAdopt = "adopt"
 
 func refuseAdopt(s Situation) (refuse, wait diag.Message) {
-	m, refuse := s.target(s.Spec.Adopt.MachineRef)
+	m, refuse := s.Target(s.Spec.Adopt.MachineRef)
 	if refuse == diag.None {
 		refuse = s.cannotAdopt(m)
 	}
@@ -84,20 +84,4 @@ func (s Situation) adopted(name string, seen core.Seen) string {
 		return said
 	}
 	return said + "; its config differs from Git" + converge.DescribeDifference(seen.Config) + ", and the changes are rolled out next"
-}
-
-func describeAdopt(d *description) {
-	ref := d.spec.Adopt.MachineRef
-	name := ref.Name
-	d.target(ref)
-	d.step("Ichor takes over %s and applies the config in Git, staging changes that need a reboot", name)
-	d.warn("settings that are not in Git are removed; 'ichor plan --live' shows the changes")
-	d.warn("if another Ichor instance manages %s, stop it first", name)
-	if d.state != nil && d.state.Machines[name] != nil && core.FindCondition(d.state.Machines[name], core.ConditionKubeletTooNew) != nil {
-		d.step("each kubelet that is newer than an API server gets the version in Git")
-	} else if d.state == nil || d.state.Machines[name] == nil || core.FindCondition(d.state.Machines[name], core.ConditionUpgradePending) != nil {
-		d.warn("if %s is behind the versions in Git, this starts its Talos upgrade and the cluster's Kubernetes upgrade", name)
-	} else if d.state.Machines[name].Managed && d.lastSeen(name) != "ManagedElsewhere" {
-		d.block("%s is already managed by this Ichor instance", name)
-	}
 }

@@ -10,13 +10,13 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
-var machinesChanged = diag.New("the approved machines in Git changed after this operation was signed").
+var MachinesChanged = diag.New("the approved machines in Git changed after this operation was signed").
 	With(remedy.Cancel.Then(remedy.Do("sign a new one")))
 
 // adoptable returns the machines that a cluster adoption covers, or why one of them prevents it.
 func adoptable(s Situation) (names []string, refuse diag.Message) {
 	if *s.Spec.AdoptCluster != schema.AdoptionOf(s.In.Cluster.Machines) {
-		return nil, machinesChanged
+		return nil, MachinesChanged
 	}
 	for _, m := range s.In.Cluster.Machines {
 		name := m.Metadata.Name
@@ -50,17 +50,4 @@ func nextAdoptCluster(s Situation) move {
 		s.adopt(name)
 	}
 	return move{Step: stepAdopt, Done: diag.Newf("Ichor now manages %s; differences from Git are rolled out next", plural.Of(len(names), "machine", "machines"))}
-}
-
-func describeAdoptCluster(d *description) {
-	switch signed := *d.spec.AdoptCluster; {
-	case signed != schema.AdoptionOf(d.cluster.Machines):
-		d.refuse(machinesChanged)
-	case signed.Machines == 0:
-		d.block("%s has no approved machines", d.cluster.Name())
-	}
-	d.step("Ichor takes over every approved machine of %s and rolls out the configs in Git, with reboots where Talos needs them", d.cluster.Name())
-	d.warn("settings that are not in Git are removed; 'ichor plan --live' shows the changes")
-	d.warn("machines that are behind the versions in Git are upgraded")
-	d.warn("if another Ichor instance manages the cluster, stop it first")
 }

@@ -1,7 +1,6 @@
 package ops
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -99,7 +98,7 @@ func (s Situation) ask(name string) {
 	}
 	s.Op.Sent[stepRequested] = s.Op.Pause + 1
 	survivors := strings.Join(steps.Survivors(s.Decision), ",")
-	s.Plan.Backups = append(s.Plan.Backups, core.BackupOrder{Backup: name, Digest: s.Op.Digest, At: operationTime(s.Decision), Survivors: survivors})
+	s.Plan.Backups = append(s.Plan.Backups, core.BackupOrder{Backup: name, Digest: s.Op.Digest, At: OperationTime(s.Decision), Survivors: survivors})
 }
 
 // nextSignedBackup offers the last snapshot if the remaining data turns out to be of no use.
@@ -120,26 +119,4 @@ func lateBackup(s Situation) diag.Message {
 		return diag.None
 	}
 	return diag.Newf("backup %s has since stored %s", name, backup.ObjectName(memory.LastSuccess))
-}
-
-func describeBackup(d *description) {
-	name := d.spec.EtcdBackup.BackupRef.Name
-	where := ""
-	for _, b := range d.cluster.Backups {
-		if b.Metadata.Name != name {
-			continue
-		}
-		if s3 := b.Spec.Destination.S3; s3 != nil {
-			where = fmt.Sprintf(" to s3://%s/%s", s3.Bucket, s3.Prefix)
-		} else if directory := b.Spec.Destination.Directory; directory != "" {
-			where = " to the directory " + directory
-		}
-		if b.Spec.Suspend {
-			d.refuse(diag.Newf("backup %s is suspended", name).With(remedy.Edit("set spec.suspend: false in %s", b.Source.File)))
-		}
-	}
-	d.step("a snapshot is taken from a healthy control plane, preferably a follower, and its digest is verified")
-	d.step("if etcd has no quorum, the newest surviving member's database is copied and drilled instead")
-	d.step("the snapshot is encrypted and uploaded%s, then the retention policy of %s is applied", where, name)
-	d.warn("the next scheduled snapshot is counted from this one")
 }

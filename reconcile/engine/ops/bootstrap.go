@@ -6,10 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/problem/diag"
-	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/engine/converge"
 	"ichor.maesh.dev/reconcile/engine/core"
 )
@@ -19,7 +17,7 @@ const stepBootstrap = "bootstrap"
 // refuseSignedBootstrap applies every bootstrap guard except those about an earlier cluster, which
 // the signature overrides. A running etcd or existing etcd data always blocks it.
 func refuseSignedBootstrap(s Situation) (refuse, wait diag.Message) {
-	m, refuse := s.target(s.Spec.Bootstrap.MachineRef)
+	m, refuse := s.Target(s.Spec.Bootstrap.MachineRef)
 	if refuse != diag.None {
 		return refuse, diag.None
 	}
@@ -71,41 +69,4 @@ func bootstrapDone(s Situation) diag.Message {
 		return diag.None
 	}
 	return diag.Newf("etcd was bootstrapped on %s", name)
-}
-
-func describeBootstrap(d *description) {
-	ref := d.spec.Bootstrap.MachineRef
-	name := ref.Name
-	d.target(ref)
-	d.step("it starts when every desired control plane is configured, booted and has no etcd data")
-	d.step("an empty etcd is bootstrapped on %s, even if the cluster ran before", name)
-	d.step("the other control planes join it")
-	d.warn("any previous etcd data of %s is not restored; to keep it, use 'ichor restore --recover-cluster' instead", d.cluster.Name())
-	d.warn("if another etcd of %s is still running, this creates a second cluster", d.cluster.Name())
-	switch {
-	case d.state == nil:
-	case core.Bootstrapped(d.state):
-		d.rebuilds()
-	case core.AwaitsEtcd(d.state) && d.state.Bootstrap.Machine != name:
-		record := d.state.Bootstrap
-		d.block("the bootstrap of %s already started on %s at %s; a second bootstrap would create a second cluster", d.cluster.Name(), record.Machine,
-			record.At.UTC().Format(time.RFC3339))
-	}
-}
-
-// rebuilds describes the bootstrap of a cluster that has had an etcd.
-func (d *description) rebuilds() {
-	members := xslices.Filter(d.approvedControlPlanes(), func(name string) bool {
-		memory := d.state.Machines[name]
-		return memory != nil && memory.MemberID != "" && memory.Unhealthy == nil
-	})
-	if len(members) > 0 {
-		d.refuse(diag.Newf("etcd still runs on %s; a second bootstrap would create a second cluster", plural.List(members, 7)).
-			With(remedy.Do("wipe every control plane first").When("to start again with an empty cluster")))
-		return
-	}
-	if len(d.cluster.Backups) > 0 {
-		d.warn("the snapshots of the previous cluster stay restorable; the newest is kept for at least 7 days, and retention applies to the others")
-	}
-	d.warn("workers that were not wiped keep running the previous cluster's pods, and join the new cluster only after a reboot")
 }

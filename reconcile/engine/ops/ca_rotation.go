@@ -27,7 +27,7 @@ const (
 	stepSnapshotAfter = "final snapshot"
 )
 
-func signedRotation(spec schema.OperationSpec) secretbundle.Rotation {
+func SignedRotation(spec schema.OperationSpec) secretbundle.Rotation {
 	r := spec.CARotation
 	return secretbundle.Rotation{Authority: secretbundle.Authority(r.Authority), From: r.From, To: r.To}
 }
@@ -85,7 +85,7 @@ func (s Situation) startRotation() move {
 func (s Situation) takeOverRotation() move {
 	r := s.Next.Rotation
 	if earlier := core.OperationOf(s.Next, r.Operation); earlier != nil && !earlier.Phase.Over() {
-		finish(s.Decision, earlier, clusterstate.OperationCancelled, diag.New("continued by "+s.Op.Name))
+		Finish(s.Decision, earlier, clusterstate.OperationCancelled, diag.New("continued by "+s.Op.Name))
 	}
 	r.Operation = s.Op.Digest
 	return s.enterPhase(r.Phase)
@@ -207,7 +207,7 @@ func (s Situation) finishRotation(r *clusterstate.CARotation) move {
 	}
 	done := diag.Newf("rotated the %s CA on %s, and certificates from the old CA are refused",
 		bundles.RotationOf(r).Authority.Title(), plural.Of(len(rotationOrder(s.Decision, r)), "machine", "machines")).
-		With(finishInGit)
+		With(FinishInGit)
 	if r.OlderPods != "" {
 		done = diag.Newf("%s; %s", done, r.OlderPods)
 	}

@@ -23,7 +23,7 @@ func checkRotation(s Situation) (refuse, wait diag.Message) {
 		return diag.None, diag.New("reading the secrets bundles of the new commit")
 	}
 	s.In.RequestKubernetes()
-	for _, check := range []func() diag.Message{s.checkBundles, s.checkRotatingMachines, s.checkIdle} {
+	for _, check := range []func() diag.Message{s.checkBundles, s.checkRotatingMachines, s.CheckIdle} {
 		if why := check(); why != diag.None {
 			return diag.Newf("%s%s", NothingChanged, why), diag.None
 		}
@@ -32,7 +32,7 @@ func checkRotation(s Situation) (refuse, wait diag.Message) {
 }
 
 func (s Situation) checkBundles() diag.Message {
-	signed, next, cluster := signedRotation(s.Spec), s.In.NextBundle, s.In.Cluster
+	signed, next, cluster := SignedRotation(s.Spec), s.In.NextBundle, s.In.Cluster
 	switch {
 	case s.Spec.CARotation.Confirm != cluster.Name():
 		return diag.Newf("a CA rotation must have confirm: %s, the cluster's name", cluster.Name())
@@ -52,7 +52,7 @@ func (s Situation) checkBundles() diag.Message {
 }
 
 func (s Situation) checkRotatingMachines() diag.Message {
-	signed := signedRotation(s.Spec)
+	signed := SignedRotation(s.Spec)
 	// The effects of an unfinished rotation must not prevent its completion.
 	mustBeHealthy := signed.Authority == secretbundle.AuthorityKubernetes && s.Next.Rotation == nil
 	for _, m := range s.InOrder() {
@@ -88,7 +88,7 @@ func (s Situation) checkRotatingMachines() diag.Message {
 	return leftBehind(s.Decision)
 }
 
-func (s Situation) checkIdle() diag.Message {
+func (s Situation) CheckIdle() diag.Message {
 	if s.Next.Rotation == nil && (len(s.Wanted) == 0 || !core.Bootstrapped(s.Next)) {
 		return diag.New("etcd is not bootstrapped yet")
 	}

@@ -90,7 +90,7 @@ func rotated(d *steps.Decision) bool {
 	return r.To != "" && d.Next.Cluster.CAs[r.Authority.Key()] == r.To
 }
 
-var finishInGit = remedy.Run("ichor secrets rotate --finish").Then(remedy.Do("merge the result"))
+var FinishInGit = remedy.Run("ichor secrets rotate --finish").Then(remedy.Do("merge the result"))
 
 // RotationVerdict returns the status of a cluster whose CA is being rotated, or the zero Verdict.
 func RotationVerdict(d *steps.Decision) core.Verdict {
@@ -124,7 +124,7 @@ func RotationReminder(d *steps.Decision) diag.Message {
 	if d.Next.Rotation != nil || d.In.NextBundle.Stale || !rotated(d) {
 		return diag.None
 	}
-	return diag.Newf("the %s CA was rotated", d.In.NextBundle.Rotation.Authority.Title()).With(finishInGit)
+	return diag.Newf("the %s CA was rotated", d.In.NextBundle.Rotation.Authority.Title()).With(FinishInGit)
 }
 
 // cancelRotation lets a rotation only go forward once a machine may use the new CA.
@@ -134,7 +134,7 @@ func cancelRotation(s *clusterstate.State, op *clusterstate.OperationState) (eff
 	case r.Phase != clusterstate.RotationAccept:
 		refusal = fmt.Sprintf("%s cannot be cancelled in phase %s, because machines already use the new CA; resume it instead", op.Name, r.Phase)
 	case op.Phase == clusterstate.OperationPaused:
-		effect = fmt.Sprintf("%s (%s) is cancelled, and a config rollout removes the new CA from the machines that accept it", op.Name, about(op))
+		effect = fmt.Sprintf("%s (%s) is cancelled, and a config rollout removes the new CA from the machines that accept it", op.Name, About(op))
 	}
 	return effect, refusal
 }

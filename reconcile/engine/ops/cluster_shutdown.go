@@ -29,7 +29,7 @@ type clusterShutdown struct {
 // stop. It does not require health: a power cut will not wait for that.
 func checkClusterShutdown(s Situation) (refuse, wait diag.Message) {
 	machines := core.ShutdownMachines(s.In.Cluster, s.Next)
-	if why := cmp.Or(otherMachines(*s.Spec.Shutdown, machines), StateInside(s.In.Cluster, s.In.StateEndpoint, s.Next.AgentOn != "")); why != diag.None {
+	if why := cmp.Or(OtherMachines(*s.Spec.Shutdown, machines), StateInside(s.In.Cluster, s.In.StateEndpoint, s.Next.AgentOn != "")); why != diag.None {
 		return why, diag.None
 	}
 	for _, name := range stoppable(s.In, s.Next) {
@@ -46,11 +46,11 @@ func stoppable(in *core.Input, s *clusterstate.State) []string {
 	return xslices.Filter(slices.Sorted(maps.Keys(core.ShutdownMachines(in.Cluster, s))), func(name string) bool {
 		seen, ok := in.Observed(name)
 		removed := s.Machines[name] != nil && s.Machines[name].Removed
-		return ok && seen.Mode == talos.ModeConfigured && !removed && !pausedInGit(in.Cluster, name)
+		return ok && seen.Mode == talos.ModeConfigured && !removed && !PausedInGit(in.Cluster, name)
 	})
 }
 
-func pausedInGit(c core.Cluster, name string) bool {
+func PausedInGit(c core.Cluster, name string) bool {
 	m := c.Machine(name)
 	if m == nil {
 		return false
@@ -68,8 +68,8 @@ func (s Situation) mayNotStop(name string, seen core.Seen) diag.Message {
 	return diag.None
 }
 
-// otherMachines describes how the signed machines differ from the cluster's, or returns diag.None.
-func otherMachines(signed schema.ShutdownOperation, machines map[string]string) diag.Message {
+// OtherMachines describes how the signed machines differ from the cluster's, or returns diag.None.
+func OtherMachines(signed schema.ShutdownOperation, machines map[string]string) diag.Message {
 	if signed.Names(machines) {
 		return diag.None
 	}
@@ -78,7 +78,7 @@ func otherMachines(signed schema.ShutdownOperation, machines map[string]string) 
 		names := slices.AppendSeq(slices.Collect(maps.Keys(machines)), maps.Keys(signed.Machines))
 		names = slices.DeleteFunc(names, func(name string) bool { return strings.EqualFold(machines[name], signed.Machines[name]) })
 		slices.Sort(names)
-		detail = " in " + someOf(slices.Compact(names))
+		detail = " in " + SomeOf(slices.Compact(names))
 	}
 	return diag.Newf("the signed machines differ from the cluster's%s", detail).
 		With(remedy.Cancel.Then(remedy.Run("ichor cluster shutdown CLUSTER").As("sign a new one, with access to the state,")))
@@ -197,14 +197,14 @@ func (c clusterShutdown) refresh() {
 func (c clusterShutdown) skipPaused() {
 	var skipped []string
 	c.Machines = slices.DeleteFunc(c.Machines, func(m clusterstate.ShutdownMachine) bool {
-		skip := !m.Sent && pausedInGit(c.In.Cluster, m.Name)
+		skip := !m.Sent && PausedInGit(c.In.Cluster, m.Name)
 		if skip {
 			skipped = append(skipped, m.Name)
 		}
 		return skip
 	})
 	if len(skipped) > 0 {
-		c.note(diag.Newf("paused in Git, and sent no request: %s", someOf(skipped)))
+		c.note(diag.Newf("paused in Git, and sent no request: %s", SomeOf(skipped)))
 	}
 }
 

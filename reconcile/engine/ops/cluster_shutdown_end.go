@@ -15,23 +15,23 @@ import (
 // A shutdown that outlives its occasion must end. If it only paused, its resume would switch off a
 // cluster that is meant to run.
 
-func hasExpired(op *clusterstate.OperationState, now time.Time) bool {
+func HasExpired(op *clusterstate.OperationState, now time.Time) bool {
 	return !now.Before(op.ExpiresAt)
 }
 
-// endObsoleteShutdowns ends the shutdowns that must not continue.
-func endObsoleteShutdowns(d *steps.Decision) {
+// EndObsoleteShutdowns ends the shutdowns that must not continue.
+func EndObsoleteShutdowns(d *steps.Decision) {
 	for _, op := range d.Next.Operations {
 		trackQueuedBoots(d.In, d.Next, op)
-		why, refusal := obsoleteShutdown(d.In, d.Next, op, operationTime(d))
+		why, refusal := obsoleteShutdown(d.In, d.Next, op, OperationTime(d))
 		switch {
 		case why == diag.None:
 		case beingCancelled(d.Next, op) != "" && op.Phase == clusterstate.OperationPaused: // The cancel would be refused.
 		case refusal == refusedNothingToDo && readsAgain(d, op):
 		case refusal != "":
-			refuseAccepted(d, op, refusal, why)
+			RefuseAccepted(d, op, refusal, why)
 		default:
-			finish(d, op, clusterstate.OperationCancelled, why)
+			Finish(d, op, clusterstate.OperationCancelled, why)
 		}
 	}
 }
@@ -49,14 +49,14 @@ func obsoleteShutdown(in *core.Input, s *clusterstate.State, op *clusterstate.Op
 	if powerHasReturned(in, op) {
 		return diag.New("the machines restarted before the shutdown had finished, so it stops no more of them"), ""
 	}
-	if sentCalls(op) && op.Phase == clusterstate.OperationPaused && hasExpired(op, now) && noneIsStopped(in, op) {
+	if SentCalls(op) && op.Phase == clusterstate.OperationPaused && HasExpired(op, now) && noneIsStopped(in, op) {
 		return diag.Newf("it expired at %s, and every machine that it asked to shut down is running", op.ExpiresAt.Format(time.RFC3339)), ""
 	}
-	if sentCalls(op) {
+	if SentCalls(op) {
 		return diag.None, ""
 	}
-	if hasExpired(op, now) {
-		return expiredShutdown(op), operation.Expired
+	if HasExpired(op, now) {
+		return ExpiredShutdown(op), operation.Expired
 	}
 	if len(stoppable(in, s)) == 0 && !knowsBoots(op) {
 		return diag.New("no machine was shut down, because each is unreachable, paused or not configured"), refusedNothingToDo
@@ -70,7 +70,7 @@ func knowsBoots(op *clusterstate.OperationState) bool {
 	return op.Phase == clusterstate.OperationRunning && hasRecordedBoots(op)
 }
 
-func expiredShutdown(op *clusterstate.OperationState) diag.Message {
+func ExpiredShutdown(op *clusterstate.OperationState) diag.Message {
 	return diag.Newf("it expired at %s before it had stopped a machine", op.ExpiresAt.Format(time.RFC3339))
 }
 
@@ -124,7 +124,7 @@ func supersedeShutdowns(s Situation) {
 	for _, op := range s.Next.Operations {
 		waits := op.Phase == clusterstate.OperationPaused || op.Phase == clusterstate.OperationShutDown
 		if core.IsClusterShutdown(op) && waits {
-			finish(s.Decision, op, clusterstate.OperationCancelled, diag.Newf("superseded by %s", s.Op.Name))
+			Finish(s.Decision, op, clusterstate.OperationCancelled, diag.Newf("superseded by %s", s.Op.Name))
 		}
 	}
 }

@@ -31,7 +31,7 @@ func offMessage(c *clusterstate.ClusterShutdown) string {
 	parts := []string{"the cluster is shut down; power the machines on in any order", c.Note}
 	add := func(format string, names []string) {
 		if len(names) > 0 {
-			parts = append(parts, fmt.Sprintf(format, someOf(names)))
+			parts = append(parts, fmt.Sprintf(format, SomeOf(names)))
 		}
 	}
 	add("%s accepted the request but runs the agent, so check that it is off before you cut the power", unconfirmed)

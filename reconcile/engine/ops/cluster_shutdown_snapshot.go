@@ -11,8 +11,8 @@ import (
 	"ichor.maesh.dev/statefile/clusterstate"
 )
 
-// snapshotLimit is how long a cluster shutdown waits for its snapshot.
-func snapshotLimit(t core.Timing) time.Duration { return t.Patience * 3 / 2 }
+// SnapshotLimit is how long a cluster shutdown waits for its snapshot.
+func SnapshotLimit(t core.Timing) time.Duration { return t.Patience * 3 / 2 }
 
 // snapshot tries to store a snapshot. It returns a wait, or Done with a note on the outcome. It
 // never pauses, because the store often loses its power or its link before the cluster does.
@@ -34,7 +34,7 @@ func (c clusterShutdown) snapshot() move {
 	if m.Pause != diag.None {
 		return withoutSnapshot(diag.New(m.Pause.Cause()))
 	}
-	if m.Wait != diag.None && c.snapshotIsLate(snapshotLimit(c.In.Timing)) {
+	if m.Wait != diag.None && c.snapshotIsLate(SnapshotLimit(c.In.Timing)) {
 		return withoutSnapshot(diag.Newf("backup %s did not store one in time", b.Metadata.Name))
 	}
 	return m
@@ -54,5 +54,5 @@ func (c clusterShutdown) snapshotIsLate(limit time.Duration) bool {
 	if slices.ContainsFunc(c.Machines, func(m clusterstate.ShutdownMachine) bool { return c.group(&m) == groupUnreachable }) {
 		untilFirstCall += c.In.Timing.Silent + 2*c.In.Timing.Observe
 	}
-	return c.timedOut(limit) || hasExpired(c.Op, operationTime(c.Decision).Add(untilFirstCall))
+	return c.timedOut(limit) || HasExpired(c.Op, OperationTime(c.Decision).Add(untilFirstCall))
 }

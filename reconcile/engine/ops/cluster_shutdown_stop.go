@@ -36,9 +36,9 @@ var stopSteps = map[stopGroup]string{
 	groupFollowers: "control planes", groupLeader: "control planes", groupAgent: "agent's machine",
 }
 
-// stopBatch limits the calls between two observations. Each observation waits for the machines
+// StopBatch limits the calls between two observations. Each observation waits for the machines
 // that are already off, so one call per pass would be slow in a large cluster.
-const stopBatch = 16
+const StopBatch = 16
 
 // factLast marks the call that also stops this agent.
 const factLast = "last"
@@ -229,9 +229,9 @@ func (c clusterShutdown) stopGroup(group stopGroup, left []*clusterstate.Shutdow
 		calls = append(calls, call)
 	}
 	if len(calls) == 0 {
-		return move{Step: step, Wait: diag.Newf("waiting for %s of silence from %s", duration.Format(c.In.Timing.Silent), someOf(names))}
+		return move{Step: step, Wait: diag.Newf("waiting for %s of silence from %s", duration.Format(c.In.Timing.Silent), SomeOf(names))}
 	}
-	return move{Step: step, act: &calls[0], more: calls[1:min(len(calls), stopBatch)]}
+	return move{Step: step, act: &calls[0], more: calls[1:min(len(calls), StopBatch)]}
 }
 
 // resolveClusterShutdown ends an intent as soon as its call can no longer arrive, so that machines

@@ -15,8 +15,8 @@ import (
 	"ichor.maesh.dev/statefile/clusterstate"
 )
 
-// namedOperation returns the accepted operation that a pause, resume or cancel names, or nil.
-func namedOperation(s *clusterstate.State, spec schema.OperationSpec) *clusterstate.OperationState {
+// NamedOperation returns the accepted operation that a pause, resume or cancel names, or nil.
+func NamedOperation(s *clusterstate.State, spec schema.OperationSpec) *clusterstate.OperationState {
 	name, digest := spec.Controlled()
 	if op := core.AcceptedOperation(s, digest); op != nil && op.Name == name {
 		return op
@@ -24,12 +24,12 @@ func namedOperation(s *clusterstate.State, spec schema.OperationSpec) *clusterst
 	return nil
 }
 
-// checkControl validates a pause, resume or cancel against the current state. It refuses, never waits.
-func checkControl(d *steps.Decision, spec schema.OperationSpec) *operation.Refusal {
+// CheckControl validates a pause, resume or cancel against the current state. It refuses, never waits.
+func CheckControl(d *steps.Decision, spec schema.OperationSpec) *operation.Refusal {
 	no := func(reason operation.Reason, format string, args ...any) *operation.Refusal {
 		return &operation.Refusal{Reason: reason, Message: fmt.Sprintf(format, args...)}
 	}
-	op := namedOperation(d.Next, spec)
+	op := NamedOperation(d.Next, spec)
 	switch {
 	case op == nil:
 		return no(refusedOperationUnknown, "%s has no accepted operation %s with that digest", d.In.Cluster.Name(), operation.TargetOf(spec))
@@ -39,7 +39,7 @@ func checkControl(d *steps.Decision, spec schema.OperationSpec) *operation.Refus
 		return no(refusedIsOver, "%s is already %s", op.Name, op.Phase)
 	}
 	if spec.Pause != nil {
-		return mayNotPause(op)
+		return MayNotPause(op)
 	}
 	if r := spec.Resume; r != nil {
 		switch {
@@ -51,7 +51,7 @@ func checkControl(d *steps.Decision, spec schema.OperationSpec) *operation.Refus
 		}
 		return nil
 	}
-	if _, why := cancellation(d.Next, op); why != "" {
+	if _, why := Cancellation(d.Next, op); why != "" {
 		return no(refusedIsRunning, "%s", why)
 	}
 	return nil
@@ -63,7 +63,7 @@ func beingCancelled(s *clusterstate.State, op *clusterstate.OperationState) stri
 		if other.Kind != string(schema.OperationCancel) || other.Phase.Over() {
 			continue
 		}
-		if spec, refusal := SpecOf(other); refusal == nil && namedOperation(s, spec) == op {
+		if spec, refusal := SpecOf(other); refusal == nil && NamedOperation(s, spec) == op {
 			return "being cancelled by " + other.Name
 		}
 	}
@@ -75,8 +75,8 @@ func AwaitsCancel(s *clusterstate.State, op *clusterstate.OperationState) bool {
 	return beforeFirstCall(op) && beingCancelled(s, op) != ""
 }
 
-// cancellation describes what cancelling an unfinished operation does, or why it is refused.
-func cancellation(state *clusterstate.State, op *clusterstate.OperationState) (effect, refusal string) {
+// Cancellation describes what cancelling an unfinished operation does, or why it is refused.
+func Cancellation(state *clusterstate.State, op *clusterstate.OperationState) (effect, refusal string) {
 	if own := procedureOf(op).cancellable; own != nil {
 		if effect, refusal = own(state, op); effect != "" || refusal != "" {
 			return effect, refusal
@@ -84,13 +84,13 @@ func cancellation(state *clusterstate.State, op *clusterstate.OperationState) (e
 	}
 	switch {
 	case op.Phase == clusterstate.OperationPending:
-		return fmt.Sprintf("%s (%s) is cancelled before it starts", op.Name, about(op)), ""
+		return fmt.Sprintf("%s (%s) is cancelled before it starts", op.Name, About(op)), ""
 	case op.Phase == clusterstate.OperationPaused:
-		return fmt.Sprintf("%s (%s) is cancelled at %s; completed steps are not undone", op.Name, about(op), stepOf(op)), ""
+		return fmt.Sprintf("%s (%s) is cancelled at %s; completed steps are not undone", op.Name, About(op), StepOf(op)), ""
 	case atGates(op):
-		return fmt.Sprintf("%s (%s) stops waiting for the health gates, and any Longhorn eviction is undone", op.Name, about(op)), ""
+		return fmt.Sprintf("%s (%s) stops waiting for the health gates, and any Longhorn eviction is undone", op.Name, About(op)), ""
 	case beforeFirstCall(op):
-		return fmt.Sprintf("%s (%s) is cancelled before it changes a machine, and any cordon is removed", op.Name, about(op)), ""
+		return fmt.Sprintf("%s (%s) is cancelled before it changes a machine, and any cordon is removed", op.Name, About(op)), ""
 	case op.Phase == clusterstate.OperationShutDown:
 		return "", fmt.Sprintf("%s cannot be cancelled: %s is already shut down, and the operation completes when it is back", op.Name, op.Target)
 	}
@@ -103,17 +103,17 @@ func Controls(state *clusterstate.State, op *clusterstate.OperationState) (pausa
 	if op.Phase.Over() || IsControl(schema.OperationKind(op.Kind)) {
 		return false, false
 	}
-	_, refusal := cancellation(state, op)
-	return mayNotPause(op) == nil, refusal == ""
+	_, refusal := Cancellation(state, op)
+	return MayNotPause(op) == nil, refusal == ""
 }
 
 // controlWaits returns why a resume must wait for the cluster lock, or diag.None.
 func controlWaits(d *steps.Decision, spec schema.OperationSpec) diag.Message {
-	op := namedOperation(d.Next, spec)
+	op := NamedOperation(d.Next, spec)
 	if spec.Resume == nil || op == nil || !activity.Disruptive(op) {
 		return diag.None
 	}
-	why, queued := waitsFor(d.Next, op)
+	why, queued := WaitsFor(d.Next, op)
 	if queued {
 		d.In.QueueOperation(op.Name) // Otherwise a long rollout keeps the lock until the resume expires.
 	}
@@ -126,44 +126,44 @@ func Control(d *steps.Decision, op *clusterstate.OperationState, spec schema.Ope
 		awaitPause(d, op, spec)
 		return
 	}
-	if refusal := checkControl(d, spec); refusal != nil {
-		refuseAccepted(d, op, refusal.Reason, diag.New(refusal.Message))
+	if refusal := CheckControl(d, spec); refusal != nil {
+		RefuseAccepted(d, op, refusal.Reason, diag.New(refusal.Message))
 		return
 	}
-	other := namedOperation(d.Next, spec)
+	other := NamedOperation(d.Next, spec)
 	if spec.Cancel != nil && other.Marked {
 		other.Cancelling = true
 		if other.Phase == clusterstate.OperationPaused {
-			GoesOn(other, operationTime(d))
+			GoesOn(other, OperationTime(d))
 		}
 		other.SetMessage(diag.Newf("being cancelled by %s", op.Name))
-		finish(d, op, clusterstate.OperationCompleted, diag.Newf("%s is being cancelled; its status shows the progress", other.Name))
+		Finish(d, op, clusterstate.OperationCompleted, diag.Newf("%s is being cancelled; its status shows the progress", other.Name))
 		return
 	}
 	if spec.Cancel != nil {
-		finish(d, other, clusterstate.OperationCancelled, diag.Newf("cancelled by %s", op.Name))
+		Finish(d, other, clusterstate.OperationCancelled, diag.Newf("cancelled by %s", op.Name))
 		if drain.CordonPending(other.Evacuation) { // A foreground run waits only for the cordons in this list.
 			d.Next.Cordons = append(d.Next.Cordons, clusterstate.LeftCordon{Machine: other.Target, Evacuation: *other.Evacuation})
 			other.Evacuation = nil
 		}
-		finish(d, op, clusterstate.OperationCompleted, diag.Newf("cancelled %s", other.Name))
+		Finish(d, op, clusterstate.OperationCompleted, diag.Newf("cancelled %s", other.Name))
 		return
 	}
 	if why := cmp.Or(cannotVerify(d), controlWaits(d, spec)); why != diag.None {
 		op.SetMessage(why)
 		return
 	}
-	if _, refusal := verify(d, other, operationTime(d)); refusal != nil {
-		refuseAccepted(d, op, refusal.Reason, diag.Newf("cannot resume %s: %s", other.Name, refusal.Message))
+	if _, refusal := verify(d, other, OperationTime(d)); refusal != nil {
+		RefuseAccepted(d, op, refusal.Reason, diag.Newf("cannot resume %s: %s", other.Name, refusal.Message))
 		return
 	}
-	markAuthorized(d, other)
+	MarkAuthorized(d, other)
 	if activity.Disruptive(other) && !takeLock(d, other) {
 		return
 	}
-	GoesOn(other, operationTime(d))
+	GoesOn(other, OperationTime(d))
 	other.SetMessage(diag.Newf("resumed by %s after pause %d", op.Name, other.Pause))
-	finish(d, op, clusterstate.OperationCompleted, diag.Newf("resumed %s after pause %d", other.Name, other.Pause))
+	Finish(d, op, clusterstate.OperationCompleted, diag.Newf("resumed %s after pause %d", other.Name, other.Pause))
 }
 
 // GoesOn resumes a paused operation. Its drain and drain timeout restart, as pods may be back.

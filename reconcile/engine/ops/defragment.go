@@ -14,21 +14,21 @@ const stepDefragment = "defragment"
 
 // etcdTarget checks that the target is a reachable control plane of an etcd that responds.
 func (s Situation) etcdTarget() (m *schema.TalosMachine, seen core.Seen, refuse diag.Message) {
-	if m, refuse = s.target(s.Spec.Node.MachineRef); refuse != diag.None {
+	if m, refuse = s.Target(s.Spec.Node.MachineRef); refuse != diag.None {
 		return nil, seen, refuse
 	}
 	if !core.IsControlPlane(m) {
 		return nil, seen, diag.Newf("%s is a worker and does not run etcd", m.Metadata.Name)
 	}
-	if seen, refuse = s.ours(m); refuse == diag.None && !s.Etcd.Known {
+	if seen, refuse = s.Ours(m); refuse == diag.None && !s.Etcd.Known {
 		refuse = diag.New("cannot check etcd's health, because no control plane returns a member list").
 			With(remedy.Do("wait for etcd, or restore it"))
 	}
 	return m, seen, refuse
 }
 
-// member checks that the target is an etcd member, and that every member has joined.
-func (s Situation) member() (m *schema.TalosMachine, seen core.Seen, refuse diag.Message) {
+// Member checks that the target is an etcd member, and that every member has joined.
+func (s Situation) Member() (m *schema.TalosMachine, seen core.Seen, refuse diag.Message) {
 	switch m, seen, refuse = s.etcdTarget(); {
 	case refuse != diag.None:
 	case s.Etcd.Corrupt():
@@ -45,7 +45,7 @@ func (s Situation) member() (m *schema.TalosMachine, seen core.Seen, refuse diag
 // refuseDefragment requires all members, because the target is unresponsive while it defragments.
 // The leader of several members also requires allowLeader, unless etcd refuses writes anyway.
 func refuseDefragment(s Situation) (refuse, wait diag.Message) {
-	m, seen, refuse := s.member()
+	m, seen, refuse := s.Member()
 	pausesWrites := seen.Leads() && len(s.Etcd.Members) > 1 && !s.Etcd.ReadOnly()
 	if refuse == diag.None && pausesWrites && !s.Spec.Node.AllowLeader {
 		return diag.Newf("%s is the etcd leader, so defragmenting it would pause writes", m.Metadata.Name).
@@ -78,21 +78,4 @@ func (s Situation) alarmNote() diag.Message {
 
 func resolveDefragment(s Situation, intent clusterstate.Intent) steps.Outcome {
 	return converge.ResolveDefragment(s.In, intent, remedy.Resume.When("to retry"))
-}
-
-func describeDefragment(d *description, _ *schema.TalosMachine, node schema.NodeOperation) {
-	name, allowLeader := node.MachineRef.Name, node.AllowLeader
-	only := len(d.controlPlanes()) == 1
-	d.step("it starts when all etcd members are healthy")
-	d.step("etcd on %s is defragmented, which can take 10 minutes; the member does not respond during that time", name)
-	d.step("it completes when the member responds again; it disarms no alarm")
-	switch {
-	case only:
-		d.warn("%s is the only etcd member, so the Kubernetes API of %s is unavailable during the defragmentation", name, d.cluster.Name())
-	case d.state != nil && d.state.Ready.Reason == core.ReasonEtcdNoSpace:
-	case allowLeader:
-		d.warn("if %s is the etcd leader, writes pause during the defragmentation", name)
-	default:
-		d.warn("if %s is the etcd leader, the operation pauses without defragmenting; use --allow-leader, or move the leadership first", name)
-	}
 }

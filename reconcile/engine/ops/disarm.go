@@ -8,7 +8,6 @@ import (
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
-	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
 )
 
@@ -80,31 +79,4 @@ func resolveDisarm(s Situation, intent clusterstate.Intent) steps.Outcome {
 				With(remedy.Resume.When("once it does"))}
 	}
 	return steps.Waiting(diag.New("disarming the etcd alarms through " + intent.Machine))
-}
-
-func describeDisarm(d *description, _ *schema.TalosMachine, node schema.NodeOperation) {
-	d.step("it starts when the database of every member is below its quota")
-	d.step("all etcd alarms are disarmed through %s; the operation completes when it reports none", node.MachineRef.Name)
-	if node.AllowCorrupt {
-		d.warn("a CORRUPT alarm is disarmed too; if a member still has different data, Kubernetes reads and writes it")
-	}
-	if d.state == nil {
-		return
-	}
-	if d.state.Ready.Reason == core.ReasonEtcdCorrupt && !node.AllowCorrupt {
-		d.block("Talos would also disarm the CORRUPT alarm, which needs --allow-corrupt; the status is: %s", d.state.Ready.Diagnose())
-	}
-	for _, name := range d.controlPlanes() {
-		if memory := d.state.Machines[name]; memory != nil && memory.Ready.Reason != "Unreachable" && core.FindCondition(memory, core.ConditionEtcdOverQuota) != nil {
-			d.block("the alarm would return at once, because %s is over its quota; the status is: %s", name, d.state.Ready.Diagnose())
-			return
-		}
-	}
-}
-
-// undrainedUnderAlarm predicts whether steps.Drain skips the machine because of an alarm.
-func (d *description) undrainedUnderAlarm(name string) bool {
-	m := d.cluster.Machine(name)
-	return d.state != nil && m != nil && core.IsControlPlane(m) && d.spec.Node.Action != schema.ActionUpgrade &&
-		(d.state.Ready.Reason == core.ReasonEtcdNoSpace || d.state.Ready.Reason == core.ReasonEtcdCorrupt)
 }

@@ -74,7 +74,7 @@ func (s Situation) awaitWrites(m *schema.TalosMachine) diag.Message {
 func (s Situation) recoversFromAlarm() bool {
 	disarmed := slices.ContainsFunc(s.Next.Operations, func(op *clusterstate.OperationState) bool {
 		return op.Action == schema.ActionEtcdDisarm && op.Phase == clusterstate.OperationCompleted &&
-			operationTime(s.Decision).Sub(op.FinishedAt) < s.In.Timing.ComeBack
+			OperationTime(s.Decision).Sub(op.FinishedAt) < s.In.Timing.ComeBack
 	})
 	return disarmed && slices.ContainsFunc(s.Wanted, func(name string) bool { return core.Unhealthy(s.In, s.Next, name) != "" })
 }
@@ -120,4 +120,4 @@ func (s Situation) held(machine string, why, wait diag.Message) (move, bool) {
 }
 
 // untouched reports whether the operation has changed no machine and no Node.
-func (s Situation) untouched() bool { return !sentCalls(s.Op) && s.Op.Evacuation == nil }
+func (s Situation) untouched() bool { return !SentCalls(s.Op) && s.Op.Evacuation == nil }

@@ -1,3 +1,3 @@
-// Package ops admits and runs signed operations. Each kind has its own file and an entry in
-// table.go. It does no I/O.
+// Package ops runs the signed operations that package intake has accepted. Each kind has its own file
+// and an entry in table.go. It does no I/O.
 package ops

@@ -8,7 +8,6 @@ import (
 	"ichor.maesh.dev/reconcile/engine/converge"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
-	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
 )
 
@@ -16,7 +15,7 @@ const stepForfeit = "forfeit"
 
 // refuseForfeit requires the target to lead a multi-member etcd cluster.
 func refuseForfeit(s Situation) (refuse, wait diag.Message) {
-	m, seen, refuse := s.member()
+	m, seen, refuse := s.Member()
 	switch {
 	case refuse != diag.None:
 		return refuse, diag.None
@@ -44,14 +43,4 @@ func nextForfeit(s Situation) move {
 
 func resolveForfeit(s Situation, intent clusterstate.Intent) steps.Outcome {
 	return converge.ResolveForfeit(s.In, intent, remedy.Do("check the machine, and wait until it responds").Then(remedy.Resume))
-}
-
-func describeForfeit(d *description, _ *schema.TalosMachine, node schema.NodeOperation) {
-	name := node.MachineRef.Name
-	d.step("it starts when %s is the etcd leader and all members are healthy", name)
-	d.step("%s forfeits leadership; the operation completes when it reports another leader", name)
-	d.warn("writes pause briefly during the election")
-	if members := d.controlPlanes(); len(members) == 1 {
-		d.block("%s is the only control plane, so no other member can become the leader", members[0])
-	}
 }

@@ -1,10 +1,7 @@
 package ops
 
 import (
-	"ichor.maesh.dev/internal/text/duration"
 	"ichor.maesh.dev/reconcile/engine/steps"
-	"ichor.maesh.dev/reconcile/engine/trial"
-	"ichor.maesh.dev/reconcile/healthgate"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
 )
@@ -29,33 +26,4 @@ func (s Situation) gateRequest() steps.GateRequest {
 		r.Purpose = steps.ForWipe
 	}
 	return r
-}
-
-// gates describes the health gates and storage checks before a drain.
-func (d *description) gates(name string) {
-	spec, removal := d.cluster.Object.Spec.Rollout, d.spec.Node.Action == schema.ActionRemove
-	accepts := d.spec.Node.SkipGates && d.spec.Node.Action == schema.ActionReboot
-	if accepts && d.state != nil && trial.Acceptable(d.state, name) {
-		d.warn("the workloads of %s are accepted as they are, and the change continues to the next machine", name)
-	}
-	if d.spec.Node.SkipGates && !healthgate.HasStorage(spec) && !healthgate.Ungated(d.cluster.Object) {
-		d.warn("if the cluster runs Longhorn or Ceph, Ichor does not wait for it, and moves no replicas")
-	}
-	names := healthgate.Names(spec)
-	if names == "" {
-		return
-	}
-	if d.spec.Node.SkipGates {
-		d.warn("these health gates are skipped, and no storage replicas are moved: %s", names)
-		return
-	}
-	d.step("it waits for the health gates (%s), and pauses if one times out", names)
-	if healthgate.Evicts(spec, removal) {
-		d.step("Longhorn moves its replicas off %s, within %s", name, duration.Format(spec.Storage.Limit()))
-	} else if d.spec.Node.Action == schema.ActionEtcdRejoin && healthgate.Evicts(spec, true) {
-		d.step("if the wipe would erase a volume's last replica, Longhorn first moves it off %s, within %s", name, duration.Format(spec.Storage.Limit()))
-	}
-	if removal && spec.Storage != nil && spec.Storage.RookCeph != nil {
-		d.warn("the removal pauses if %s has Ceph OSDs; remove them with Rook first", name)
-	}
 }

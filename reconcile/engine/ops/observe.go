@@ -1,7 +1,6 @@
 package ops
 
 import (
-	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/engine/steps"
@@ -9,12 +8,10 @@ import (
 	"ichor.maesh.dev/statefile/clusterstate"
 )
 
-const refusedObserveMode operation.Reason = "ObserveMode"
+const ObserveMode = "the cluster is in observe mode"
 
-const observeMode = "the cluster is in observe mode"
-
-// changesNothing reports whether an operation may run in observe mode.
-func changesNothing(kind schema.OperationKind) bool {
+// ChangesNothing reports whether an operation may run in observe mode.
+func ChangesNothing(kind schema.OperationKind) bool {
 	return kind == schema.OperationEtcdBackup || kind == schema.OperationPause || kind == schema.OperationCancel
 }
 
@@ -22,8 +19,8 @@ func changesNothing(kind schema.OperationKind) bool {
 // signature when the mode ends.
 func PauseChanges(d *steps.Decision) {
 	for _, op := range d.Next.Operations {
-		if op.Phase == clusterstate.OperationRunning && !changesNothing(schema.OperationKind(op.Kind)) {
-			Pause(d, op, diag.New(observeMode).With(remedy.Edit("remove spec.mode").Then(remedy.Resume)))
+		if op.Phase == clusterstate.OperationRunning && !ChangesNothing(schema.OperationKind(op.Kind)) {
+			Pause(d, op, diag.New(ObserveMode).With(remedy.Edit("remove spec.mode").Then(remedy.Resume)))
 		}
 	}
 }

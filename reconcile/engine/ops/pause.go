@@ -24,7 +24,7 @@ func beforeFirstCall(op *clusterstate.OperationState) bool {
 
 // calledNoMachine reports whether an operation has sent no call that changes a machine.
 func calledNoMachine(op *clusterstate.OperationState) bool {
-	if op.Marked || sentCalls(op) {
+	if op.Marked || SentCalls(op) {
 		return false
 	}
 	// The calls of these steps may be repeated after a resume, so Sent forgets them at a pause.
@@ -33,8 +33,8 @@ func calledNoMachine(op *clusterstate.OperationState) bool {
 	})
 }
 
-// sentCalls reports whether an operation has sent a call that changes a machine.
-func sentCalls(op *clusterstate.OperationState) bool {
+// SentCalls reports whether an operation has sent a call that changes a machine.
+func SentCalls(op *clusterstate.OperationState) bool {
 	for call, times := range op.Sent {
 		if times > 0 && call != stepRequested && !core.Idempotent(core.ActionKind(call)) {
 			return true

@@ -22,8 +22,8 @@ const (
 	refusedPastMarker operation.Reason = "PastMarker"
 )
 
-// mayNotPause returns why an unfinished operation cannot be paused, or nil.
-func mayNotPause(op *clusterstate.OperationState) *operation.Refusal {
+// MayNotPause returns why an unfinished operation cannot be paused, or nil.
+func MayNotPause(op *clusterstate.OperationState) *operation.Refusal {
 	switch {
 	case op.Phase == clusterstate.OperationPending:
 		return &operation.Refusal{Reason: refusedNotRunning, Message: op.Name + " has not started; cancel it instead"}
@@ -44,14 +44,14 @@ func always(Situation) bool { return true }
 
 // pauseRequest returns the accepted pause that names a running operation, or nil.
 func pauseRequest(d *steps.Decision, op *clusterstate.OperationState) *clusterstate.OperationState {
-	if mayNotPause(op) != nil {
+	if MayNotPause(op) != nil {
 		return nil
 	}
 	for _, request := range d.Next.Operations {
 		if request.Kind != string(schema.OperationPause) || request.Phase != clusterstate.OperationPending && request.Phase != clusterstate.OperationRunning {
 			continue
 		}
-		if spec, refusal := SpecOf(request); refusal == nil && namedOperation(d.Next, spec) == op {
+		if spec, refusal := SpecOf(request); refusal == nil && NamedOperation(d.Next, spec) == op {
 			return request
 		}
 	}
@@ -72,7 +72,7 @@ func (s Situation) nextUnlessPaused(proc Procedure) move {
 		return proc.next(s)
 	case proc.pausable != nil && !proc.pausable(s):
 		return proc.next(s)
-	case proc.pausable == nil && sentCalls(s.Op):
+	case proc.pausable == nil && SentCalls(s.Op):
 		if m := proc.next(s); m.act == nil || m.act.Kind == core.ActUncordon || m.act.Kind == core.ActConfirm {
 			return m // It finishes the change in progress.
 		}
@@ -85,26 +85,12 @@ func (s Situation) nextUnlessPaused(proc Procedure) move {
 
 // awaitPause completes a pause once the operation that it names has stopped.
 func awaitPause(d *steps.Decision, op *clusterstate.OperationState, spec schema.OperationSpec) {
-	other := namedOperation(d.Next, spec)
+	other := NamedOperation(d.Next, spec)
 	if other != nil && other.Phase == clusterstate.OperationPaused {
-		finish(d, op, clusterstate.OperationCompleted, diag.Newf("%s is paused at %s", other.Name, stepOf(other)))
-	} else if refusal := checkControl(d, spec); refusal != nil {
-		refuseAccepted(d, op, refusal.Reason, diag.New(refusal.Message))
+		Finish(d, op, clusterstate.OperationCompleted, diag.Newf("%s is paused at %s", other.Name, StepOf(other)))
+	} else if refusal := CheckControl(d, spec); refusal != nil {
+		RefuseAccepted(d, op, refusal.Reason, diag.New(refusal.Message))
 	} else {
 		op.SetMessage(diag.Newf("waiting for %s to reach a safe step (%s)", other.Name, cmp.Or(clusterstate.StepName(other.Step), "starting")))
-	}
-}
-
-func (d *description) pause(pause schema.PauseOperation) {
-	switch op := d.named; {
-	case d.state != nil && (op == nil || op.Name != pause.Operation):
-		d.refuse(diag.Newf("the state has no accepted operation %s with that digest", pause.Operation).
-			With(remedy.Run("ichor operation list")))
-	case op != nil && mayNotPause(op) != nil:
-		d.block("%s", mayNotPause(op).Message)
-	default:
-		d.step("%s stops at its next safe step, and waits for a signed resume or cancel", pause.Operation)
-		d.step("a Node that it has cordoned is uncordoned")
-		d.warn("a change in progress, such as a reboot, finishes first; if it was the last, the operation completes")
 	}
 }

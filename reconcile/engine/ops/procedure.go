@@ -44,9 +44,9 @@ type Procedure struct {
 	// decline, if set, returns why there is nothing to do. The operation is then refused instead of
 	// paused, because a resume would apply it to a situation that its signer has not seen.
 	decline func(Situation) diag.Message
-	// check returns why the operation cannot start, naming the object, values and remedy. Temporary
+	// Check returns why the operation cannot start, naming the object, values and remedy. Temporary
 	// causes, such as a control plane replacement, are returned as wait.
-	check func(Situation) (refuse, wait diag.Message)
+	Check func(Situation) (refuse, wait diag.Message)
 	// next is called until it returns Done or Pause. It must depend only on the state and the
 	// machines, because another process may take over.
 	next func(Situation) move

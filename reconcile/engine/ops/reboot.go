@@ -17,7 +17,7 @@ const StepRebooted = "reboot"
 
 // refuseReboot requires a machine that the cluster can do without.
 func refuseReboot(s Situation) (refuse, wait diag.Message) {
-	m, refuse := s.target(s.Spec.Node.MachineRef)
+	m, refuse := s.Target(s.Spec.Node.MachineRef)
 	if refuse != diag.None {
 		return refuse, diag.None
 	}
@@ -116,38 +116,4 @@ func (s Situation) rebooted(name string) diag.Message {
 		said += "; it does not have the config change in Git yet, and its status says why"
 	}
 	return diag.Newf("%s%s%s", said, steps.DrainNote(s.Op.Evacuation), s.alarmNote())
-}
-
-func describeReboot(d *description, m *schema.TalosMachine, node schema.NodeOperation) {
-	name, controlPlane := node.MachineRef.Name, m != nil && core.IsControlPlane(m)
-	switch {
-	case d.failing(name):
-		d.step("it starts when %s has failed for 2 minutes, or is Ready again", name)
-	case controlPlane:
-		d.step("it starts when %s is Ready and all etcd members are healthy", name)
-	case d.spec.Node.SkipDrain || !steps.PodsCanMoveAsDeclared(d.cluster, d.state, name):
-		d.step("it starts when %s is Ready", name)
-	default:
-		d.step("it starts when %s is Ready and another node can take its pods", name)
-	}
-	if controlPlane {
-		d.away(name, "down", "until it is back")
-	}
-	if d.undrainedUnderAlarm(name) {
-		d.warn("if the cluster has a virtual IP, %s cannot hold it again until the etcd alarm is disarmed; the address goes down when the last control plane restarts", name)
-	}
-	d.evacuates(name)
-	d.step("%s is rebooted once", name)
-	if d.state != nil && d.state.SharedWait == nil && d.state.Machines[name] != nil && d.state.Machines[name].Withheld != "" {
-		unlessHeld := ""
-		if d.state.Trial != nil {
-			unlessHeld = ", unless the workload check holds it"
-		}
-		d.warn("%s boots the config change that has been waiting for its reboot%s", name, unlessHeld)
-	}
-	back := "be Ready"
-	if controlPlane {
-		back = "be Ready as an etcd member"
-	}
-	d.step("it has 20 minutes to report a new boot ID and %s; Ichor then removes any cordon that it set", back)
 }

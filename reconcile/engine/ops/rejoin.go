@@ -10,7 +10,6 @@ import (
 	"ichor.maesh.dev/reconcile/engine/converge"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
-	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
 )
 
@@ -22,7 +21,7 @@ func refuseRejoin(s Situation) (refuse, wait diag.Message) {
 		return refuse, diag.None
 	}
 	doubt := core.BootEntryDoubt(s.In, m.Metadata.Name, s.Next.Machines[m.Metadata.Name], s.In.Seen[m.Metadata.Name])
-	if doubt != diag.None && needsWorkingDefault(s.Spec.Node) {
+	if doubt != diag.None && NeedsWorkingDefault(s.Spec.Node) {
 		return diag.Newf("a rejoin reboots %s, but %s", m.Metadata.Name, doubt), diag.None
 	}
 	if wait = converge.RejoinWaits(s.Decision, m.Metadata.Name); wait != diag.None {
@@ -89,28 +88,4 @@ func resolveRejoin(s Situation, intent clusterstate.Intent) steps.Outcome {
 			With(remedy.Cancel.Then(remedy.Run("ichor etcd rejoin %s", intent.Machine).As("sign a new one")).When("if it does not"))
 	}
 	return outcome
-}
-
-func describeRejoin(d *description, _ *schema.TalosMachine, node schema.NodeOperation) {
-	name := node.MachineRef.Name
-	d.step("it starts when all other etcd members are healthy, and %s has been removed from etcd or excluded from a restore, is its only corrupt member, keeps crashing, or hangs for 10 minutes", name)
-	if d.state != nil && core.WasSplit(d.state) {
-		d.step("%s is not drained while etcd is split", name)
-		d.warn("everything that was written to the stale etcd is lost")
-	} else {
-		d.evacuates(name)
-	}
-	switch {
-	case d.state == nil || d.state.Machines[name] == nil || d.state.Machines[name].MemberID == "":
-	case d.state.Ready.Reason == core.ReasonEtcdCorrupt:
-		d.step("the member is removed from etcd")
-		d.warn("%s will copy the data of the leader; take a snapshot first", name)
-	case core.RecordedDown(d.state, name):
-		d.step("the member is removed from etcd, but only if its etcd crashes or hangs")
-	default:
-		d.block("%s is an etcd member (%s), so its data is not wiped", name, d.state.Machines[name].MemberID)
-	}
-	d.step("EPHEMERAL on %s is wiped once, or only ETCD if etcd has its own partition, and the machine reboots with its config", name)
-	d.step("it has 20 minutes to join etcd as a new member; Ichor then removes any cordon that it set")
-	d.warn("unless etcd has its own partition, everything on EPHEMERAL of %s is lost: its etcd data, images, logs and local volumes under /var", name)
 }

@@ -40,8 +40,8 @@ func named(s *clusterstate.State, op *clusterstate.OperationState, why diag.Mess
 	})
 }
 
-// withoutControls is for an operation that is not signed yet, or has ended.
-func withoutControls(why diag.Message) diag.Message {
+// WithoutControls is for an operation that is not signed yet, or has ended.
+func WithoutControls(why diag.Message) diag.Message {
 	return why.Map(func(r remedy.Remedy) remedy.Remedy { return r.Without(remedy.Operation) })
 }
 

@@ -181,9 +181,9 @@ func (s Situation) awaitReplacement(name string, left int) diag.Message {
 }
 
 // beforeEtcd reports whether the cluster is new and no bootstrap was attempted.
-func (s Situation) beforeEtcd() bool { return beforeBootstrap(s.Next) }
+func (s Situation) beforeEtcd() bool { return BeforeBootstrap(s.Next) }
 
-func beforeBootstrap(s *clusterstate.State) bool {
+func BeforeBootstrap(s *clusterstate.State) bool {
 	return s.Origin == clusterstate.OriginNew && s.Bootstrap == nil && s.Intent == nil
 }
 
@@ -387,8 +387,8 @@ func (s Situation) identity(r removed) diag.Message {
 // off reports whether the machine was already found to be off after its wipe.
 func (s Situation) off() bool { return s.sent(core.ActResetMachine) > 0 && s.Op.Step == StepDelete }
 
-// wipedBy names what a removal wipes.
-func wipedBy(node schema.NodeOperation) string {
+// WipedBy names what a removal wipes.
+func WipedBy(node schema.NodeOperation) string {
 	if node.EraseSystemDisk {
 		return "the whole system disk"
 	}
@@ -419,7 +419,7 @@ func (s Situation) wipe(r removed) (move, bool) {
 	return move{Step: stepWipe, act: &core.Action{Kind: core.ActResetMachine, Machine: r.name, UUID: r.seen.UUID, Boot: r.seen.BootID, PowerOff: off,
 		WholeDisk: s.Spec.Node.EraseSystemDisk,
 		Attempt:   s.sent(core.ActResetMachine) + 1, Facts: map[string]string{"boot": r.seen.BootID, "then": after},
-		Why: fmt.Sprintf("%s wipes %s and %s (operation %s)", r.name, wipedBy(*s.Spec.Node), after, s.Op.Name)}}, false
+		Why: fmt.Sprintf("%s wipes %s and %s (operation %s)", r.name, WipedBy(*s.Spec.Node), after, s.Op.Name)}}, false
 }
 
 // silent waits for proof that a machine is off after a wipe request. The intent may have ended

@@ -48,7 +48,7 @@ func restartStep(d *steps.Decision, op *clusterstate.OperationState, intent clus
 	case core.ActReboot, core.ActShutdown, core.ActRestartService, core.ActReset:
 		inherited := intent.Withdrawn() && intent.Writer.Epoch != d.Next.Writer.Epoch
 		if inherited || intent.Outcome != clusterstate.OutcomeRefused && intent.At.Sub(op.StepSince) > d.In.Timing.Patience {
-			op.StepSince = operationTime(d)
+			op.StepSince = OperationTime(d)
 		}
 	}
 }

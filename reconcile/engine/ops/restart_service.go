@@ -10,7 +10,6 @@ import (
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
-	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 )
@@ -26,11 +25,11 @@ func refuseRestartService(s Situation) (refuse, wait diag.Message) {
 	if !slices.Contains(restartable, id) {
 		return diag.Newf("cannot restart service %s; the supported services are %s", cmp.Or(id, "(none)"), strings.Join(restartable, ", ")), diag.None
 	}
-	m, refuse := s.target(s.Spec.Node.MachineRef)
+	m, refuse := s.Target(s.Spec.Node.MachineRef)
 	if refuse != diag.None {
 		return refuse, diag.None
 	}
-	seen, refuse := s.ours(m)
+	seen, refuse := s.Ours(m)
 	if refuse != diag.None {
 		return refuse, diag.None
 	}
@@ -98,16 +97,4 @@ func resolveRestartService(s Situation, intent clusterstate.Intent) steps.Outcom
 		return steps.Outcome{Result: steps.ResolveTimedOut, Message: diag.New("it is not healthy"), Failure: diag.Newf("%s restarted on %s but is not healthy: %s", id, name, service.Message)}
 	}
 	return steps.Waiting(diag.Newf("restarting %s on %s (state: %s)", id, name, cmp.Or(service.State, "not listed")))
-}
-
-func describeRestartService(d *description, _ *schema.TalosMachine, node schema.NodeOperation) {
-	name, service := node.MachineRef.Name, node.Service
-	if service == "kubelet" {
-		service = "the kubelet"
-	}
-	d.step("Talos restarts %s on %s", service, name)
-	d.step("it completes when %s is running and healthy and the Node is Ready, after at least 15s", service)
-	if node.Service != "kubelet" {
-		d.warn("Talos 1.13 can restart only the kubelet; for %s, the operation pauses with the error from Talos", service)
-	}
 }

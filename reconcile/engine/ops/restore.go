@@ -99,9 +99,9 @@ func (s Situation) RefuseRestore() diag.Message {
 		return unchanged(why)
 	}
 	switch {
-	case s.In.Cluster.Object.Spec.ControlPlanesSchedulable() && spec.LocalDataLoss != localDataLossAccepted && s.erasesPodData(way.Machines):
+	case s.In.Cluster.Object.Spec.ControlPlanesSchedulable() && spec.LocalDataLoss != LocalDataLossAccepted && s.erasesPodData(way.Machines):
 		return unchanged(diag.Newf("the control planes of %s are schedulable, and wiping EPHEMERAL (%s) erases their local and hostPath volumes",
-			cluster, way.wiped()).With(remedy.Cancel.Then(remedy.Do("sign it with localDataLoss: %s", localDataLossAccepted))))
+			cluster, way.wiped()).With(remedy.Cancel.Then(remedy.Do("sign it with localDataLoss: %s", LocalDataLossAccepted))))
 	case way.own == "" || way.Holder != "":
 		return diag.None
 	case len(way.Machines) == 1:

@@ -97,7 +97,7 @@ func endIfFinishedByHand(d *steps.Decision, op *clusterstate.OperationState) {
 		return
 	}
 	if view := d.In.Restore; view != nil && view.Digest == op.Digest && view.Done {
-		ApplyMove(d, op, Procedure{}, newSituation(d, op, spec).finishRestore(view))
+		ApplyMove(d, op, Procedure{}, NewSituation(d, op, spec).finishRestore(view))
 		return
 	}
 	d.Plan.Restore = &core.RestoreOrder{Digest: op.Digest, Pause: op.Pause, Spec: *spec.EtcdRestore, Marked: true, Watch: true}
@@ -116,7 +116,7 @@ func cancelRestore(_ *clusterstate.State, op *clusterstate.OperationState) (effe
 		return "", fmt.Sprintf("%s cannot be cancelled now: the control planes are being wiped and etcd has not recovered yet; "+
 			"let it continue, or, if it is paused, resume it or run the recovery command in its status", op.Name)
 	case op.Undo == string(recovery.UndoRejoin):
-		return fmt.Sprintf("%s (%s) is rolled back: the control planes that left etcd rejoin it one at a time, and no data is lost", op.Name, about(op)), ""
+		return fmt.Sprintf("%s (%s) is rolled back: the control planes that left etcd rejoin it one at a time, and no data is lost", op.Name, About(op)), ""
 	}
-	return fmt.Sprintf("%s (%s) is cancelled: the current etcd is kept, and Ichor joins the remaining control planes as usual", op.Name, about(op)), ""
+	return fmt.Sprintf("%s (%s) is cancelled: the current etcd is kept, and Ichor joins the remaining control planes as usual", op.Name, About(op)), ""
 }

@@ -16,8 +16,8 @@ const RestoreLife = time.Hour
 // stalledPastExpiry returns why a restore that was taken up in time must not begin to change machines,
 // or diag.None. Its agent may have been down since. It has RestoreLife to prepare, also after a resume.
 func (s Situation) stalledPastExpiry() diag.Message {
-	now := operationTime(s.Decision)
-	if s.Op.Marked || !hasExpired(s.Op, now) || now.Sub(s.Op.JudgedAt) < RestoreLife {
+	now := OperationTime(s.Decision)
+	if s.Op.Marked || !HasExpired(s.Op, now) || now.Sub(s.Op.JudgedAt) < RestoreLife {
 		return diag.None
 	}
 	return unchanged(diag.Newf("the restore expired at %s while it was being prepared", s.Op.ExpiresAt.Format(time.RFC3339)).With(
@@ -26,8 +26,8 @@ func (s Situation) stalledPastExpiry() diag.Message {
 	))
 }
 
-// withRestoreAgain adds the remedy to the refusal of a restore that has expired.
-func withRestoreAgain(op *clusterstate.OperationState, reason operation.Reason, why diag.Message) diag.Message {
+// WithRestoreAgain adds the remedy to the refusal of a restore that has expired.
+func WithRestoreAgain(op *clusterstate.OperationState, reason operation.Reason, why diag.Message) diag.Message {
 	if reason != operation.Expired || op.Kind != string(schema.OperationEtcdRestore) {
 		return why
 	}

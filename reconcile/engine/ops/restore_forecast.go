@@ -14,8 +14,8 @@ import (
 	"ichor.maesh.dev/talos/render"
 )
 
-// restoreForecast predicts how a restore would start, using the agent's own logic.
-type restoreForecast struct {
+// RestoreForecast predicts how a restore would start, using the agent's own logic.
+type RestoreForecast struct {
 	// Target and Holder are as in core.RestoreOrder. Full is why all are wiped, if they are.
 	Target, Holder, Full string
 	// Machines are the control planes to restore. Wiped are those that are reset.
@@ -24,18 +24,18 @@ type restoreForecast struct {
 	Survivors []string
 	// Refuse is why the restore would not start, if anything.
 	Refuse   diag.Message
-	releases restorecheck.Nodes
+	Releases restorecheck.Nodes
 }
 
 // ForecastRestore predicts how a restore would start. It needs the input's Cluster, State, Seen,
 // Timing, NodeName, Mark and RecoverFlags. It assumes that local data loss is accepted, because the
 // signer is asked separately. previous is the destination's marker, or nil.
-func ForecastRestore(in core.Input, spec schema.RestoreOperation, previous *recovery.Marker) restoreForecast {
-	spec.Confirm, spec.LocalDataLoss = in.Cluster.Name(), localDataLossAccepted
+func ForecastRestore(in core.Input, spec schema.RestoreOperation, previous *recovery.Marker) RestoreForecast {
+	spec.Confirm, spec.LocalDataLoss = in.Cluster.Name(), LocalDataLossAccepted
 	d := steps.NewDecision(&in)
 	s := Situation{Decision: d, Op: &clusterstate.OperationState{}, Spec: schema.OperationSpec{EtcdRestore: &spec}}
 	refusal := s.RefuseRestore()
-	forecast := restoreForecast{Refuse: refusal.WithCause(strings.TrimPrefix(refusal.Cause(), NothingChanged))}
+	forecast := RestoreForecast{Refuse: refusal.WithCause(strings.TrimPrefix(refusal.Cause(), NothingChanged))}
 	if !d.Etcd.Known {
 		forecast.Survivors = steps.Survivors(d)
 	}
@@ -47,7 +47,7 @@ func ForecastRestore(in core.Input, spec schema.RestoreOperation, previous *reco
 	if err := SettleTarget(chosen, spec.Target, recovery.LastTarget(previous, in.State.LastRestore), way.releases); err != nil && forecast.Refuse == diag.None {
 		forecast.Refuse = diag.Of(err)
 	}
-	forecast.releases = way.releases
+	forecast.Releases = way.releases
 	forecast.Target, forecast.Holder = chosen.Target, chosen.Holder
 	for _, m := range way.Machines {
 		forecast.Machines = append(forecast.Machines, m.Name)

@@ -6,6 +6,8 @@ import (
 	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/problem/remedy"
+	"ichor.maesh.dev/reconcile/engine/steps"
+	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
 )
 
@@ -25,7 +27,7 @@ func (s Situation) pauseIfOvertaken() move {
 	}
 	for _, name := range s.Wanted {
 		seen, _ := s.In.Observed(name)
-		if seen.Etcd.Data == fact.Yes && namesAnotherState(s.Decision, s.In.Cluster.Machine(name)) {
+		if seen.Etcd.Data == fact.Yes && NamesAnotherState(s.Decision, s.In.Cluster.Machine(name)) {
 			why := diag.Newf("this restore was interrupted, and %s names another Ichor instance (state ID %s), which may have changed its etcd data since",
 				name, seen.Config.Owner)
 			return move{Step: stepOtherState, Pause: why.With(
@@ -35,4 +37,15 @@ func (s Situation) pauseIfOvertaken() move {
 		}
 	}
 	return move{}
+}
+
+// NamesAnotherState reports whether a machine of the cluster carries another state's ID. That is also
+// so just after an adoption, when the other state still takes the machine for its own.
+func NamesAnotherState(d *steps.Decision, m *schema.TalosMachine) bool {
+	name := m.Metadata.Name
+	if !m.Spec.Approved || d.In.Record(name).Removed {
+		return false
+	}
+	seen, _ := d.In.Observed(name)
+	return seen.Config.Owner != "" && seen.Config.Owner != d.In.Mark
 }

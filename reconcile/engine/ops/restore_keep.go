@@ -72,10 +72,10 @@ func (s Situation) copySurvivor() move {
 }
 
 func (s Situation) backupIsSuspended() bool {
-	return isSuspended(s.In.Cluster, s.Spec.EtcdRestore.BackupRef.Name)
+	return IsSuspended(s.In.Cluster, s.Spec.EtcdRestore.BackupRef.Name)
 }
 
-func isSuspended(cluster core.Cluster, name string) bool {
+func IsSuspended(cluster core.Cluster, name string) bool {
 	return slices.ContainsFunc(cluster.Backups, func(b *schema.TalosEtcdBackup) bool { return b.Metadata.Name == name && b.Spec.Suspend })
 }
 

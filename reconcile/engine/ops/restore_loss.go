@@ -29,7 +29,7 @@ func (s Situation) possibleWipes() (wipes []storage.Wipe) {
 
 // AcceptsLoss reports whether the signer of a restore gave up the data that it erases besides etcd's.
 func AcceptsLoss(order core.RestoreOrder) bool {
-	return order.Spec.LocalDataLoss == localDataLossAccepted
+	return order.Spec.LocalDataLoss == LocalDataLossAccepted
 }
 
 // CheckLoss refuses a restore that may destroy storage permanently. Either inventory may be unknown.

@@ -23,8 +23,8 @@ func awaitsDrainPermit(s *clusterstate.State, name string) bool {
 	return failed == nil || !failed.Permitted
 }
 
-// nothingToRetry returns why the state has no work on a machine that a retry could continue, or diag.None.
-func nothingToRetry(s *clusterstate.State, name string) diag.Message {
+// NothingToRetry returns why the state has no work on a machine that a retry could continue, or diag.None.
+func NothingToRetry(s *clusterstate.State, name string) diag.Message {
 	flight := core.FlightOf(s, name)
 	if flight.Rollback != nil || flight.Rollout != nil && flight.Rollout.Stopped != "" {
 		return diag.None
@@ -44,7 +44,7 @@ func nothingToRetry(s *clusterstate.State, name string) diag.Message {
 // declineRetry adds what only an observation shows to nothingToRetry.
 func declineRetry(s Situation) diag.Message {
 	name := s.Spec.Node.MachineRef.Name
-	if why := nothingToRetry(s.Next, name); why != diag.None {
+	if why := NothingToRetry(s.Next, name); why != diag.None {
 		return why
 	}
 	if core.FlightOf(s.Next, name).Rollback != nil || awaitsDrainPermit(s.Next, name) || converge.MayRetryConfig(s.Decision, name) {
@@ -73,17 +73,4 @@ func nextRetry(s Situation) move {
 		return move{Step: stepRetry, Done: diag.Newf("the drain of %s gets one more attempt; the status shows its result", name)}
 	}
 	return move{Step: stepRetry, Done: diag.Newf("nothing is left to retry on %s", name)}
-}
-
-func describeRetry(d *description) {
-	name := d.spec.Node.MachineRef.Name
-	d.target(d.spec.Node.MachineRef)
-	d.step("the rollout or upgrade that has stopped at %s makes one more attempt, with its usual drain, windows and checks", name)
-	d.step("if that succeeds, it continues with the other machines; the operation itself completes before the attempt")
-	if d.state == nil {
-		return
-	}
-	if why := nothingToRetry(d.state, name); why != diag.None {
-		d.refuse(why)
-	}
 }

@@ -67,22 +67,22 @@ func completeLate(d *steps.Decision, op *clusterstate.OperationState) {
 		return
 	}
 	spec, refusal := SpecOf(op)
-	proc, _ := procedureFor(spec)
+	proc, _ := ProcedureFor(spec)
 	if refusal != nil || CheckTarget(d, op, spec) != nil {
 		return
 	}
 	if proc.obsolete != nil {
-		if why := proc.obsolete(newSituation(d, op, spec)); why != diag.None {
-			finish(d, op, clusterstate.OperationCancelled, why)
+		if why := proc.obsolete(NewSituation(d, op, spec)); why != diag.None {
+			Finish(d, op, clusterstate.OperationCancelled, why)
 			return
 		}
 	}
-	done := proc.late(newSituation(d, op, spec))
+	done := proc.late(NewSituation(d, op, spec))
 	if done == diag.None || d.In.Operations.Signers == nil {
 		return
 	}
 	if _, refusal := verify(d, op, op.JudgedAt); refusal == nil {
-		finish(d, op, clusterstate.OperationCompleted, done)
+		Finish(d, op, clusterstate.OperationCompleted, done)
 	}
 }
 
@@ -94,38 +94,38 @@ func start(d *steps.Decision, op *clusterstate.OperationState) {
 	}
 	spec, refusal := verifyToStart(d, op)
 	if refusal == nil && IsControl(spec.Kind) {
-		refusal = checkControl(d, spec)
+		refusal = CheckControl(d, spec)
 	}
 	if refusal == nil && !Supported(spec) {
-		refusal = &operation.Refusal{Reason: refusedNotYet, Message: fmt.Sprintf("this version of Ichor does not support %s operations (not-yet)",
+		refusal = &operation.Refusal{Reason: RefusedNotYet, Message: fmt.Sprintf("this version of Ichor does not support %s operations (not-yet)",
 			KindName(spec))}
 	}
 	if refusal != nil {
-		refuseAccepted(d, op, refusal.Reason, diag.New(refusal.Message))
+		RefuseAccepted(d, op, refusal.Reason, diag.New(refusal.Message))
 		return
 	}
 	if decline := procedureOf(op).decline; decline != nil {
-		if why := decline(newSituation(d, op, spec)); why != diag.None {
-			refuseAccepted(d, op, refusedNothingToDo, why)
+		if why := decline(NewSituation(d, op, spec)); why != diag.None {
+			RefuseAccepted(d, op, refusedNothingToDo, why)
 			return
 		}
 	}
-	if why := mayNotStart(d, op, spec); why != diag.None {
+	if why := MayNotStart(d, op, spec); why != diag.None {
 		// Leave JudgedAt alone, or every pass would write the state while the operation waits.
 		markVerified(d, op)
 		op.SetMessage(named(d.Next, op, why))
 		return
 	}
-	markAuthorized(d, op)
+	MarkAuthorized(d, op)
 	begin(d, op)
 	advance(d, op)
 }
 
 // verifyToStart checks the signature, times and target of a pending operation.
 func verifyToStart(d *steps.Decision, op *clusterstate.OperationState) (schema.OperationSpec, *operation.Refusal) {
-	spec, refusal := verify(d, op, operationTime(d))
+	spec, refusal := verify(d, op, OperationTime(d))
 	if refusal == nil {
-		refusal = operation.CheckTimes(spec, op.Override, operationTime(d))
+		refusal = operation.CheckTimes(spec, op.Override, OperationTime(d))
 	}
 	if refusal == nil {
 		refusal = CheckTarget(d, op, spec)
@@ -147,15 +147,15 @@ func cannotVerify(d *steps.Decision) diag.Message {
 // begin marks an operation as running and assigns its nonce.
 func begin(d *steps.Decision, op *clusterstate.OperationState) {
 	op.Phase = clusterstate.OperationRunning
-	op.StartedAt = operationTime(d)
+	op.StartedAt = OperationTime(d)
 	op.SetMessage(diag.New("starting"))
 	if op.OnceNonce == "" {
 		op.OnceNonce = d.In.Operations.Nonce + "-" + core.Short(op.Digest)
 	}
 }
 
-// mayNotStart returns what a pending operation is waiting for, or diag.None.
-func mayNotStart(d *steps.Decision, op *clusterstate.OperationState, spec schema.OperationSpec) diag.Message {
+// MayNotStart returns what a pending operation is waiting for, or diag.None.
+func MayNotStart(d *steps.Decision, op *clusterstate.OperationState, spec schema.OperationSpec) diag.Message {
 	if IsControl(spec.Kind) {
 		return controlWaits(d, spec)
 	}
@@ -165,14 +165,14 @@ func mayNotStart(d *steps.Decision, op *clusterstate.OperationState, spec schema
 	if why := cmp.Or(diag.New(beingCancelled(d.Next, op)), targetPaused(d, spec)); why != diag.None {
 		return why
 	}
-	if why, queued := waitsFor(d.Next, op); why != diag.None {
+	if why, queued := WaitsFor(d.Next, op); why != diag.None {
 		if queued {
 			queue(d, op, spec)
 		}
 		return why
 	}
-	proc, _ := procedureFor(spec)
-	refuse, wait := proc.check(newSituation(d, op, spec))
+	proc, _ := ProcedureFor(spec)
+	refuse, wait := proc.Check(NewSituation(d, op, spec))
 	if refuse == diag.None && wait == diag.None && op.Action == schema.ActionReboot {
 		return converge.StageForReboot(d, op.Target)
 	}
@@ -190,9 +190,9 @@ func queue(d *steps.Decision, op *clusterstate.OperationState, spec schema.Opera
 	}
 }
 
-// waitsFor describes the activity that an operation must wait for, or returns "". queued is set if
+// WaitsFor describes the activity that an operation must wait for, or returns "". queued is set if
 // it only awaits its turn.
-func waitsFor(s *clusterstate.State, op *clusterstate.OperationState) (why diag.Message, queued bool) {
+func WaitsFor(s *clusterstate.State, op *clusterstate.OperationState) (why diag.Message, queued bool) {
 	if core.LockOwner(s) == op { // A restore with a marker keeps the lock while paused.
 		return diag.None, false
 	}
@@ -204,7 +204,7 @@ func waitsFor(s *clusterstate.State, op *clusterstate.OperationState) (why diag.
 	return why, why != diag.None
 }
 
-func newSituation(d *steps.Decision, op *clusterstate.OperationState, spec schema.OperationSpec) Situation {
+func NewSituation(d *steps.Decision, op *clusterstate.OperationState, spec schema.OperationSpec) Situation {
 	return Situation{Decision: d, Op: op, Spec: spec}
 }
 
@@ -232,13 +232,13 @@ func advance(d *steps.Decision, op *clusterstate.OperationState) {
 	if refusal := CheckTarget(d, op, spec); refusal != nil {
 		leftGit := refusal.Reason == refusedTargetUnknown || refusal.Reason == refusedTargetDiffers
 		if op.Phase == clusterstate.OperationShutDown && leftGit {
-			finish(d, op, clusterstate.OperationCompleted, diag.New(op.Target+" was shut down and is no longer in Git"))
+			Finish(d, op, clusterstate.OperationCompleted, diag.New(op.Target+" was shut down and is no longer in Git"))
 			return
 		}
 		Pause(d, op, diag.New(refusal.Message).With(signAgain))
 		return
 	}
-	proc, _ := procedureFor(spec)
+	proc, _ := ProcedureFor(spec)
 	pausing := atGates(op) && pauseRequest(d, op) != nil // That must not wait for the lock.
 	if proc.lock && op.Phase == clusterstate.OperationRunning && !pausing && !takeLock(d, op) {
 		if atGates(op) {
@@ -246,7 +246,7 @@ func advance(d *steps.Decision, op *clusterstate.OperationState) {
 		}
 		return
 	}
-	ApplyMove(d, op, proc, newSituation(d, op, spec).nextUnlessPaused(proc))
+	ApplyMove(d, op, proc, NewSituation(d, op, spec).nextUnlessPaused(proc))
 }
 
 // verifyAgain verifies an operation unless this process already has, and reports whether it may
@@ -256,7 +256,7 @@ func verifyAgain(d *steps.Decision, op *clusterstate.OperationState) (schema.Ope
 	if judged && op.JudgedEpoch == d.Next.Writer.Epoch && operation.Digest([]byte(op.Data)) == op.Digest {
 		spec, refusal := SpecOf(op)
 		if refusal != nil {
-			refuseAccepted(d, op, refusal.Reason, diag.New(refusal.Message))
+			RefuseAccepted(d, op, refusal.Reason, diag.New(refusal.Message))
 			return spec, false
 		}
 		return spec, true
@@ -274,16 +274,16 @@ func verifyAgain(d *steps.Decision, op *clusterstate.OperationState) (schema.Ope
 	case refusal == nil:
 		markVerified(d, op)
 		return spec, true
-	case slices.Contains(signerRefusals, refusal.Reason) && op.Cancelling:
+	case slices.Contains(SignerRefusals, refusal.Reason) && op.Cancelling:
 		// An authorized signer cancelled it, and a cancellation should not stop halfway.
 		markVerified(d, op)
 		spec, refusal := SpecOf(op)
 		return spec, refusal == nil
-	case slices.Contains(signerRefusals, refusal.Reason):
+	case slices.Contains(SignerRefusals, refusal.Reason):
 		Pause(d, op, diag.New("another agent started it, and its signer is no longer authorized: "+refusal.Message).
 			With(remedy.Do("add the signer again"), signAgain))
 	default:
-		refuseAccepted(d, op, refusal.Reason, diag.New("the started operation in the state failed verification: "+refusal.Message))
+		RefuseAccepted(d, op, refusal.Reason, diag.New("the started operation in the state failed verification: "+refusal.Message))
 	}
 	return spec, false
 }
@@ -296,20 +296,20 @@ func beginOnce(d *steps.Decision, op *clusterstate.OperationState, spec schema.O
 		op.Once = true
 		return true
 	case ops.Taken[op.Digest] != "":
-		refuseAccepted(d, op, refusedAlreadyRan, diag.New(ops.Taken[op.Digest]))
+		RefuseAccepted(d, op, refusedAlreadyRan, diag.New(ops.Taken[op.Digest]))
 		return false
 	}
 	if why := ops.Unbegun[core.StartKey(op.Digest, op.Pause)]; why != "" {
 		// Left running, it would block the cluster for as long as the error lasts.
 		if IsControl(spec.Kind) {
-			refuseAccepted(d, op, refusedCannotBegin, diag.New(why).With(remedy.Do("fix the cause and create a new operation")))
+			RefuseAccepted(d, op, refusedCannotBegin, diag.New(why).With(remedy.Do("fix the cause and create a new operation")))
 		} else {
 			Pause(d, op, diag.Newf("nothing was done: %s", why).With(remedy.Do("fix the cause").Then(remedy.Resume)))
 		}
 		return false
 	}
-	if proc, is := procedureFor(spec); is {
-		why, wait := proc.check(newSituation(d, op, spec))
+	if proc, is := ProcedureFor(spec); is {
+		why, wait := proc.Check(NewSituation(d, op, spec))
 		switch {
 		case why != diag.None && readsAgain(d, op):
 			op.SetMessage(diag.Newf("checking again: %s", why.Cause()))
@@ -349,7 +349,7 @@ func takeLock(d *steps.Decision, op *clusterstate.OperationState) bool {
 	if l := d.Next.Lock; l != nil && l.Holder == holder {
 		return true
 	}
-	if why, _ := waitsFor(d.Next, op); why != diag.None {
+	if why, _ := WaitsFor(d.Next, op); why != diag.None {
 		op.SetMessage(named(d.Next, op, why))
 		return false
 	}
@@ -372,7 +372,7 @@ func ApplyMove(d *steps.Decision, op *clusterstate.OperationState, proc Procedur
 	since := d.In.Elapsed(op.StepSince)
 	if op.Step == m.Step && isOverdue(d, m.act, since) {
 		spec, _ := SpecOf(op)
-		m = newSituation(d, op, spec).fail(op.Target, diag.Newf("the %s call for %s could not be sent for %s", m.act.Kind, m.act.Machine, since.Round(time.Second)).
+		m = NewSituation(d, op, spec).fail(op.Target, diag.Newf("the %s call for %s could not be sent for %s", m.act.Kind, m.act.Machine, since.Round(time.Second)).
 			With(remedy.Do("check the agent's log, fix the cause").Then(remedy.Resume)))
 	}
 	enterStep(d, op, m.Step)
@@ -398,7 +398,7 @@ func ApplyMove(d *steps.Decision, op *clusterstate.OperationState, proc Procedur
 		if m.cancelled {
 			phase = clusterstate.OperationCancelled
 		}
-		finish(d, op, phase, m.Done)
+		Finish(d, op, phase, m.Done)
 	case m.Pause != diag.None:
 		Pause(d, op, m.Pause)
 	case m.rest != diag.None:
@@ -422,7 +422,7 @@ func requeue(d *steps.Decision, op *clusterstate.OperationState, why diag.Messag
 }
 
 func enterStep(d *steps.Decision, op *clusterstate.OperationState, name string) {
-	recordStep(op, name, operationTime(d))
+	recordStep(op, name, OperationTime(d))
 }
 
 func recordStep(op *clusterstate.OperationState, name string, at time.Time) {
@@ -449,11 +449,11 @@ func Pause(d *steps.Decision, op *clusterstate.OperationState, why diag.Message)
 	}
 }
 
-// finish ends an operation and drops its signed data.
-func finish(d *steps.Decision, op *clusterstate.OperationState, phase clusterstate.OperationPhase, say diag.Message) {
+// Finish ends an operation and drops its signed data.
+func Finish(d *steps.Decision, op *clusterstate.OperationState, phase clusterstate.OperationPhase, say diag.Message) {
 	op.Phase = phase
-	op.SetMessage(named(d.Next, op, withoutControls(say)))
-	op.FinishedAt = operationTime(d)
+	op.SetMessage(named(d.Next, op, WithoutControls(say)))
+	op.FinishedAt = OperationTime(d)
 	op.Data = ""
 	op.Signature = ""
 	op.SetFailure(diag.None)
@@ -464,9 +464,9 @@ func finish(d *steps.Decision, op *clusterstate.OperationState, phase clustersta
 	core.ReleaseLock(d.Next, core.OperationLock(op.Digest))
 }
 
-// refuseAccepted refuses a previously accepted operation. Its name cannot be reused.
-func refuseAccepted(d *steps.Decision, op *clusterstate.OperationState, reason operation.Reason, why diag.Message) {
-	finish(d, op, clusterstate.OperationRefused, refusalMessage(reason, withRestoreAgain(op, reason, why)))
+// RefuseAccepted refuses a previously accepted operation. Its name cannot be reused.
+func RefuseAccepted(d *steps.Decision, op *clusterstate.OperationState, reason operation.Reason, why diag.Message) {
+	Finish(d, op, clusterstate.OperationRefused, RefusalMessage(reason, WithRestoreAgain(op, reason, why)))
 	op.Refusal = string(reason)
 }
 

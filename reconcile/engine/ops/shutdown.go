@@ -18,12 +18,12 @@ const stepShutdown = "shutdown"
 
 // refuseShutdown requires that the cluster can do without the machine, which need not be Ready.
 func refuseShutdown(s Situation) (refuse, wait diag.Message) {
-	m, refuse := s.target(s.Spec.Node.MachineRef)
+	m, refuse := s.Target(s.Spec.Node.MachineRef)
 	if refuse != diag.None {
 		return refuse, diag.None
 	}
 	name := m.Metadata.Name
-	seen, refuse := s.ours(m)
+	seen, refuse := s.Ours(m)
 	switch {
 	case refuse != diag.None:
 		return refuse, diag.None
@@ -37,8 +37,8 @@ func refuseShutdown(s Situation) (refuse, wait diag.Message) {
 	return s.CheckCapacity(name, schema.ActionShutdown, s.skipsDrain()), s.awaitWrites(m)
 }
 
-// ours requires a managed machine that responds, in any state of health.
-func (s Situation) ours(m *schema.TalosMachine) (core.Seen, diag.Message) {
+// Ours requires a managed machine that responds, in any state of health.
+func (s Situation) Ours(m *schema.TalosMachine) (core.Seen, diag.Message) {
 	name := m.Metadata.Name
 	seen, ok := s.In.Observed(name)
 	memory := s.Next.Machines[name]
@@ -225,25 +225,6 @@ func GoneSilent(in *core.Input, op *clusterstate.OperationState, name string, lo
 func onlyControlPlane(in *core.Input, name string) bool {
 	m := in.Cluster.Machine(name)
 	return m != nil && core.IsControlPlane(m) && len(steps.WantedControlPlanes(in, nil)) == 1
-}
-
-func describeShutdown(d *description, m *schema.TalosMachine, node schema.NodeOperation) {
-	name, controlPlane := node.MachineRef.Name, m != nil && core.IsControlPlane(m)
-	switch {
-	case controlPlane && len(d.controlPlanes()) > 1:
-		d.step("it starts when etcd is healthy and keeps quorum without %s; %s does not have to be Ready", name, name)
-	case !controlPlane && !d.spec.Node.SkipDrain:
-		d.step("it starts when another node can take the pods of %s; %s does not have to be Ready", name, name)
-	}
-	d.evacuates(name)
-	d.step("%s is shut down once", name)
-	d.step("once the machine is off, the operation stays in phase ShutDown without blocking others; it completes when you power %s on again", name)
-	if controlPlane {
-		d.away(name, "off", "until you power it on again")
-		if len(d.controlPlanes()) > 2 {
-			d.warn("while %s is off, no operation can take down another control plane", name)
-		}
-	}
 }
 
 // unwitnessedSilence explains why a machine with [talos.Observation.Unwitnessed] does not count as off.

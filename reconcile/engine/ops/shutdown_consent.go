@@ -104,7 +104,7 @@ func restartedSinceSigned(in *core.Input, s *clusterstate.State, op *clusterstat
 	if !core.IsClusterShutdown(op) {
 		again = remedy.Run("ichor node shutdown %s", op.Target)
 	}
-	return diag.Newf("%s restarted after the shutdown was signed, so it stops no machine", someOf(restarted)).
+	return diag.Newf("%s restarted after the shutdown was signed, so it stops no machine", SomeOf(restarted)).
 		With(again.When("if it is still needed"))
 }
 

@@ -58,8 +58,8 @@ func (s Situation) report(machine, reason string, message diag.Message) {
 	s.Verdicts[machine] = core.Verdict{Reason: reason, Message: message}
 }
 
-// target returns the machine in Git with the signed name and UUID, unless it is excluded.
-func (s Situation) target(ref schema.MachineRef) (m *schema.TalosMachine, refuse diag.Message) {
+// Target returns the machine in Git with the signed name and UUID, unless it is excluded.
+func (s Situation) Target(ref schema.MachineRef) (m *schema.TalosMachine, refuse diag.Message) {
 	if m, refuse = s.named(ref); refuse != diag.None {
 		return nil, refuse
 	}
@@ -126,7 +126,7 @@ func cordonOwner(op *clusterstate.OperationState) string { return "operation/" +
 // waitWithDeadline is the result of a check for something that may never happen. The wait becomes a
 // refusal once the operation is Timing.Return old. That only pauses it, so the wall clock is enough.
 func (s Situation) waitWithDeadline(why diag.Message) (refuse, wait diag.Message) {
-	if s.Op.AcceptedAt.IsZero() || operationTime(s.Decision).Sub(s.Op.AcceptedAt) < s.In.Timing.Return {
+	if s.Op.AcceptedAt.IsZero() || OperationTime(s.Decision).Sub(s.Op.AcceptedAt) < s.In.Timing.Return {
 		return diag.None, why
 	}
 	return why, diag.None

@@ -15,7 +15,7 @@ import (
 // A signed repair therefore ends that wait.
 
 var (
-	repairActions = []string{schema.ActionReboot, schema.ActionUpgrade, schema.ActionRemove, schema.ActionEtcdRejoin}
+	RepairActions = []string{schema.ActionReboot, schema.ActionUpgrade, schema.ActionRemove, schema.ActionEtcdRejoin}
 	// supersededActions leave nothing half done that a repair does not take over.
 	supersededActions = []string{schema.ActionReboot, schema.ActionUpgrade, schema.ActionShutdown, schema.ActionRestartService}
 )
@@ -26,21 +26,21 @@ func PendingRepair(d *steps.Decision) *clusterstate.OperationState {
 		return nil
 	}
 	for _, op := range d.Next.Operations {
-		if op.Phase != clusterstate.OperationPending || !slices.Contains(repairActions, op.Action) || !signedForFailure(d, op) {
+		if op.Phase != clusterstate.OperationPending || !slices.Contains(RepairActions, op.Action) || !signedForFailure(d, op) {
 			continue
 		}
 		held := activity.Check(d.Next, activity.Holds, activity.Of(op.Kind, op.Action), op)
-		if held.Why != diag.None && !superseded(d.Next, held.Operation, op) {
+		if held.Why != diag.None && !Superseded(d.Next, held.Operation, op) {
 			continue
 		}
-		if why, _ := waitsFor(d.Next, op); why == diag.None && len(d.Next.Intents()) == 0 || cannotVerify(d) != diag.None {
+		if why, _ := WaitsFor(d.Next, op); why == diag.None && len(d.Next.Intents()) == 0 || cannotVerify(d) != diag.None {
 			continue
 		}
 		spec, refusal := verifyToStart(d, op)
 		if refusal != nil || targetPaused(d, spec) != diag.None {
 			continue
 		}
-		if refuse, wait := procedureOf(op).check(newSituation(d, op, spec)); refuse == diag.None && wait == diag.None {
+		if refuse, wait := procedureOf(op).Check(NewSituation(d, op, spec)); refuse == diag.None && wait == diag.None {
 			return op
 		}
 	}
@@ -57,9 +57,9 @@ func signedForFailure(d *steps.Decision, op *clusterstate.OperationState) bool {
 	return !responds || core.NeedsRepair(d.In, d.Next, op.Target) && op.AcceptedAt.After(d.Next.Machines[op.Target].Unhealthy.Since)
 }
 
-// superseded reports whether a repair replaces an operation. That includes the reboot of another
+// Superseded reports whether a repair replaces an operation. That includes the reboot of another
 // machine that is back and still failing: it may need this machine to recover.
-func superseded(s *clusterstate.State, op, repair *clusterstate.OperationState) bool {
+func Superseded(s *clusterstate.State, op, repair *clusterstate.OperationState) bool {
 	switch {
 	case op == nil || op.Phase != clusterstate.OperationRunning && op.Phase != clusterstate.OperationPaused || op.Override && !repair.Override:
 		return false
@@ -77,8 +77,8 @@ func superseded(s *clusterstate.State, op, repair *clusterstate.OperationState) 
 // Supersede cancels the operations that a repair replaces. The agent removes their cordons later.
 func Supersede(d *steps.Decision, repair *clusterstate.OperationState) {
 	for _, op := range d.Next.Operations {
-		if superseded(d.Next, op, repair) && (op.Target == repair.Target || core.NeedsRepair(d.In, d.Next, op.Target)) {
-			finish(d, op, clusterstate.OperationCancelled, diag.Newf("superseded by %s at %s; %s was not Ready", repair.Name, stepOf(op), op.Target))
+		if Superseded(d.Next, op, repair) && (op.Target == repair.Target || core.NeedsRepair(d.In, d.Next, op.Target)) {
+			Finish(d, op, clusterstate.OperationCancelled, diag.Newf("superseded by %s at %s; %s was not Ready", repair.Name, StepOf(op), op.Target))
 		}
 	}
 }
@@ -90,31 +90,5 @@ func EndsIntent(d *steps.Decision, repair *clusterstate.OperationState, intent c
 		intent.Action == string(core.ActBootstrap) || !steps.Elapsed(d.In, d.Next, intent, d.In.Timing.WriterQuiet) {
 		return false
 	}
-	return intent.Operation == "" || superseded(d.Next, core.AcceptedOperation(d.Next, intent.Operation), repair)
-}
-
-// supersedes adds a step and returns true if the described operation would end the work that holds it.
-func (d *description) supersedes() bool {
-	node := d.spec.Node
-	if node == nil || !slices.Contains(repairActions, node.Action) || !core.RecordedDown(d.state, node.MachineRef.Name) {
-		return false
-	}
-	name, work := node.MachineRef.Name, activity.Work(KindName(d.spec))
-	c := activity.Check(d.state, activity.Holds, work, nil)
-	if c.Why == diag.None {
-		c = activity.Check(d.state, activity.Queues, work, nil)
-	}
-	switch f := core.FlightOf(d.state, name); {
-	case superseded(d.state, c.Operation, &clusterstate.OperationState{Action: node.Action, Target: name, Override: d.spec.NeedsOverride()}):
-		d.step("operation %s, which waits for %s, is cancelled", c.Operation.Name, c.Operation.Target)
-	case c.Why == diag.None || c.Operation != nil || d.state.Rotation != nil:
-		return false
-	case f.Node != nil || f.Component != nil:
-		d.step("the upgrade stops waiting for %s", name)
-	case f.Rollout != nil:
-		d.step("the rollout stops waiting for %s", name)
-	default:
-		return false
-	}
-	return true
+	return intent.Operation == "" || Superseded(d.Next, core.AcceptedOperation(d.Next, intent.Operation), repair)
 }

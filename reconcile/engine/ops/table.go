@@ -14,9 +14,9 @@ type operationKey struct {
 	action string
 }
 
-// procedureFor returns the procedure of an operation. Pause, resume and cancel have none, because
+// ProcedureFor returns the procedure of an operation. Pause, resume and cancel have none, because
 // they only change another operation.
-func procedureFor(spec schema.OperationSpec) (Procedure, bool) {
+func ProcedureFor(spec schema.OperationSpec) (Procedure, bool) {
 	key := operationKey{kind: spec.Kind}
 	if spec.Node != nil {
 		key.action = spec.Node.Action
@@ -36,24 +36,24 @@ func procedureOf(op *clusterstate.OperationState) Procedure {
 func procedures() map[operationKey]Procedure {
 	node := func(action string) operationKey { return operationKey{schema.OperationNode, action} }
 	return map[operationKey]Procedure{
-		{kind: schema.OperationAdopt}:        {check: refuseAdopt, next: nextAdopt},
-		{kind: schema.OperationAdoptCluster}: {check: refuseAdoptCluster, next: nextAdoptCluster},
-		{kind: schema.OperationBootstrap}:    {check: refuseSignedBootstrap, next: nextSignedBootstrap, late: bootstrapDone},
-		{kind: schema.OperationCARotation}:   {check: checkRotation, next: nextRotation, pausable: betweenMachines, cancellable: cancelRotation},
-		{kind: schema.OperationEtcdBackup}:   {decline: declineWhileOff, check: refuseBackup, next: nextSignedBackup, late: lateBackup},
-		{kind: schema.OperationEtcdRestore}:  {check: RefuseRestore, next: NextRestore, cancellable: cancelRestore, exclusive: runRestore},
-		{kind: schema.OperationShutdown}:     {decline: declineWhileOff, check: checkClusterShutdown, next: nextClusterShutdown, pausable: always, cancellable: cancelClusterShutdown, exclusive: runClusterShutdown},
-		node(schema.ActionEtcdDefrag):        {check: refuseDefragment, next: nextDefragment},
-		node(schema.ActionEtcdDisarm):        {check: refuseDisarm, next: nextDisarm},
-		node(schema.ActionEtcdRejoin):        {check: refuseRejoin, next: nextRejoin, late: lateRejoin},
-		node(schema.ActionEtcdForfeit):       {check: refuseForfeit, next: nextForfeit},
-		node(schema.ActionReboot):            {check: refuseReboot, next: nextReboot, late: lateReboot},
-		node(schema.ActionReclaim):           {check: checkReclaim, next: nextReclaim, late: lateReclaim},
-		node(schema.ActionRemove):            {check: RefuseRemove, next: NextRemove},
-		node(schema.ActionRestartService):    {check: refuseRestartService, next: nextRestartService},
-		node(schema.ActionRetry):             {decline: declineRetry, check: checkRetry, next: nextRetry},
-		node(schema.ActionUpgrade):           {check: checkUpgrade, next: nextUpgrade, late: lateUpgrade, obsolete: obsoleteUpgrade, pausable: beforeInstall},
-		node(schema.ActionShutdown):          {check: refuseShutdown, next: nextShutdown},
+		{kind: schema.OperationAdopt}:        {Check: refuseAdopt, next: nextAdopt},
+		{kind: schema.OperationAdoptCluster}: {Check: refuseAdoptCluster, next: nextAdoptCluster},
+		{kind: schema.OperationBootstrap}:    {Check: refuseSignedBootstrap, next: nextSignedBootstrap, late: bootstrapDone},
+		{kind: schema.OperationCARotation}:   {Check: checkRotation, next: nextRotation, pausable: betweenMachines, cancellable: cancelRotation},
+		{kind: schema.OperationEtcdBackup}:   {decline: declineWhileOff, Check: refuseBackup, next: nextSignedBackup, late: lateBackup},
+		{kind: schema.OperationEtcdRestore}:  {Check: RefuseRestore, next: NextRestore, cancellable: cancelRestore, exclusive: runRestore},
+		{kind: schema.OperationShutdown}:     {decline: declineWhileOff, Check: checkClusterShutdown, next: nextClusterShutdown, pausable: always, cancellable: cancelClusterShutdown, exclusive: runClusterShutdown},
+		node(schema.ActionEtcdDefrag):        {Check: refuseDefragment, next: nextDefragment},
+		node(schema.ActionEtcdDisarm):        {Check: refuseDisarm, next: nextDisarm},
+		node(schema.ActionEtcdRejoin):        {Check: refuseRejoin, next: nextRejoin, late: lateRejoin},
+		node(schema.ActionEtcdForfeit):       {Check: refuseForfeit, next: nextForfeit},
+		node(schema.ActionReboot):            {Check: refuseReboot, next: nextReboot, late: lateReboot},
+		node(schema.ActionReclaim):           {Check: checkReclaim, next: nextReclaim, late: lateReclaim},
+		node(schema.ActionRemove):            {Check: RefuseRemove, next: NextRemove},
+		node(schema.ActionRestartService):    {Check: refuseRestartService, next: nextRestartService},
+		node(schema.ActionRetry):             {decline: declineRetry, Check: checkRetry, next: nextRetry},
+		node(schema.ActionUpgrade):           {Check: checkUpgrade, next: nextUpgrade, late: lateUpgrade, obsolete: obsoleteUpgrade, pausable: beforeInstall},
+		node(schema.ActionShutdown):          {Check: refuseShutdown, next: nextShutdown},
 	}
 }
 
@@ -81,7 +81,7 @@ func IsControl(kind schema.OperationKind) bool {
 
 // Supported reports whether this version implements an operation.
 func Supported(spec schema.OperationSpec) bool {
-	_, is := procedureFor(spec)
+	_, is := ProcedureFor(spec)
 	return is || IsControl(spec.Kind)
 }
 

@@ -87,7 +87,7 @@ func CheckTarget(d *steps.Decision, op *clusterstate.OperationState, spec schema
 
 // wipesLaterInstallation reports whether an operation would start to wipe data that is newer than its signature.
 func wipesLaterInstallation(d *steps.Decision, op *clusterstate.OperationState, spec schema.OperationSpec, m *schema.TalosMachine) bool {
-	if spec.Node == nil || sentCalls(op) {
+	if spec.Node == nil || SentCalls(op) {
 		return false
 	}
 	if spec.Node.Action != schema.ActionRemove && spec.Node.Action != schema.ActionEtcdRejoin {
@@ -98,7 +98,7 @@ func wipesLaterInstallation(d *steps.Decision, op *clusterstate.OperationState, 
 
 // checkBackup requires the backup of a pending snapshot operation to exist.
 func checkBackup(d *steps.Decision, op *clusterstate.OperationState, spec schema.OperationSpec) *operation.Refusal {
-	if spec.EtcdBackup == nil || op.Phase != clusterstate.OperationPending || newSituation(d, op, spec).backup() != nil {
+	if spec.EtcdBackup == nil || op.Phase != clusterstate.OperationPending || NewSituation(d, op, spec).backup() != nil {
 		return nil
 	}
 	return &operation.Refusal{Reason: refusedTargetUnknown,

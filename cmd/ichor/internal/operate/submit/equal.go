@@ -7,7 +7,7 @@ import (
 
 	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/problem/remedy"
-	"ichor.maesh.dev/reconcile/engine/ops"
+	"ichor.maesh.dev/reconcile/engine/opplan"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/schema"
@@ -52,7 +52,7 @@ func (p *preparer) findQueued() {
 }
 
 // refuseRepetition blocks a plan while an equal operation waits, because both would run.
-func (p *preparer) refuseRepetition(plan *ops.OperationPlan, draft *runop.Draft, now time.Time) {
+func (p *preparer) refuseRepetition(plan *opplan.OperationPlan, draft *runop.Draft, now time.Time) {
 	for _, equal := range runop.WaitingEquals(draft, p.state, p.queued, now) {
 		if !p.knownToWait(equal) {
 			plan.Warnings = append(plan.Warnings, fmt.Sprintf("operation %s does the same; if it has not run yet, both will", equal.Name))

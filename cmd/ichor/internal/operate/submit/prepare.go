@@ -19,7 +19,7 @@ import (
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/compare"
-	"ichor.maesh.dev/reconcile/engine/ops"
+	"ichor.maesh.dev/reconcile/engine/opplan"
 	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/reconcile/runop"
@@ -80,7 +80,7 @@ type Proposal struct {
 	// Draft.Data holds the exact bytes to sign, in the namespace Plan.Namespace.
 	Draft *runop.Draft
 	// Plan.Confirm, if set, is a name that the user must type before signing.
-	Plan ops.OperationPlan
+	Plan opplan.OperationPlan
 	// ConfirmLocalDataLoss reports that the user must also accept local data loss before signing.
 	ConfirmLocalDataLoss bool
 	// Branch is the branch to push to if the destination is [Git].
@@ -117,12 +117,12 @@ type preparer struct {
 	queued  []status.QueuedOperation
 
 	// disks is what the machine's disks add to the plan of a reclaim or a removal.
-	disks ops.OperationPlan
+	disks opplan.OperationPlan
 
 	wipes wipeFacts
 
 	// For restores only.
-	known      *ops.RestoreKnown
+	known      *opplan.RestoreKnown
 	passphrase backup.Passphrase
 }
 
@@ -222,10 +222,10 @@ func (p *preparer) renderedEndpoint() string {
 }
 
 // plan returns the plan for a draft, redacted because it quotes machines.
-func (p *preparer) plan(draft *runop.Draft, now time.Time) (ops.OperationPlan, error) {
+func (p *preparer) plan(draft *runop.Draft, now time.Time) (opplan.OperationPlan, error) {
 	engine, err := p.Rules()
 	if err != nil {
-		return ops.OperationPlan{}, err
+		return opplan.OperationPlan{}, err
 	}
 	plan := runop.Plan(engine, p.Workspace.Fleet, p.state, draft, p.known, now)
 	plan.Render(remedy.Renderer{Cluster: draft.Target.Cluster.Name(), Runner: p.Runner})

@@ -8,7 +8,7 @@ import (
 	"ichor.maesh.dev/internal/network/nodeproxy"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/compare"
-	"ichor.maesh.dev/reconcile/engine/ops"
+	"ichor.maesh.dev/reconcile/engine/opplan"
 	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/statefile/objectstore"
@@ -50,6 +50,6 @@ func (p *preparer) prepareReclaim(ctx context.Context) error {
 		return api, err
 	})
 	p.request.Reclaim = draft.Reclaim
-	p.disks = ops.OperationPlan{Lost: draft.Lost, Warnings: draft.Warnings, Blockers: draft.Blockers}
+	p.disks = opplan.OperationPlan{Lost: draft.Lost, Warnings: draft.Warnings, Blockers: draft.Blockers}
 	return nil
 }

@@ -18,6 +18,7 @@ import (
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/reconcile/engine/opplan"
 	"ichor.maesh.dev/reconcile/engine/ops"
 	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/reconcile/setup"
@@ -57,7 +58,7 @@ type RestoreSources struct {
 
 // prepareRestore resolves the snapshot and collects the facts for the plan.
 func (p *preparer) prepareRestore(ctx context.Context) error {
-	p.known = &ops.RestoreKnown{Now: p.request.At, RecoverFlags: p.Restore.RecoverFlags}
+	p.known = &opplan.RestoreKnown{Now: p.request.At, RecoverFlags: p.Restore.RecoverFlags}
 	bundle, identities, err := p.openSecrets()
 	if err != nil && p.Restore.File != nil {
 		return failure.New(fmt.Errorf("cannot verify and encrypt the file without the cluster's secrets: %w", p.Scrubber.Error(err)), "set --age-identity FILE")

@@ -12,7 +12,7 @@ import (
 	"ichor.maesh.dev/kube/storage/live"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/engine/core"
-	"ichor.maesh.dev/reconcile/engine/ops"
+	"ichor.maesh.dev/reconcile/engine/opplan"
 	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/reconcile/plan"
 	"ichor.maesh.dev/schema"
@@ -157,7 +157,7 @@ func (w wipeFacts) worst() storage.Loss {
 }
 
 // describeNode adds the loss of a rejoin or a removal to its plan. Typing the machine's name accepts it.
-func (w wipeFacts) describeNode(plan *ops.OperationPlan, returns bool) {
+func (w wipeFacts) describeNode(plan *opplan.OperationPlan, returns bool) {
 	loss := storage.Destroyed(w.inventory, w.possible)
 	plan.Destroys = loss.Final
 	plan.Lost = slices.Concat(plan.Lost, loss.Erased, loss.Unknown)
@@ -171,7 +171,7 @@ func (w wipeFacts) describeNode(plan *ops.OperationPlan, returns bool) {
 
 // describeRestore adds the loss of a restore to its plan. The acceptance depends on all control
 // planes, because the agent wipes all if etcd is unhealthy by the time that it starts.
-func (w wipeFacts) describeRestore(plan *ops.OperationPlan, accepted bool) {
+func (w wipeFacts) describeRestore(plan *opplan.OperationPlan, accepted bool) {
 	expected := w
 	if len(plan.Wipes) > 0 {
 		expected.possible = slices.DeleteFunc(slices.Clone(w.possible), func(wipe storage.Wipe) bool {

@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/kube/storage"
-	"ichor.maesh.dev/reconcile/engine/ops"
+	"ichor.maesh.dev/reconcile/engine/opplan"
 )
 
 func mirrored(extent storage.Extent) wipeFacts {
@@ -25,7 +25,7 @@ func TestDescribeRestore_AcceptanceCoversAllControlPlanes(t *testing.T) {
 	w := mirrored(storage.Ephemeral)
 	require.True(t, w.needsAcceptance(false))
 
-	plan := ops.OperationPlan{Wipes: []string{"cp-2"}}
+	plan := opplan.OperationPlan{Wipes: []string{"cp-2"}}
 	w.describeRestore(&plan, false)
 	require.Equal(t, []string{"on cp-2, according to the snapshot: the Longhorn replicas of db"}, plan.Lost)
 	require.Len(t, plan.Destroys, 1)
@@ -35,7 +35,7 @@ func TestDescribeRestore_AcceptanceCoversAllControlPlanes(t *testing.T) {
 	require.Len(t, plan.Blockers, 1)
 	require.Contains(t, plan.Blockers[0], "--local-data-loss accepted")
 
-	plan = ops.OperationPlan{}
+	plan = opplan.OperationPlan{}
 	w.describeRestore(&plan, true)
 	require.Len(t, plan.Destroys, 1)
 	require.Regexp(t, "^the last replica", plan.Destroys[0])
@@ -45,7 +45,7 @@ func TestDescribeRestore_AcceptanceCoversAllControlPlanes(t *testing.T) {
 func TestDescribeRestore_OwnPartitionNeedsNoAcceptance(t *testing.T) {
 	w := mirrored(storage.EtcdOnly)
 	require.False(t, w.needsAcceptance(true))
-	var plan ops.OperationPlan
+	var plan opplan.OperationPlan
 	w.describeRestore(&plan, false)
 	require.Empty(t, plan.Destroys)
 	require.Empty(t, plan.Blockers)
@@ -58,13 +58,13 @@ func TestDescribeRestore_MovedReplicaNeedsAcceptance(t *testing.T) {
 
 	w.current.Replicas[0].Node = "w-1"
 	require.True(t, w.needsAcceptance(false))
-	var plan ops.OperationPlan
+	var plan opplan.OperationPlan
 	w.describeRestore(&plan, false)
 	require.Regexp(t, "whose replicas differ from the snapshot's: db", plan.Lost)
 	require.Regexp(t, "replicas differ.*--local-data-loss accepted", plan.Blockers)
 
 	w.current = storage.Inventory{}
-	plan = ops.OperationPlan{}
+	plan = opplan.OperationPlan{}
 	w.describeRestore(&plan, false)
 	require.Regexp(t, "could not be compared", plan.Warnings)
 	require.Empty(t, plan.Blockers)

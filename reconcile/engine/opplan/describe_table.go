@@ -1,4 +1,4 @@
-package ops
+package opplan
 
 import "ichor.maesh.dev/schema"
 

@@ -1,4 +1,4 @@
-package ops
+package opplan
 
 import (
 	"maps"
@@ -7,6 +7,7 @@ import (
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/problem/remedy"
+	"ichor.maesh.dev/reconcile/engine/ops"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/reconcile/healthgate"
 	"ichor.maesh.dev/talos/bundles"
@@ -14,7 +15,7 @@ import (
 )
 
 func describeRotation(d *description) {
-	signed := signedRotation(d.spec)
+	signed := ops.SignedRotation(d.spec)
 	d.rotationBlockers(signed)
 	b := steps.ActiveBackup(d.cluster)
 	if d.state != nil && d.state.Rotation != nil {
@@ -45,7 +46,7 @@ func describeRotation(d *description) {
 	} else {
 		d.warn("the cluster has no active backup, so no snapshot is taken")
 	}
-	d.step("afterwards, %s", remedy.Renderer{Cluster: d.cluster.Name()}.Text(finishInGit))
+	d.step("afterwards, %s", remedy.Renderer{Cluster: d.cluster.Name()}.Text(ops.FinishInGit))
 	if signed.Authority == secretbundle.AuthorityKubernetes {
 		d.warn("every kubeconfig with a client certificate stops working; one with a token only needs the new CA")
 		d.warn("a kubelet with a CA-signed serving certificate needs a new one approved in drop; with a VIP, the endpoint is then down while its holder's API server restarts")
@@ -74,7 +75,7 @@ func (d *description) rotationBlockers(signed secretbundle.Rotation) {
 			With(remedy.Edit("restore its secrets bundles in Git")))
 	case r != nil:
 	case current == signed.To:
-		d.refuse(diag.New("the machines already use the new CA").With(finishInGit))
+		d.refuse(diag.New("the machines already use the new CA").With(ops.FinishInGit))
 	case current != signed.From:
 		d.block("the machines use the %s CA %.12s, and the secrets bundle in Git has %.12s", signed.Authority.Title(), current, signed.From)
 	}

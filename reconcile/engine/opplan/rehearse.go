@@ -1,4 +1,4 @@
-package ops
+package opplan
 
 import (
 	"slices"
@@ -7,6 +7,7 @@ import (
 	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/reconcile/engine/ops"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
@@ -32,7 +33,7 @@ func (d *description) rehearse(m *schema.TalosMachine) {
 	}
 	decision := steps.NewDecision(d.recordedInput())
 	decision.Next.Machines[name].DefaultEntry = nil // The state lacks the boot entries, so bootEntries reports that doubt.
-	refuse, wait := checkRecorded(Situation{Decision: decision, Op: &clusterstate.OperationState{}, Spec: d.spec})
+	refuse, wait := checkRecorded(ops.Situation{Decision: decision, Op: &clusterstate.OperationState{}, Spec: d.spec})
 	switch {
 	case refuse != diag.None && d.state.Lock == nil && d.state.Intent == nil:
 		d.refuse(refuse)
@@ -54,20 +55,20 @@ func Refuses(cluster core.Cluster, state *clusterstate.State, now time.Time, nod
 }
 
 // checkRecorded runs the checks of a node action that need only the facts in the state.
-func checkRecorded(s Situation) (refuse, wait diag.Message) {
+func checkRecorded(s ops.Situation) (refuse, wait diag.Message) {
 	switch s.Spec.Node.Action {
 	case schema.ActionReboot, schema.ActionShutdown, schema.ActionRemove:
-		proc, _ := procedureFor(s.Spec)
-		return proc.check(s)
+		proc, _ := ops.ProcedureFor(s.Spec)
+		return proc.Check(s)
 	case schema.ActionEtcdDefrag, schema.ActionEtcdForfeit:
-		_, _, refuse = s.member()
+		_, _, refuse = s.Member()
 		return refuse, diag.None
 	case schema.ActionUpgrade, schema.ActionRestartService:
-		m, refuse := s.target(s.Spec.Node.MachineRef)
+		m, refuse := s.Target(s.Spec.Node.MachineRef)
 		if refuse == diag.None {
-			_, refuse = s.ours(m)
+			_, refuse = s.Ours(m)
 		}
-		if refuse != diag.None || s.Spec.Node.Action != schema.ActionUpgrade || skipsKubernetesSoak(s) {
+		if refuse != diag.None || s.Spec.Node.Action != schema.ActionUpgrade || ops.SkipsKubernetesSoak(s) {
 			return refuse, diag.None
 		}
 		if core.IsControlPlane(m) {

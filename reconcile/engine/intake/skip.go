@@ -1,4 +1,4 @@
-package ops
+package intake
 
 import (
 	"slices"
@@ -7,6 +7,7 @@ import (
 
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/reconcile/engine/ops"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
@@ -27,7 +28,7 @@ func leftToAnotherState(d *steps.Decision, spec schema.OperationSpec, digest str
 	if inInbox(d, digest) { // No other state reads this inbox.
 		return diag.None
 	}
-	if named := namedOperation(d.Next, spec); named != nil && !named.Phase.Over() {
+	if named := ops.NamedOperation(d.Next, spec); named != nil && !named.Phase.Over() {
 		return diag.None // It can only pause, resume or cancel this state's own work.
 	}
 	if name := ownedElsewhere(d, spec); name != "" && !handsOverToAgent(d, spec) {
@@ -56,7 +57,7 @@ func ownedElsewhere(d *steps.Decision, spec schema.OperationSpec) string {
 	for _, m := range d.In.Cluster.Machines {
 		name := m.Metadata.Name
 		adopted := spec.AdoptCluster != nil || spec.Adopt != nil && spec.Adopt.MachineRef.Name == name
-		if (core.IsControlPlane(m) || adopted) && namesAnotherState(d, m) {
+		if (core.IsControlPlane(m) || adopted) && ops.NamesAnotherState(d, m) {
 			return name
 		}
 	}
@@ -78,23 +79,12 @@ func handsOverToAgent(d *steps.Decision, spec schema.OperationSpec) bool {
 	return true
 }
 
-// namesAnotherState reports whether a machine of the cluster carries another state's ID. That is also
-// so just after an adoption, when the other state still takes the machine for its own.
-func namesAnotherState(d *steps.Decision, m *schema.TalosMachine) bool {
-	name := m.Metadata.Name
-	if !m.Spec.Approved || d.In.Record(name).Removed {
-		return false
-	}
-	seen, _ := d.In.Observed(name)
-	return seen.Config.Owner != "" && seen.Config.Owner != d.In.Mark
-}
-
 // TrackOwnership records what leftToAnotherState and the signing commands need to know of a change of hands.
 func TrackOwnership(d *steps.Decision) {
 	for _, m := range d.In.Cluster.Machines {
 		name := m.Metadata.Name
 		memory := d.Next.Machines[name]
-		if d.Next.StateID != "" || namesAnotherState(d, m) || core.AwaitedAdoption(memory) {
+		if d.Next.StateID != "" || ops.NamesAnotherState(d, m) || core.AwaitedAdoption(memory) {
 			d.Next.StateID = d.In.Mark
 		}
 		// TakenFrom is set by the adoption, and cleared once the machine has this state's ID.
@@ -109,7 +99,7 @@ func TrackOwnership(d *steps.Decision) {
 // have other signers. Anyone who can push could fill the state that way, so files beyond MaxRefused
 // are verified first, and skipUnstarted ends those that are accepted.
 func skipNewFiles(d *steps.Decision) {
-	room := MaxRefused
+	room := ops.MaxRefused
 	for _, op := range d.Next.Operations {
 		if op.Phase == clusterstate.OperationSkipped {
 			room--
@@ -123,7 +113,7 @@ func skipNewFiles(d *steps.Decision) {
 			continue
 		}
 		if why := leftToAnotherState(d, *f.Spec, f.Digest); why != diag.None {
-			finish(d, recordFile(d, f), clusterstate.OperationSkipped, why)
+			ops.Finish(d, recordFile(d, f), clusterstate.OperationSkipped, why)
 			room--
 		}
 	}
@@ -136,12 +126,12 @@ func skipUnstarted(d *steps.Decision) {
 		if op.Phase.Over() || op.Once {
 			continue
 		}
-		spec, refusal := SpecOf(op)
+		spec, refusal := ops.SpecOf(op)
 		if refusal != nil {
 			continue // Its start refuses it.
 		}
 		if why := leftToAnotherState(d, spec, op.Digest); why != diag.None {
-			finish(d, op, clusterstate.OperationSkipped, why)
+			ops.Finish(d, op, clusterstate.OperationSkipped, why)
 		}
 	}
 }
@@ -149,16 +139,16 @@ func skipUnstarted(d *steps.Decision) {
 // skipExisting skips the files present when a lost state was recreated, since they may have run. It
 // returns false while the file list is stale.
 func skipExisting(d *steps.Decision) bool {
-	ops := d.In.Operations
-	if ops.Stale != "" {
+	given := d.In.Operations
+	if given.Stale != "" {
 		return false
 	}
-	for _, f := range ops.Files {
+	for _, f := range given.Files {
 		name := strings.TrimSuffix(fileBase(f), ".yaml")
-		if ops.RunExisting[name] || !isNewFile(d, f) {
+		if given.RunExisting[name] || !isNewFile(d, f) {
 			continue
 		}
-		finish(d, recordFile(d, f), clusterstate.OperationSkipped, diag.Newf("skipped because it existed before the state was created and may have run already; "+
+		ops.Finish(d, recordFile(d, f), clusterstate.OperationSkipped, diag.Newf("skipped because it existed before the state was created and may have run already; "+
 			"create a new operation, or start the agent with --run-existing-operations %s before the state is created", name))
 	}
 	return true
@@ -166,5 +156,5 @@ func skipExisting(d *steps.Decision) bool {
 
 // isNewFile reports whether a file needs a record and has none.
 func isNewFile(d *steps.Decision, f core.Submitted) bool {
-	return !longOver(f, operationTime(d)) && recordOfFile(d.Next, f) == nil
+	return !longOver(f, ops.OperationTime(d)) && recordOfFile(d.Next, f) == nil
 }

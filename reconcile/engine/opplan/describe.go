@@ -1,4 +1,4 @@
-package ops
+package opplan
 
 import (
 	"cmp"
@@ -6,14 +6,19 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"time"
 
+	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/backup/keyspace"
 	"ichor.maesh.dev/internal/text/duration"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/engine/activity"
 	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/reconcile/engine/ops"
 	"ichor.maesh.dev/reconcile/engine/steps"
+	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
 )
@@ -76,8 +81,8 @@ func describe(cluster core.Cluster, state *clusterstate.State, op *schema.TalosO
 	for _, objection := range objections {
 		d.refuse(diag.New(objection))
 	}
-	if cluster.Object != nil && cluster.Object.Spec.Observes() && !changesNothing(op.Spec.Kind) {
-		d.refuse(diag.New(observeMode).With(remedy.Edit("remove spec.mode from its TalosCluster to take control")))
+	if cluster.Object != nil && cluster.Object.Spec.Observes() && !ops.ChangesNothing(op.Spec.Kind) {
+		d.refuse(diag.New(ops.ObserveMode).With(remedy.Edit("remove spec.mode from its TalosCluster to take control")))
 	}
 	if state != nil && state.Ready.Reason == "InContainer" && op.Spec.Cancel == nil {
 		d.refuse(state.Ready.Diagnose())
@@ -132,7 +137,7 @@ func (d *description) detail(section *[]string, format string, args ...any) {
 }
 
 func (d *description) warn(format string, args ...any) {
-	d.plan.Warnings = append(d.plan.Warnings, withoutControls(diag.Newf(format, args...)).Text(remedy.Renderer{Cluster: d.cluster.Name()}))
+	d.plan.Warnings = append(d.plan.Warnings, ops.WithoutControls(diag.Newf(format, args...)).Text(remedy.Renderer{Cluster: d.cluster.Name()}))
 }
 
 func (d *description) warnRoutinely(format string, args ...any) {
@@ -143,7 +148,7 @@ func (d *description) warnRoutinely(format string, args ...any) {
 func (d *description) block(format string, args ...any) { d.refuse(diag.Newf(format, args...)) }
 
 func (d *description) refuse(why diag.Message) {
-	why = withoutControls(why)
+	why = ops.WithoutControls(why)
 	d.plan.refusals = append(d.plan.refusals, why)
 	d.plan.Blockers = append(d.plan.Blockers, why.String())
 }
@@ -159,10 +164,10 @@ func (d *description) confirmed() {
 // operation either, because that may change what this plan describes. Only a cluster shutdown is,
 // because a power cut will not wait.
 func (d *description) others() {
-	if d.state == nil || IsControl(d.spec.Kind) {
+	if d.state == nil || ops.IsControl(d.spec.Kind) {
 		return
 	}
-	work := activity.Work(KindName(d.spec))
+	work := activity.Work(ops.KindName(d.spec))
 	if d.supersedes() {
 		return
 	}
@@ -222,7 +227,7 @@ func (d *description) target(ref schema.MachineRef) *schema.TalosMachine {
 				return false
 			}
 			// A removal that needs the machine does not stand in the way of one that declares it gone.
-			other, refusal := SpecOf(o)
+			other, refusal := ops.SpecOf(o)
 			return refusal != nil || other.Node.Gone || d.spec.Node == nil || !d.spec.Node.Gone || o.Phase == clusterstate.OperationRunning
 		})
 		switch {
@@ -362,4 +367,36 @@ func (d *description) away(name, what, until string) {
 	if count := d.cluster.Object.Spec.ControlPlane.Count; len(members) > count && len(members) > 1 {
 		d.warn("it waits until a control plane is removed, because etcd has %d members and count is %d", len(members), count)
 	}
+}
+
+// RestoreKnown is the information for a restore plan that does not come from the state.
+type RestoreKnown struct {
+	Now time.Time
+	// Snapshot is the entry in the authenticated index; if nil, Unlisted explains why. Newer counts
+	// newer entries. Proved is the newest that passed a drill.
+	Snapshot *backup.Snapshot
+	Unlisted string
+	Newer    int
+	Proved   *backup.Snapshot
+	// File is the local file that the snapshot is uploaded from, or "".
+	File string
+	// PreRestore names the newest snapshot if that is a pre-restore one and was not chosen.
+	PreRestore string
+	// Opened summarizes the snapshot's content; if nil, NotOpened explains why.
+	Opened    *keyspace.Counts
+	NotOpened string
+	// StorageVersion is etcd's, if the snapshot was opened.
+	StorageVersion string
+	// Seen holds the control planes; if nil, NotAsked explains why. Mark is as in core.Input.
+	Seen     map[string]core.Seen
+	NotAsked string
+	Mark     string
+	// Previous is the destination's last restore marker, or nil if absent or not read.
+	Previous *recovery.Marker
+	// Inside holds warnings about storage hosted in the cluster being restored.
+	Inside []string
+	// RecoverFlags are the extra flags that 'ichor restore --recover-cluster' needs.
+	RecoverFlags string
+	// Authorities are the CAs of the secrets bundle in Git, if it was opened.
+	Authorities clusterstate.Authorities
 }

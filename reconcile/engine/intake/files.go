@@ -1,4 +1,4 @@
-package ops
+package intake
 
 import (
 	"path"
@@ -7,6 +7,7 @@ import (
 	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/reconcile/engine/ops"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/clusterstate"
@@ -48,7 +49,7 @@ func FilesInGit(fleet *schema.Fleet, problems []schema.Problem, cluster, id stri
 		if ref.Name != cluster && ref.ID != id && !(fleet.Cluster(ref.Name) == nil && mine(fleet.ClusterFor(op.Source.File, ref.Name))) {
 			continue
 		}
-		if Supported(op.Spec) { // The others are reported as ignored documents.
+		if ops.Supported(op.Spec) { // The others are reported as ignored documents.
 			add(op.Source.File, op.Raw, operation.Digest(op.Raw), &op.Spec)
 		}
 	}

@@ -1,4 +1,4 @@
-package ops_test
+package opplan_test
 
 import (
 	"strings"
@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/reconcile/engine/ops"
+	"ichor.maesh.dev/reconcile/engine/opplan"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
 )
@@ -16,7 +16,7 @@ func TestDescribeUpgrade_WarnsOfAReinstall(t *testing.T) {
 		state := remembered("cp-1")
 		state.Machines["w-1"] = &clusterstate.MachineState{Managed: true, TalosVersion: running}
 		spec := nodeSpec("upgrade", "w-1", func(n *schema.NodeOperation) { n.Image = "example.com/installer:v1.13.7" })
-		plan := ops.DescribeOperation(plannedCluster(planned{controlPlanes: 1, workers: 2}), state, &schema.TalosOperation{Spec: spec})
+		plan := opplan.DescribeOperation(plannedCluster(planned{controlPlanes: 1, workers: 2}), state, &schema.TalosOperation{Spec: spec})
 		require.Equal(t, warns, strings.Contains(strings.Join(plan.Warnings, "\n"), "w-1 already runs Talos v1.13.7"), running)
 	}
 }

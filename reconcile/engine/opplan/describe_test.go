@@ -1,4 +1,4 @@
-package ops_test
+package opplan_test
 
 import (
 	"flag"
@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/reconcile/engine/core"
-	"ichor.maesh.dev/reconcile/engine/ops"
+	"ichor.maesh.dev/reconcile/engine/opplan"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
@@ -238,7 +238,7 @@ func TestPlans(t *testing.T) {
 	for _, p := range plans() {
 		p.spec.ClusterRef = schema.ClusterRef{Name: "prod", ID: "1f3a9c0d2b4e6f78"}
 		op := &schema.TalosOperation{Metadata: schema.ObjectMeta{Name: "op"}, Spec: p.spec}
-		plan := ops.DescribeOperation(plannedCluster(p), p.state, op, p.objections...)
+		plan := opplan.DescribeOperation(plannedCluster(p), p.state, op, p.objections...)
 		fmt.Fprintf(&out, "# %s\n", p.story)
 		for n, step := range plan.Steps {
 			fmt.Fprintf(&out, "%d. %s\n", n+1, step)
@@ -284,7 +284,7 @@ func TestDescribe_EndpointOfAPatchReplacesSpecEndpoint(t *testing.T) {
 	cluster.RenderedEndpoint = "https://10.0.0.12:6443"
 	warnings := func(machine string) string {
 		op := &schema.TalosOperation{Spec: nodeSpec(schema.ActionReboot, machine)}
-		return strings.Join(ops.DescribeOperation(cluster, nil, op).Warnings, "\n")
+		return strings.Join(opplan.DescribeOperation(cluster, nil, op).Warnings, "\n")
 	}
 	require.NotContains(t, warnings("cp-1"), "is the address of")
 	require.Contains(t, warnings("cp-2"), "the cluster's endpoint that a patch sets is the address of cp-2")

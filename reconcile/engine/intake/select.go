@@ -1,4 +1,4 @@
-package ops
+package intake
 
 import (
 	"ichor.maesh.dev/internal/helper/xslices"

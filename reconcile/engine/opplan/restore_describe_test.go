@@ -1,4 +1,4 @@
-package ops_test
+package opplan_test
 
 import (
 	"strings"
@@ -10,6 +10,7 @@ import (
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/backup/keyspace"
 	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/reconcile/engine/opplan"
 	"ichor.maesh.dev/reconcile/engine/ops"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
@@ -70,12 +71,12 @@ func TestThePlanOfARestoreSaysWhatIsLostAndTheWayOut(t *testing.T) {
 	taken := time.Date(2026, 11, 29, 10, 0, 0, 0, time.UTC)
 	listed := &backup.Snapshot{Name: "etcd-20261129T100000Z.snapshot.age", Time: taken, Size: 5 << 20, Revision: 4711, Member: "cp-3",
 		Drill: &backup.DrillResult{At: taken.Add(time.Hour), Passed: true, Keys: 12}}
-	known := ops.RestoreKnown{Now: taken.Add(26 * time.Hour), Snapshot: listed, Newer: 2, Seen: s.In.Seen, RecoverFlags: "--fleet . --state s3://ichor/prod",
+	known := opplan.RestoreKnown{Now: taken.Add(26 * time.Hour), Snapshot: listed, Newer: 2, Seen: s.In.Seen, RecoverFlags: "--fleet . --state s3://ichor/prod",
 		Opened: &keyspace.Counts{Revision: 4711, Keys: 12, Resources: map[string]int64{"nodes": 4, "pods": 3}, Nodes: []string{"cp-1", "cp-2", "cp-3", "w-1"}},
 		Inside: []string{"the state is kept inside"}}
 	op := &schema.TalosOperation{Metadata: schema.ObjectMeta{Name: "op"}, Spec: s.Spec}
 	op.Spec.Kind, op.Spec.ClusterRef.Name = schema.OperationEtcdRestore, "prod"
-	plan := ops.DescribeRestore(cluster, s.Next, op, known)
+	plan := opplan.DescribeRestore(cluster, s.Next, op, known)
 	text := strings.Join(append(append(append(append([]string{}, plan.Restores...), plan.Steps...), plan.Lost...), plan.Warnings...), "\n")
 	for _, want := range []string{"taken 2026-11-29T10:00:00Z, 26h00m ago; 5.0 MiB; etcd revision 4711; taken from cp-3", "it passed a drill at 2026-11-29T11:00:00Z (12 keys)",
 		"it is not the newest: 2 listed snapshots are newer", "12 keys, including 4 nodes, 3 pods", "etcd is healthy with 3 members, so only one machine is wiped: cp-1, cp-3 leave etcd",
@@ -94,7 +95,7 @@ func TestThePlanOfARestoreSaysWhatIsLostAndTheWayOut(t *testing.T) {
 
 	// The only control plane carries the agent: it is refused with the command, since nobody would be left to go on.
 	op.Spec.EtcdRestore.LocalDataLoss = "accepted"
-	require.Empty(t, ops.DescribeRestore(cluster, s.Next, op, known).Blockers)
+	require.Empty(t, opplan.DescribeRestore(cluster, s.Next, op, known).Blockers)
 	s.Next.AgentOn = "cp-1"
 	deaf := map[string]core.Seen{}
 	for name, seen := range s.In.Seen {
@@ -102,14 +103,14 @@ func TestThePlanOfARestoreSaysWhatIsLostAndTheWayOut(t *testing.T) {
 		deaf[name] = seen
 	}
 	known.Seen = deaf
-	plan = ops.DescribeRestore(cluster, s.Next, op, known)
+	plan = opplan.DescribeRestore(cluster, s.Next, op, known)
 	require.Len(t, plan.Blockers, 1)
 	require.Contains(t, plan.Blockers[0], "this agent runs on cp-1")
 	require.Contains(t, plan.Blockers[0], "ichor restore --recover-cluster --cluster prod")
 
 	// What can't be known is said, and doesn't block; what the index doesn't vouch for does.
 	known.Seen, known.NotAsked, known.Opened, known.NotOpened, known.Snapshot, known.Unlisted = nil, "no control plane answers this machine", nil, "--no-fetch", nil, "there is no index"
-	plan = ops.DescribeRestore(cluster, nil, op, known)
+	plan = opplan.DescribeRestore(cluster, nil, op, known)
 	require.Len(t, plan.Blockers, 1)
 	require.Contains(t, plan.Blockers[0], "--accept-unlisted")
 	text = strings.Join(append(plan.Restores, plan.Warnings...), "\n")
@@ -133,7 +134,7 @@ func TestThePlanOfARestoreNamesTheControlPlanesThatDidNotTellAll(t *testing.T) {
 			decidetest.ChangeSeen(s, "cp-3", test.change)
 			op := &schema.TalosOperation{Metadata: schema.ObjectMeta{Name: "op"}, Spec: s.Spec}
 			op.Spec.Kind, op.Spec.ClusterRef.Name = schema.OperationEtcdRestore, "prod"
-			warnings := strings.Join(ops.DescribeRestore(s.In.Cluster, s.Next, op, ops.RestoreKnown{Now: s.In.Now, Seen: s.In.Seen}).Warnings, "\n")
+			warnings := strings.Join(opplan.DescribeRestore(s.In.Cluster, s.Next, op, opplan.RestoreKnown{Now: s.In.Now, Seen: s.In.Seen}).Warnings, "\n")
 			require.Contains(t, warnings, test.want)
 			require.NotContains(t, warnings, test.not)
 		})
@@ -211,7 +212,7 @@ func TestDescribeRestore_NewerStorageVersion(t *testing.T) {
 	decidetest.ChangeSeen(s, "cp-2", func(seen *core.Seen) { seen.TalosVersion = "v1.13.6" })
 	op := &schema.TalosOperation{Spec: s.Spec}
 	op.Spec.Kind, op.Spec.ClusterRef.Name = schema.OperationEtcdRestore, "prod"
-	plan := ops.DescribeRestore(s.In.Cluster, s.Next, op, ops.RestoreKnown{Seen: s.In.Seen, StorageVersion: "3.7.0"})
+	plan := opplan.DescribeRestore(s.In.Cluster, s.Next, op, opplan.RestoreKnown{Seen: s.In.Seen, StorageVersion: "3.7.0"})
 	require.Contains(t, strings.Join(plan.Blockers, "\n"), "storage version v3.7")
 }
 
@@ -219,10 +220,10 @@ func TestDescribeRestore_EarlierCAs(t *testing.T) {
 	s := decidetest.Restorable()
 	op := &schema.TalosOperation{Spec: s.Spec}
 	op.Spec.Kind, op.Spec.ClusterRef.Name = schema.OperationEtcdRestore, "prod"
-	known := ops.RestoreKnown{Snapshot: &backup.Snapshot{Name: "listed", CAs: clusterstate.SnapshotCAs{Talos: "a"}}}
+	known := opplan.RestoreKnown{Snapshot: &backup.Snapshot{Name: "listed", CAs: clusterstate.SnapshotCAs{Talos: "a"}}}
 	const rotation = "before a rotation of the Talos CA"
 	blockers := func(state *clusterstate.State) string {
-		return strings.Join(ops.DescribeRestore(s.In.Cluster, state, op, known).Blockers, "\n")
+		return strings.Join(opplan.DescribeRestore(s.In.Cluster, state, op, known).Blockers, "\n")
 	}
 
 	known.Authorities = clusterstate.Authorities{"os": {SHA256: "b"}}
@@ -232,13 +233,13 @@ func TestDescribeRestore_EarlierCAs(t *testing.T) {
 
 	op.Spec.EtcdRestore.AcceptOlder = true
 	require.NotContains(t, blockers(nil), rotation)
-	require.Contains(t, strings.Join(ops.DescribeRestore(s.In.Cluster, nil, op, known).Warnings, "\n"), rotation)
+	require.Contains(t, strings.Join(opplan.DescribeRestore(s.In.Cluster, nil, op, known).Warnings, "\n"), rotation)
 }
 
 func TestRestorePlan_AvoidsLastTarget(t *testing.T) {
 	s := decidetest.Restorable()
 	s.Next.LastRestore = &clusterstate.RestoreRecord{Target: "cp-1"}
-	plan := ops.DescribeRestore(s.In.Cluster, s.Next, &schema.TalosOperation{Spec: s.Spec}, ops.RestoreKnown{Seen: s.In.Seen})
+	plan := opplan.DescribeRestore(s.In.Cluster, s.Next, &schema.TalosOperation{Spec: s.Spec}, opplan.RestoreKnown{Seen: s.In.Seen})
 	steps := strings.Join(plan.Steps, "\n")
 	require.Contains(t, steps, "cp-3 recovers etcd from the snapshot")
 	require.Contains(t, steps, "cp-1 is rebooted")

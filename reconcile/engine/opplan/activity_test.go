@@ -1,4 +1,4 @@
-package ops
+package opplan
 
 import (
 	"os"
@@ -12,6 +12,7 @@ import (
 
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/reconcile/engine/ops"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
@@ -61,15 +62,15 @@ func TestActivities_AgentAndPlanAgree(t *testing.T) {
 			op := &clusterstate.OperationState{Name: "new", Digest: "new", Kind: string(typ.Kind), Action: typ.Action, Phase: clusterstate.OperationPending}
 			d.Next.Operations = append(d.Next.Operations, op)
 			decided := "starts"
-			switch why := mayNotStart(d, op, spec).String(); {
-			case typ.Kind == schema.OperationCARotation && newSituation(d, op, spec).checkIdle() != diag.None:
+			switch why := ops.MayNotStart(d, op, spec).String(); {
+			case typ.Kind == schema.OperationCARotation && ops.NewSituation(d, op, spec).CheckIdle() != diag.None:
 				decided = "blocked"
 			case d.In.QueuedOperation() != "" && (!core.IsOperationLock(d.Next.Lock) || typ.Kind == schema.OperationShutdown):
 				decided = "queued"
 			case why != "":
 				decided = "blocked"
 			}
-			require.Equal(t, decided, planned, "%s during: %s", KindName(spec), c.Name)
+			require.Equal(t, decided, planned, "%s during: %s", ops.KindName(spec), c.Name)
 			outcomes[decided] = true
 		}
 	}

@@ -1,4 +1,4 @@
-package ops
+package opplan
 
 import (
 	"testing"
@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/reconcile/engine/ops"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
 )
@@ -24,7 +25,7 @@ func TestExpiredShutdown_OffersNoResume(t *testing.T) {
 	require.Empty(t, blockers(expiry.Add(-time.Second)))
 	require.Len(t, blockers(expiry), 1)
 
-	ReportReturn(&core.Input{Cluster: core.Cluster{Object: &schema.TalosCluster{}}, Now: expiry, State: state}, state)
+	ops.ReportReturn(&core.Input{Cluster: core.Cluster{Object: &schema.TalosCluster{}}, Now: expiry, State: state}, state)
 	require.Contains(t, op.Failure().Cause(), "before it had stopped a machine")
 	require.NotContains(t, op.Failure().String(), "resume")
 

@@ -1,4 +1,4 @@
-package ops
+package opplan
 
 import (
 	"slices"
@@ -8,6 +8,7 @@ import (
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/reconcile/engine/ops"
 	"ichor.maesh.dev/reconcile/engine/reclaim"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
@@ -21,7 +22,7 @@ func describeRemove(d *description, m *schema.TalosMachine, node schema.NodeOper
 	} else {
 		d.step("it starts when %s is reachable, so that it can be wiped; use --gone if it is permanently down", name)
 	}
-	neverJoined := node.Gone && d.state != nil && beforeBootstrap(d.state)
+	neverJoined := node.Gone && d.state != nil && ops.BeforeBootstrap(d.state)
 	if controlPlane && !neverJoined {
 		d.removalQuorum(name, node.Gone)
 	}
@@ -39,9 +40,9 @@ func describeRemove(d *description, m *schema.TalosMachine, node schema.NodeOper
 		d.step("%s is not wiped, because it is declared gone", name)
 		d.warn("%s still holds this cluster's secrets and data; if it runs again, wipe it with '%s'", name, reclaim.Command(d.cluster.Name(), name))
 	case node.Then == "reboot":
-		d.step("Talos wipes %s on %s and reboots it; this step ends when %s is in maintenance mode", wipedBy(node), name, name)
+		d.step("Talos wipes %s on %s and reboots it; this step ends when %s is in maintenance mode", ops.WipedBy(node), name, name)
 	default:
-		d.step("Talos wipes %s on %s and powers it off; it counts as off after 15 minutes without a response", wipedBy(node), name)
+		d.step("Talos wipes %s on %s and powers it off; it counts as off after 15 minutes without a response", ops.WipedBy(node), name)
 		d.warn("the wipe cannot be verified on a machine that is off; use --then reboot to verify it")
 	}
 	if !neverJoined {
