@@ -11,6 +11,7 @@ import (
 
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/test/support/cputime"
+	"ichor.maesh.dev/test/support/rulefleet"
 )
 
 const clusterYAML = `apiVersion: ichor.maesh.dev/v1alpha1
@@ -134,8 +135,8 @@ func TestTheSizeOfAFleetIsNoTrouble(t *testing.T) {
 	for i := range 3000 {
 		fmt.Fprintf(&text, "machine prod/w-%d worker approved uuid=same endpoint=same hostname=same\n", i)
 	}
-	old := fleetOf(t, "cluster prod schedulable=false")
-	findings := engine.Check(old, fleetOf(t, text.String()))
+	old := rulefleet.Parse(t, "cluster prod schedulable=false")
+	findings := engine.Check(old, rulefleet.Parse(t, text.String()))
 	require.Len(t, findings, 3*3000)
 	for _, f := range findings {
 		require.Less(t, len(f.Message), 1000)

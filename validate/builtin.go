@@ -135,7 +135,7 @@ var rulesInWords = []struct{ name, text string }{
 	{ruleCredentials, "# The credentials of each backup parse.\n# This is not a CEL rule: it decrypts them with " +
 		"--age-identity.\n" +
 		"# The agent accepts the commit, and reports the problem in the backup's status.\n"},
-	{ruleRecipients, "# Each referenced .age file is encrypted for the nearest recipients.txt.\n# This is not a CEL rule: it reads the files' headers.\n" +
+	{RuleRecipients, "# Each referenced .age file is encrypted for the nearest recipients.txt.\n# This is not a CEL rule: it reads the files' headers.\n" +
 		"# They show how many recipients there are, and which SSH keys. Finding a replaced age key needs a base.\n"},
 	{RuleGate, "# The expression of each health gate compiles, returns a bool and is within the cost limit.\n# This " +
 		"is not a CEL rule: it compiles spec.rollout.gates.\n"},

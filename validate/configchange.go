@@ -40,7 +40,7 @@ func RenderChange(old, proposed *schema.Fleet, identities *sealed.Identities, hi
 		name := cluster.Metadata.Name
 		before := after
 		if deep.compared[name] {
-			if before, err = renderConfigs(onlyCluster(old, name), identities, deep); err != nil {
+			if before, err = renderConfigs(OnlyCluster(old, name), identities, deep); err != nil {
 				return Rendering{}, err
 			}
 			before.inheritFromRemaining(proposed.MachinesOf(name))
@@ -86,7 +86,7 @@ func ChangedPart(old, proposed *schema.Fleet) *schema.Fleet {
 // NewConfigFindings returns the errors of RenderConfigs for one cluster whose cause old does not
 // have. If old is nil, nothing shows what the machines already run, so only RuleConfig is reported.
 func NewConfigFindings(old, proposed *schema.Fleet, cluster string, identities *sealed.Identities) ([]Finding, error) {
-	rendered, err := renderConfigs(onlyCluster(proposed, cluster), identities, depth{})
+	rendered, err := renderConfigs(OnlyCluster(proposed, cluster), identities, depth{})
 	if err != nil {
 		return nil, err
 	}
@@ -98,7 +98,7 @@ func NewConfigFindings(old, proposed *schema.Fleet, cluster string, identities *
 	if old == nil {
 		return slices.DeleteFunc(after.Findings, Finding.Tolerated), nil
 	}
-	before, err := renderConfigs(onlyCluster(old, cluster), identities, depth{})
+	before, err := renderConfigs(OnlyCluster(old, cluster), identities, depth{})
 	if err != nil {
 		return nil, err
 	}

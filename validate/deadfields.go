@@ -149,7 +149,7 @@ func DeadFields(fleet *schema.Fleet, cluster string, identities *sealed.Identiti
 	if !reported {
 		return nil, nil
 	}
-	c, err := renderConfigs(onlyCluster(fleet, cluster), identities, depth{partial: true})
+	c, err := renderConfigs(OnlyCluster(fleet, cluster), identities, depth{partial: true})
 	if err != nil {
 		return nil, err
 	}

@@ -11,6 +11,6 @@
 // cost limit produces a finding and never passes.
 //
 // [Stops] groups findings by the clusters that they block, so that one cluster's errors do not
-// affect others. [Propose] computes the result of a merge. See docs/rules.md for the rules and
+// affect others. See docs/rules.md for the rules and
 // their environment.
 package validate

@@ -14,6 +14,7 @@ import (
 
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos/machineconfig/talosrelease"
+	"ichor.maesh.dev/test/support/rulefleet"
 )
 
 // examples are changes that each break one rule; docs/rules.md shows what is said about them.
@@ -44,7 +45,7 @@ func examples() map[string]struct{ old, proposed string } {
 		"uuid-immutable": {"cluster prod\nmachine prod/w-1 uuid=4c4c4544-0039-3510-8052-b4c04f4e3732",
 			"cluster prod\nmachine prod/w-1 uuid=4c4c4544-0039-4210-8052-b4c04f4d3132"},
 		"cluster-ref-immutable": {"cluster prod\ncluster test\nmachine prod/w-1",
-			"cluster prod\ncluster test\nmachine test/w-1 uuid=" + uuidOf("prod", "w-1")},
+			"cluster prod\ncluster test\nmachine test/w-1 uuid=" + rulefleet.UUIDOf("prod", "w-1")},
 		"cluster-removal":    {`cluster prod`, ``},
 		"talos-version":      {"-", "cluster prod talos=" + untested},
 		"kubernetes-version": {"-", `cluster prod kubernetes=v1.37.1`},
@@ -102,7 +103,7 @@ func ruleSeverities(engine *Engine) map[string]map[Severity]bool {
 	add(Warning, both...)
 	add(Error, withoutCEL()...)
 	add(Warning, ruleTalosWarning, ruleEndpointPort, rulePinnedImage, ruleContractChange, ruleInstaller)
-	add(Warning, ruleSingleEndpoint, ruleAddressFamily, ruleNetworkSize, ruleRecipients, RuleWorkloadAccept)
+	add(Warning, ruleSingleEndpoint, ruleAddressFamily, ruleNetworkSize, RuleRecipients, RuleWorkloadAccept)
 	return severities
 }
 
@@ -147,9 +148,9 @@ func exampleMessages(t *testing.T, engine *Engine) map[string]string {
 	for rule, example := range examples() {
 		var old *schema.Fleet
 		if example.old != "-" {
-			old = fleetOf(t, example.old)
+			old = rulefleet.Parse(t, example.old)
 		}
-		messages[rule] = messageOf(t, rule, engine.Check(old, fleetOf(t, example.proposed)))
+		messages[rule] = messageOf(t, rule, engine.Check(old, rulefleet.Parse(t, example.proposed)))
 	}
 	return messages
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/test/support/rulefleet"
 )
 
 // engineOf compiles rules of a test's own.
@@ -56,7 +57,7 @@ func TestWithoutABaseOnlyWhatOneRevisionCanShowIsChecked(t *testing.T) {
 			r := always
 			r.Expr = expression
 			engine := mustEngine(t, r, always)
-			f := fleetOf(t, "cluster a\nmachine a/b")
+			f := rulefleet.Parse(t, "cluster a\nmachine a/b")
 			want := 2
 			if needsBase {
 				want = 1
@@ -77,7 +78,7 @@ func TestAFindingPointsAtTheField(t *testing.T) {
 	at := func(line int) schema.Position {
 		return schema.Position{File: "clusters/a/cluster.yaml", Line: line, Column: 3}
 	}
-	f := fleetOf(t, `cluster a`)
+	f := rulefleet.Parse(t, `cluster a`)
 	f.Clusters[0].Source.Fields = map[string]schema.Position{
 		"spec": at(5), "spec.controlPlane": at(7), "spec.controlPlane.count": at(8), "spec.patches.all[0]": at(9),
 	}
@@ -131,7 +132,7 @@ func TestMessagesNameTheThingTheNumberAndTheWayOut(t *testing.T) {
 				"(clusters/test/machines/b.yaml); give each machine its own"},
 	} {
 		t.Run(c.rule, func(t *testing.T) {
-			findings := engine.Check(fleetOf(t, c.old), fleetOf(t, c.new))
+			findings := engine.Check(rulefleet.Parse(t, c.old), rulefleet.Parse(t, c.new))
 			require.NotEmpty(t, findings)
 			require.Equal(t, c.want, findings[0].String())
 		})
@@ -141,18 +142,18 @@ func TestMessagesNameTheThingTheNumberAndTheWayOut(t *testing.T) {
 func TestWhatCannotBeReadWasNotRemoved(t *testing.T) {
 	engine, err := New()
 	require.NoError(t, err)
-	old := fleetOf(t, `cluster prod
+	old := rulefleet.Parse(t, `cluster prod
 		machine prod/cp-1 controlplane approved
 		machine prod/cp-2 controlplane approved
 		machine prod/cp-3 controlplane approved`)
-	now := fleetOf(t, `cluster prod
+	now := rulefleet.Parse(t, `cluster prod
 		machine prod/cp-1 controlplane approved
 		machine prod/cp-2 controlplane approved`)
 	require.NotEmpty(t, engine.Check(old, now))
 	broken := schema.Problem{Position: schema.Position{File: "clusters/prod/machines/cp-3.yaml"}, Message: "unknown field"}
 	require.Empty(t, engine.Check(old, now, WithProblems([]schema.Problem{broken})))
 
-	noCluster := fleetOf(t, `machine prod/cp-1 controlplane approved
+	noCluster := rulefleet.Parse(t, `machine prod/cp-1 controlplane approved
 		machine prod/cp-2 controlplane approved
 		machine prod/cp-3 controlplane approved`)
 	require.Len(t, engine.Check(old, noCluster), 4, "the removal, and three machines without a cluster")
@@ -169,7 +170,7 @@ func TestAFileIsLookedUpOnce(t *testing.T) {
 	for i := range 100 {
 		fmt.Fprintf(&text, "machine a/m%d patch=../patches/all.yaml\n", i)
 	}
-	f := fleetOf(t, text.String())
+	f := rulefleet.Parse(t, text.String())
 	f.Tree = tree
 	engine, err := New()
 	require.NoError(t, err)
@@ -251,8 +252,8 @@ func TestAFindingBelongsToTheClusterItNamesElseToTheNearest(t *testing.T) {
 func TestAnEngineServesSeveralAtOnce(t *testing.T) {
 	engine, err := New()
 	require.NoError(t, err)
-	old := fleetOf(t, "cluster prod\nmachine prod/cp-1 controlplane approved")
-	now := fleetOf(t, "cluster prod count=2\nmachine prod/cp-1 worker approved")
+	old := rulefleet.Parse(t, "cluster prod\nmachine prod/cp-1 controlplane approved")
+	now := rulefleet.Parse(t, "cluster prod count=2\nmachine prod/cp-1 worker approved")
 	want := engine.Check(old, now)
 	require.NotEmpty(t, want)
 	var group sync.WaitGroup

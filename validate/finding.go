@@ -117,3 +117,8 @@ func Sort(findings []Finding) {
 		)
 	})
 }
+
+// RuleBothSides reports an object that both a branch and its base changed.
+const RuleBothSides = "changed-on-both-sides"
+
+const RuleRecipients = "recipients"

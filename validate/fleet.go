@@ -320,3 +320,8 @@ func normalURL(text string) string {
 	}
 	return normalAddress(net.JoinHostPort(u.Hostname(), port))
 }
+
+// Objects counts the objects of a fleet.
+func Objects(f *schema.Fleet) int {
+	return len(f.Clusters) + len(f.Machines) + len(f.Backups) + len(f.Operations) + len(f.Policies)
+}

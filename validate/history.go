@@ -24,7 +24,7 @@ func (h History) configs(cluster string, identities *sealed.Identities, depth de
 	return func(yield func(*configs) bool) {
 		last := ""
 		for fleet := range h.fleets() {
-			fleet = onlyCluster(fleet, cluster)
+			fleet = OnlyCluster(fleet, cluster)
 			inputs := renderInputs(fleet)
 			if inputs == last {
 				continue

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/test/support/rulefleet"
 	"ichor.maesh.dev/test/support/tier"
 )
 
@@ -71,7 +72,7 @@ func TestLong_HostileRuleIsBounded(t *testing.T) {
 	for i := range 200 {
 		fmt.Fprintf(&text, "machine a/m%d\n", i)
 	}
-	f := fleetOf(t, text.String())
+	f := rulefleet.Parse(t, text.String())
 	for name, expr := range hostile() {
 		t.Run(name, func(t *testing.T) {
 			var before, after runtime.MemStats

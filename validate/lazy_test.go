@@ -10,6 +10,7 @@ import (
 
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/test/support/rulefleet"
 )
 
 func TestWhatABuiltInRuleSpeaksOfIsReadOutOfItsText(t *testing.T) {
@@ -30,8 +31,8 @@ func TestAnEngineForOnceFindsWhatAnEngineThatStaysFinds(t *testing.T) {
 	require.NoError(t, err)
 	once, err := NewForOnce()
 	require.NoError(t, err)
-	base := fleetOf(t, "cluster a\nmachine a/1 approved\nmachine a/2 approved")
-	now := fleetOf(t, "cluster a\nmachine a/1 approved\nmachine a/1 approved\nmachine b/3\nremove a/9\nbackup a/b")
+	base := rulefleet.Parse(t, "cluster a\nmachine a/1 approved\nmachine a/2 approved")
+	now := rulefleet.Parse(t, "cluster a\nmachine a/1 approved\nmachine a/1 approved\nmachine b/3\nremove a/9\nbackup a/b")
 	for _, old := range []*schema.Fleet{nil, base} {
 		want := stays.Check(old, now)
 		require.NotEmpty(t, want)
@@ -49,7 +50,7 @@ func TestABuiltInRuleThatCannotBeCompiledIsALoudFinding(t *testing.T) {
 		{Name: "r", Scope: "machine", Expr: "false", Message: "slef.x"},
 	} {
 		engine := &Engine{compiler: c, rules: []*rule{c.later(r)}, policies: newPolicyCache()}
-		found := engine.Check(nil, fleetOf(t, "cluster a\nmachine a/b"))
+		found := engine.Check(nil, rulefleet.Parse(t, "cluster a\nmachine a/b"))
 		require.Len(t, found, 1)
 		require.Equal(t, Error, found[0].Severity)
 		require.Contains(t, found[0].Message, "slef")
@@ -62,7 +63,7 @@ func TestFindingsKeepTheirOrderHoweverManyGoroutinesJudge(t *testing.T) {
 	for n := range 3*shareSize + 7 {
 		fmt.Fprintf(&text, "machine a/m%d approved\nmachine a/m%d approved\n", n, n)
 	}
-	fleet := fleetOf(t, text.String())
+	fleet := rulefleet.Parse(t, text.String())
 	engine, err := New()
 	require.NoError(t, err)
 	check := func(cores int) []Finding {
@@ -86,7 +87,7 @@ func TestBuiltInRule_LoopsAreCostLimited(t *testing.T) {
 	for _, expr := range []string{"machines.all(a, machines.all(b, a.spec.role == b.spec.role))", "overlapping(" + subnets + ").size() >= 0"} {
 		r := c.later(schema.Rule{Name: "r", Scope: "machine", Expr: expr, Message: "'m'"})
 		engine := &Engine{compiler: c, rules: []*rule{r}, policies: newPolicyCache()}
-		findings := engine.Check(nil, fleetOf(t, "cluster a"+strings.Repeat("\nmachine a/1", 10)))
+		findings := engine.Check(nil, rulefleet.Parse(t, "cluster a"+strings.Repeat("\nmachine a/1", 10)))
 		require.Len(t, findings, 10, expr)
 		require.Contains(t, findings[0].Message, "it costs more than 100 steps")
 	}

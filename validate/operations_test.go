@@ -14,6 +14,7 @@ import (
 
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/test/support/rulefleet"
 )
 
 // operationOf makes an operation on prod; its file is what its spec says.
@@ -24,7 +25,7 @@ func operationOf(name string, kind schema.OperationKind, change func(*schema.Ope
 	}
 	o.Spec.ClusterRef = schema.ClusterRef{Name: "prod", ID: "1f3a9c0d2b4e6f78"}
 	o.Spec.Kind = kind
-	o.Spec.CreatedAt, o.Spec.ExpiresAt = morning, morning.Add(24*time.Hour)
+	o.Spec.CreatedAt, o.Spec.ExpiresAt = rulefleet.Morning, rulefleet.Morning.Add(24*time.Hour)
 	change(&o.Spec)
 	o.Raw = fmt.Appendf(nil, "%s %+v", name, o.Spec)
 	return o
@@ -32,7 +33,7 @@ func operationOf(name string, kind schema.OperationKind, change func(*schema.Ope
 
 func nodeOf(action, machine string) *schema.TalosOperation {
 	return operationOf(action+"-"+machine, schema.OperationNode, func(s *schema.OperationSpec) {
-		s.Node = &schema.NodeOperation{Action: action, MachineRef: schema.MachineRef{Name: machine, UUID: uuidOf("prod", machine)}}
+		s.Node = &schema.NodeOperation{Action: action, MachineRef: schema.MachineRef{Name: machine, UUID: rulefleet.UUIDOf("prod", machine)}}
 	})
 }
 
@@ -40,7 +41,7 @@ func restoreOf(localDataLoss string, controlPlanes, without []string) *schema.Ta
 	uuids := func(names []string) map[string]string {
 		of := map[string]string{}
 		for _, name := range names {
-			of[name] = uuidOf("prod", name)
+			of[name] = rulefleet.UUIDOf("prod", name)
 		}
 		return of
 	}
@@ -86,7 +87,7 @@ func TestWhatTheRepositoryKnowsOfANewOperation(t *testing.T) {
 		{"a machine that isn't approved", fleetOfThree, nodeOf("reboot", "w-1"), func(f *schema.Fleet) { f.Machines[3].Spec.Approved = false }, "target-approved"},
 		{"the removal of a machine that isn't approved", fleetOfThree, nodeOf("remove", "w-1"), func(f *schema.Fleet) { f.Machines[3].Spec.Approved = false }, ""},
 		{"the adoption of a machine that isn't approved", fleetOfThree, operationOf("adopt", schema.OperationAdopt, func(s *schema.OperationSpec) {
-			s.Adopt = &schema.MachineOperation{MachineRef: schema.MachineRef{Name: "w-1", UUID: uuidOf("prod", "w-1")}}
+			s.Adopt = &schema.MachineOperation{MachineRef: schema.MachineRef{Name: "w-1", UUID: rulefleet.UUIDOf("prod", "w-1")}}
 		}), func(f *schema.Fleet) { f.Machines[3].Spec.Approved = false }, "target-approved"},
 		{"a machine that is paused", fleetOfThree, nodeOf("reboot", "w-1"), func(f *schema.Fleet) { paused(&f.Machines[3].Metadata) }, "target-paused"},
 		{"a cluster that is paused", fleetOfThree, nodeOf("reboot", "w-1"), func(f *schema.Fleet) { paused(&f.Clusters[0].Metadata) }, "target-paused"},
@@ -97,7 +98,7 @@ func TestWhatTheRepositoryKnowsOfANewOperation(t *testing.T) {
 		{"a defragmentation of a worker", fleetOfThree, nodeOf("etcd-defrag", "w-1"), nil, "etcd-on-control-planes"},
 		{"a hand-over by a worker", fleetOfThree, nodeOf("etcd-forfeit-leadership", "w-1"), nil, "etcd-on-control-planes"},
 		{"a bootstrap of a worker", fleetOfThree, operationOf("bootstrap", schema.OperationBootstrap, func(s *schema.OperationSpec) {
-			s.Bootstrap = &schema.BootstrapOperation{MachineRef: schema.MachineRef{Name: "w-1", UUID: uuidOf("prod", "w-1")}, Confirm: "prod"}
+			s.Bootstrap = &schema.BootstrapOperation{MachineRef: schema.MachineRef{Name: "w-1", UUID: rulefleet.UUIDOf("prod", "w-1")}, Confirm: "prod"}
 		}), nil, "etcd-on-control-planes"},
 		{"a defragmentation of a control plane", fleetOfThree, nodeOf("etcd-defrag", "cp-1"), nil, ""},
 		{"a restart of the kubelet of a worker", fleetOfThree, nodeOf("restart-service", "w-1"), nil, ""},
@@ -114,16 +115,18 @@ func TestWhatTheRepositoryKnowsOfANewOperation(t *testing.T) {
 		{"its removal when it may be deleted", strings.Replace(one, "cp-1 controlplane approved", "cp-1 controlplane approved allow-delete", 1), nodeOf("remove", "cp-1"), nil, "last-control-plane"},
 		{"the last control plane's removal when it is gone", one, nodeOf("remove", "cp-1"), func(f *schema.Fleet) { f.Operations[0].Spec.Node.Gone = true }, "last-control-plane"},
 		{"the removal of a machine that only history knows", fleetOfThree, nodeOf("remove", "w-9"), nil, ""},
-		{"a removal under another's name", fleetOfThree, target(nodeOf("remove", "w-1"), "w-2", uuidOf("prod", "w-1")), nil, "target-exists"},
-		{"a removal under another's UUID", fleetOfThree, target(nodeOf("remove", "w-1"), "w-9", uuidOf("prod", "w-1")), nil, "target-exists"},
-		{"a removal of a name with a UUID that nobody has", fleetOfThree, target(nodeOf("remove", "w-1"), "w-1", uuidOf("prod", "x")), nil, "target-exists"},
+		{"a removal under another's name", fleetOfThree, target(nodeOf("remove", "w-1"), "w-2", rulefleet.UUIDOf("prod", "w-1")), nil, "target-exists"},
+		{"a removal under another's UUID", fleetOfThree, target(nodeOf("remove", "w-1"), "w-9", rulefleet.UUIDOf("prod", "w-1")), nil, "target-exists"},
+		{"a removal of a name with a UUID that nobody has", fleetOfThree, target(nodeOf("remove", "w-1"), "w-1", rulefleet.UUIDOf("prod", "x")), nil, "target-exists"},
 
 		{"a restore of all control planes", fleetOfThree, restoreOf("", three, nil), nil, ""},
 		{"a restore without one that is off", fleetOfThree, restoreOf("", three[:2], three[2:]), nil, ""},
 		{"a restore that forgets one", fleetOfThree, restoreOf("", three[:2], nil), nil, "restore-control-planes"},
 		{"a restore that names a worker", fleetOfThree, restoreOf("", append(three[:2:2], "w-1"), nil), nil, "restore-control-planes"},
 		{"a restore that names one too many", fleetOfThree, restoreOf("", append(three[:3:3], "w-1"), nil), nil, "restore-control-planes"},
-		{"a restore with the UUID of a machine before it", fleetOfThree, restoreOf("", three, nil), func(f *schema.Fleet) { f.Operations[0].Spec.EtcdRestore.ControlPlanes["cp-1"] = uuidOf("prod", "x") }, "restore-control-planes"},
+		{"a restore with the UUID of a machine before it", fleetOfThree, restoreOf("", three, nil), func(f *schema.Fleet) {
+			f.Operations[0].Spec.EtcdRestore.ControlPlanes["cp-1"] = rulefleet.UUIDOf("prod", "x")
+		}, "restore-control-planes"},
 		{"a restore of a machine that isn't approved", fleetOfThree, restoreOf("", three, nil), func(f *schema.Fleet) { f.Machines[0].Spec.Approved = false }, "restore-control-planes control-plane-count"},
 		{"a restore where workloads run on control planes", strings.Replace(fleetOfThree, " schedulable=false", "", 1), restoreOf("", three, nil), nil, "restore-local-data"},
 		{"a restore that says so", strings.Replace(fleetOfThree, " schedulable=false", "", 1), restoreOf("accepted", three, nil), nil, ""},
@@ -133,14 +136,14 @@ func TestWhatTheRepositoryKnowsOfANewOperation(t *testing.T) {
 		{"a restore of a paused cluster", fleetOfThree, restoreOf("", three, nil), func(f *schema.Fleet) { paused(&f.Clusters[0].Metadata) }, "target-paused"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			proposed := fleetOf(t, c.fleet)
+			proposed := rulefleet.Parse(t, c.fleet)
 			op := *c.op
 			proposed.Operations = append(proposed.Operations, &op)
 			if c.change != nil {
 				c.change(proposed)
 			}
 			var got []string
-			for _, f := range engine.Check(fleetOf(t, c.fleet), proposed, Without(RuleNotYet)) {
+			for _, f := range engine.Check(rulefleet.Parse(t, c.fleet), proposed, Without(RuleNotYet)) {
 				require.NotContains(t, f.Message, "could not be evaluated")
 				got = append(got, f.Rule)
 			}
@@ -163,7 +166,7 @@ func TestAnOperationNeverChanges(t *testing.T) {
 		return got
 	}
 	with := func(ops ...*schema.TalosOperation) *schema.Fleet {
-		f := fleetOf(t, fleetOfThree+"\ncluster test id=2f3a9c0d2b4e6f78\nmachine test/w-1 approved")
+		f := rulefleet.Parse(t, fleetOfThree+"\ncluster test id=2f3a9c0d2b4e6f78\nmachine test/w-1 approved")
 		f.Operations = ops
 		return f
 	}
@@ -183,7 +186,7 @@ func TestAnOperationNeverChanges(t *testing.T) {
 
 	elsewhere := *nodeOf("reboot", "w-1")
 	elsewhere.Spec.ClusterRef = schema.ClusterRef{Name: "test", ID: "2f3a9c0d2b4e6f78"}
-	elsewhere.Spec.Node = &schema.NodeOperation{Action: "reboot", MachineRef: schema.MachineRef{Name: "w-1", UUID: uuidOf("test", "w-1")}}
+	elsewhere.Spec.Node = &schema.NodeOperation{Action: "reboot", MachineRef: schema.MachineRef{Name: "w-1", UUID: rulefleet.UUIDOf("test", "w-1")}}
 	require.Equal(t, []string{"operation-immutable"}, check(with(before), with(&elsewhere)), "another cluster's in the same file")
 }
 
@@ -203,7 +206,7 @@ func TestAResumeOrCancelNamesWhatIsThere(t *testing.T) {
 					s.Cancel = &schema.CancelOperation{Operation: paused.Metadata.Name, Digest: digest}
 				}
 			})
-			old, proposed, forgotten := fleetOf(t, fleetOfThree), fleetOf(t, fleetOfThree), fleetOf(t, fleetOfThree)
+			old, proposed, forgotten := rulefleet.Parse(t, fleetOfThree), rulefleet.Parse(t, fleetOfThree), rulefleet.Parse(t, fleetOfThree)
 			old.Operations = []*schema.TalosOperation{paused}
 			proposed.Operations = []*schema.TalosOperation{paused, op}
 			forgotten.Operations = []*schema.TalosOperation{op}
@@ -248,11 +251,11 @@ func operationMessages(t *testing.T, engine *Engine) map[string]string {
 			}))
 		},
 	} {
-		proposed := fleetOf(t, fleetOfThree)
+		proposed := rulefleet.Parse(t, fleetOfThree)
 		proposed.Operations = []*schema.TalosOperation{nodeOf("reboot", "w-1")}
 		proposed.Operations[0].Raw = []byte("as it was signed")
 		change(proposed)
-		messages[rule] = messageOf(t, rule, engine.Check(fleetOf(t, fleetOfThree), proposed))
+		messages[rule] = messageOf(t, rule, engine.Check(rulefleet.Parse(t, fleetOfThree), proposed))
 	}
 	return messages
 }
@@ -291,7 +294,7 @@ func TestSignaturesOfWhatIsNew(t *testing.T) {
 		return fleet
 	}
 	a, good := document("a"), signed(document("a"), "ichor-operation@prod")
-	noon := morning.Add(2 * time.Hour)
+	noon := rulefleet.Morning.Add(2 * time.Hour)
 	for _, c := range []struct {
 		name     string
 		old, new map[string]string // nil: there is no base
@@ -313,11 +316,11 @@ func TestSignaturesOfWhatIsNew(t *testing.T) {
 			[]string{"operations/a.yaml.sig: error: signature: a would be refused (SignatureMalformed)"}, 1},
 		{"one that was changed", map[string]string{"operations/a.yaml": a, "operations/a.yaml.sig": good}, map[string]string{"operations/a.yaml": a + "\n", "operations/a.yaml.sig": good}, noon,
 			[]string{"operations/a.yaml.sig: error: signature: a would be refused (SignatureWrong)"}, 1},
-		{"a new one that is expired", map[string]string{}, map[string]string{"operations/a.yaml": a, "operations/a.yaml.sig": good}, morning.Add(24 * time.Hour),
+		{"a new one that is expired", map[string]string{}, map[string]string{"operations/a.yaml": a, "operations/a.yaml.sig": good}, rulefleet.Morning.Add(24 * time.Hour),
 			[]string{"operations/a.yaml:8:14: error: operation-times: a would be refused (Expired)"}, 1},
-		{"a new one from the future", map[string]string{}, map[string]string{"operations/a.yaml": a, "operations/a.yaml.sig": good}, morning.Add(-6 * time.Minute),
+		{"a new one from the future", map[string]string{}, map[string]string{"operations/a.yaml": a, "operations/a.yaml.sig": good}, rulefleet.Morning.Add(-6 * time.Minute),
 			[]string{"operations/a.yaml:8:14: error: operation-times: a would be refused (CreatedAhead)"}, 1},
-		{"without a base, one that is expired", nil, map[string]string{"operations/a.yaml": a}, morning.Add(24 * time.Hour), nil, 0},
+		{"without a base, one that is expired", nil, map[string]string{"operations/a.yaml": a}, rulefleet.Morning.Add(24 * time.Hour), nil, 0},
 		{"without a base, one that isn't", nil, map[string]string{"operations/a.yaml": a}, noon,
 			[]string{"operations/a.yaml:1:1: error: signature: a would be refused (SignatureMissing)"}, 1},
 	} {
@@ -352,11 +355,11 @@ func TestAResumeNeedsTheNamespaceOfWhatItResumes(t *testing.T) {
 	f := &schema.Fleet{Operations: []*schema.TalosOperation{remove, resume}, Tree: fstest.MapFS{}}
 	none, err := operation.ParseAllowedSigners("signers", nil)
 	require.NoError(t, err)
-	result := CheckOperations(nil, f, none, morning)
+	result := CheckOperations(nil, f, none, rulefleet.Morning)
 	require.Len(t, result.Findings, 2)
 	for _, finding := range result.Findings {
 		require.Contains(t, finding.Message, "-n ichor-override@prod", "both wipe")
 	}
 	f.Operations = f.Operations[1:]
-	require.Contains(t, CheckOperations(nil, f, none, morning).Findings[0].Message, "-n ichor-operation@prod", "nobody knows what it resumes")
+	require.Contains(t, CheckOperations(nil, f, none, rulefleet.Morning).Findings[0].Message, "-n ichor-operation@prod", "nobody knows what it resumes")
 }

@@ -42,7 +42,7 @@ func resolveDoubts(findings []Finding, proposed *schema.Fleet, bases map[string]
 		}
 		base := bases[f.Cluster]
 		known := base != nil && base.reports(f)
-		caused := base != nil && !known && sameEncryptedFiles(base.fleet, onlyCluster(proposed, f.Cluster))
+		caused := base != nil && !known && sameEncryptedFiles(base.fleet, OnlyCluster(proposed, f.Cluster))
 		switch {
 		case f.doubt == mayDelete && !known, f.doubt == mayOverride && caused:
 		case f.doubt == mayComplete && !caused, f.doubt == mayOverride && known:

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/test/support/rulefleet"
 )
 
 // policyOf makes a policy of rules, each the YAML of its fields.
@@ -48,7 +49,7 @@ expr: "self.spec.controlPlane.count >= 3"
 message: "self.metadata.name + ' needs three control planes'"`
 
 func TestThePoliciesOfTheProposalAreAsked(t *testing.T) {
-	f := withPolicies(t, fleetOf(t, "cluster a count=1\ncluster b count=1"), map[string]string{"policies/ha.yaml": policyOf("ha", isHA)})
+	f := withPolicies(t, rulefleet.Parse(t, "cluster a count=1\ncluster b count=1"), map[string]string{"policies/ha.yaml": policyOf("ha", isHA)})
 	f.Clusters[0].Metadata.Labels = map[string]string{"tier": "prod"}
 	findings := newEngine(t).Check(nil, f)
 	require.Equal(t, []Finding{{
@@ -89,7 +90,7 @@ func TestAPolicyThatCannotBeAskedStopsAllAtItsOwnLineAndColumn(t *testing.T) {
 			"clusters/a/p.yaml:6:11", "schema is the name of a built-in rule"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			f := withPolicies(t, fleetOf(t, "cluster a\ncluster b"), map[string]string{"clusters/a/p.yaml": policyOf("p", c.rule)})
+			f := withPolicies(t, rulefleet.Parse(t, "cluster a\ncluster b"), map[string]string{"clusters/a/p.yaml": policyOf("p", c.rule)})
 			findings := newEngine(t).Check(nil, f)
 			require.NotEmpty(t, findings)
 			require.Equal(t, RulePolicy, findings[0].Rule)
@@ -102,7 +103,7 @@ func TestAPolicyThatCannotBeAskedStopsAllAtItsOwnLineAndColumn(t *testing.T) {
 
 func TestARuleThatCannotBeJudgedIsAnErrorOfItsObjectsClusterAndPointsAtThePolicy(t *testing.T) {
 	rule := "name: r\nscope: machine\nseverity: warning\nexpr: >-\n  true &&\n  self.metadata.labels['tier'] == 'x'\nmessage: \"'m'\""
-	f := withPolicies(t, fleetOf(t, "cluster a\nmachine a/m\ncluster b\nmachine b/n"), map[string]string{"policies/p.yaml": policyOf("p", rule)})
+	f := withPolicies(t, rulefleet.Parse(t, "cluster a\nmachine a/m\ncluster b\nmachine b/n"), map[string]string{"policies/p.yaml": policyOf("p", rule)})
 	f.Machines[1].Metadata.Labels = map[string]string{"tier": "x"}
 	findings := newEngine(t).Check(nil, f)
 	require.Len(t, findings, 1)
@@ -114,7 +115,7 @@ func TestARuleThatCannotBeJudgedIsAnErrorOfItsObjectsClusterAndPointsAtThePolicy
 }
 
 func TestTwoRulesOfOneNameAreAFinding(t *testing.T) {
-	f := withPolicies(t, fleetOf(t, "cluster a count=1"), map[string]string{
+	f := withPolicies(t, rulefleet.Parse(t, "cluster a count=1"), map[string]string{
 		"policies/a.yaml": policyOf("a", isHA), "policies/b.yaml": policyOf("b", isHA)})
 	f.Clusters[0].Metadata.Labels = map[string]string{"tier": "prod"}
 	findings := newEngine(t).Check(nil, f)
@@ -128,7 +129,7 @@ func TestTheRulesOfAllPoliciesAreBounded(t *testing.T) {
 	for i := range maxPolicyRules + 2 {
 		rules = append(rules, fmt.Sprintf("{name: r%d, scope: backup, expr: \"true\", message: \"'m'\"}", i))
 	}
-	f := withPolicies(t, fleetOf(t, "cluster a"), map[string]string{"p.yaml": policyOf("p", rules...)})
+	f := withPolicies(t, rulefleet.Parse(t, "cluster a"), map[string]string{"p.yaml": policyOf("p", rules...)})
 	findings := newEngine(t).Check(nil, f)
 	require.Len(t, findings, 1)
 	require.Contains(t, findings[0].String(), "p.yaml:1006:12: error: policy: the policies have more than 1000 rules in total")

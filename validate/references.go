@@ -88,3 +88,20 @@ func lookUp(f *schema.Fleet, from, file string) string {
 	}
 	return err.Error()
 }
+
+// Lstat looks at a name without following a symlink.
+func Lstat(tree fs.FS, name string) (fs.FileInfo, error) {
+	if _, ok := tree.(fs.ReadLinkFS); ok {
+		return fs.Lstat(tree, name)
+	}
+	entries, err := fs.ReadDir(tree, path.Dir(name))
+	if err != nil {
+		return nil, err
+	}
+	for _, e := range entries {
+		if e.Name() == path.Base(name) {
+			return e.Info()
+		}
+	}
+	return nil, fs.ErrNotExist
+}

@@ -5,6 +5,8 @@ import (
 	"testing/fstest"
 
 	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/test/support/rulefleet"
 )
 
 func TestAPlaceUnderTheCapIsFreedByARemovalWhoseSignatureIsThere(t *testing.T) {
@@ -37,11 +39,11 @@ func TestAPlaceUnderTheCapIsFreedByARemovalWhoseSignatureIsThere(t *testing.T) {
 		{name: "without a base nothing is new", now: three + removal + approval},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			now := fleetOf(t, c.now)
+			now := rulefleet.Parse(t, c.now)
 			if c.signed {
 				now.Tree.(fstest.MapFS)[signature] = &fstest.MapFile{Data: []byte("a signature")}
 			}
-			old := fleetOf(t, c.old)
+			old := rulefleet.Parse(t, c.old)
 			if c.old == "" {
 				old = nil
 			}
@@ -62,5 +64,5 @@ func TestAPlaceUnderTheCapIsFreedByARemovalWhoseSignatureIsThere(t *testing.T) {
 // removalFile is where a `remove` stands that fleetOf makes.
 func removalFile(t *testing.T) string {
 	t.Helper()
-	return fleetOf(t, "cluster prod\nremove prod/cp-1").Operations[0].Source.File
+	return rulefleet.Parse(t, "cluster prod\nremove prod/cp-1").Operations[0].Source.File
 }

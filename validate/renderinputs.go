@@ -10,8 +10,8 @@ import (
 	"ichor.maesh.dev/schema"
 )
 
-// onlyCluster returns a fleet with one cluster and its machines.
-func onlyCluster(fleet *schema.Fleet, name string) *schema.Fleet {
+// OnlyCluster returns a fleet with one cluster and its machines.
+func OnlyCluster(fleet *schema.Fleet, name string) *schema.Fleet {
 	part := &schema.Fleet{Tree: fleet.Tree}
 	if cluster := fleet.Cluster(name); cluster != nil {
 		part.Clusters, part.Machines = []*schema.TalosCluster{cluster}, fleet.MachinesOf(name)

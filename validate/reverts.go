@@ -54,10 +54,10 @@ func (e *Engine) TolerateReverts(findings []Finding, proposed *schema.Fleet, ide
 		for old := range history.fleets() {
 			then := e.Check(old, proposed)
 			for name := range affected {
-				part := onlyCluster(old, name)
+				part := OnlyCluster(old, name)
 				inputs := name + renderInputs(part)
 				if _, known := rendered[inputs]; !known {
-					configs, err := RenderChange(part, onlyCluster(proposed, name), identities, nil)
+					configs, err := RenderChange(part, OnlyCluster(proposed, name), identities, nil)
 					if err != nil {
 						return
 					}

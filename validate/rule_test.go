@@ -11,6 +11,7 @@ import (
 
 	"ichor.maesh.dev/internal/limit/celbound"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/test/support/rulefleet"
 )
 
 func TestAPolicyOfATeamIsJudgedAsItsAuthorMeantIt(t *testing.T) {
@@ -18,7 +19,7 @@ func TestAPolicyOfATeamIsJudgedAsItsAuthorMeantIt(t *testing.T) {
 		Name: "prod-is-ha", Scope: "cluster", When: "self.metadata.?labels.tier.orValue('') == 'prod'",
 		Expr: "self.spec.controlPlane.count >= 3", Message: "'prod needs three control planes'", Severity: "error",
 	})
-	small := fleetOf(t, `cluster a count=1`)
+	small := rulefleet.Parse(t, `cluster a count=1`)
 	require.Empty(t, engine.Check(nil, small), "without the label the rule doesn't apply")
 	small.Clusters[0].Metadata.Labels = map[string]string{"tier": "test"}
 	require.Empty(t, engine.Check(nil, small))
@@ -51,7 +52,7 @@ func TestARuleThatFailsIsAFindingAndNeverAPass(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			r := good
 			c.change(&r)
-			findings := mustEngine(t, r).Check(nil, fleetOf(t, `cluster a`))
+			findings := mustEngine(t, r).Check(nil, rulefleet.Parse(t, `cluster a`))
 			require.Len(t, findings, 1)
 			require.Equal(t, c.want, findings[0].Message)
 			require.Equal(t, Error, findings[0].Severity, "nobody knows what the rule would have said, so a warning won't do")
@@ -66,7 +67,7 @@ func TestARuleThatRunsAwayIsAFinding(t *testing.T) {
 	for i := range 300 {
 		fmt.Fprintf(&text, "machine a/m%d\n", i)
 	}
-	f := fleetOf(t, text.String())
+	f := rulefleet.Parse(t, text.String())
 	for name, r := range map[string]schema.Rule{
 		"in expr":    {Name: "r", Scope: "cluster", Expr: everyPair, Message: "'m'"},
 		"in when":    {Name: "r", Scope: "cluster", When: everyPair, Expr: "true", Message: "'m'"},
@@ -106,7 +107,7 @@ func TestARuleIsStoppedByTimeToo(t *testing.T) {
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	w := newWorld(engine.compiler.set, nil, fleetOf(t, text.String()), nil)
+	w := newWorld(engine.compiler.set, nil, rulefleet.Parse(t, text.String()), nil)
 	f, _ := engine.rules[0].judge(ctx, w, w.new.objects[schema.KindCluster][0])
 	require.NotNil(t, f)
 	require.Contains(t, f.Message, "it took longer than 1m0s; simplify it")
@@ -144,7 +145,7 @@ func TestAWrongRuleDoesNotCompile(t *testing.T) {
 			engine, err := engineOf(t, costLimit, r)
 			if c.want == "" { // it compiles, and then fails
 				require.NoError(t, err)
-				require.Contains(t, engine.Check(nil, fleetOf(t, "cluster a\nmachine a/b"))[0].Message, "a rule cannot construct a TalosMachine")
+				require.Contains(t, engine.Check(nil, rulefleet.Parse(t, "cluster a\nmachine a/b"))[0].Message, "a rule cannot construct a TalosMachine")
 				return
 			}
 			require.ErrorContains(t, err, c.want)
@@ -155,12 +156,12 @@ func TestAWrongRuleDoesNotCompile(t *testing.T) {
 
 // TestEnvironment evaluates expressions over a machine cp-1 of a cluster, in the middle of a change.
 func TestEnvironment(t *testing.T) {
-	old := fleetOf(t, `cluster a count=1
+	old := rulefleet.Parse(t, `cluster a count=1
 		machine a/cp-1 controlplane approved
 		machine a/gone worker approved
 		cluster b`)
-	now := fleetOf(t, `cluster a
-		machine a/cp-1 controlplane approved hostname=One uuid=`+uuidOf("a", "cp-1")+` patch=x.yaml
+	now := rulefleet.Parse(t, `cluster a
+		machine a/cp-1 controlplane approved hostname=One uuid=`+rulefleet.UUIDOf("a", "cp-1")+` patch=x.yaml
 		machine a/cp-2 controlplane approved
 		machine a/cp-3 controlplane
 		machine a/w-1 worker approved
@@ -168,7 +169,7 @@ func TestEnvironment(t *testing.T) {
 		cluster b
 		backup a/hourly
 		remove a/cp-2`)
-	now.Machines[0].Spec.ApprovalDecision = &schema.ApprovalDecision{At: morning, By: "alice"}
+	now.Machines[0].Spec.ApprovalDecision = &schema.ApprovalDecision{At: rulefleet.Morning, By: "alice"}
 	now.Machines[0].Spec.Install = &schema.MachineInstall{DiskSelector: map[string]any{"size": "> 100GB", "n": 3.0}}
 	now.Clusters[0].Spec.Rollout.Windows = []schema.Window{{Schedule: "0 2 * * SAT", Duration: schema.Duration(4 * time.Hour)}}
 	now.Machines[0].Spec.Patches = append(now.Machines[0].Spec.Patches, schema.Patch{Inline: map[string]any{"machine": map[string]any{"a": true}}})
@@ -238,14 +239,16 @@ func FuzzRule(f *testing.F) {
 	f.Add("file", "", "{'a': self}['a'].file.matches('(a+)+$')", "optional.of(self).value().name")
 	c := engine.compiler
 	c.costLimit = 10_000
-	old := func(t *testing.T) *schema.Fleet { return fleetOf(t, "cluster a\nmachine a/m approved\nmachine a/n") }
+	old := func(t *testing.T) *schema.Fleet {
+		return rulefleet.Parse(t, "cluster a\nmachine a/m approved\nmachine a/n")
+	}
 	f.Fuzz(func(t *testing.T, scope, when, expr, message string) {
 		compiled, faults := c.compile(schema.Rule{Name: "r", Scope: scope, When: when, Expr: expr, Message: message})
 		if len(faults) > 0 {
 			return
 		}
 		probe := &Engine{compiler: c, rules: []*rule{compiled}, policies: newPolicyCache()}
-		now := fleetOf(t, "cluster a\nmachine a/m patch=x\nremove a/m\nbackup a/b")
+		now := rulefleet.Parse(t, "cluster a\nmachine a/m patch=x\nremove a/m\nbackup a/b")
 		for _, finding := range probe.Check(old(t), now) {
 			require.NotEmpty(t, finding.Rule)
 		}

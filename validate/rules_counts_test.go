@@ -3,6 +3,8 @@ package validate
 import (
 	"strings"
 	"testing"
+
+	"ichor.maesh.dev/test/support/rulefleet"
 )
 
 func TestLastWorker(t *testing.T) {
@@ -194,14 +196,14 @@ func TestControlPlaneCount(t *testing.T) {
 		{"moving one of three to another cluster is refused",
 			three + `cluster test`,
 			two + `cluster test
-			machine test/cp-3 controlplane approved uuid=` + uuidOf("prod", "cp-3"),
+			machine test/cp-3 controlplane approved uuid=` + rulefleet.UUIDOf("prod", "cp-3"),
 			[]string{"control-plane-count prod/cp-3", "cluster-ref-immutable prod/cp-3", "cluster-ref-immutable test/cp-3"}},
 		{"a removed machine may move to another cluster",
 			three + "cluster test\nmachine prod/w-1 worker approved\nremove prod/w-1",
-			three + "cluster test\nremove prod/w-1\nmachine test/w-1 worker uuid=" + uuidOf("prod", "w-1"), nil},
+			three + "cluster test\nremove prod/w-1\nmachine test/w-1 worker uuid=" + rulefleet.UUIDOf("prod", "w-1"), nil},
 		{"a move needs the removal in an earlier change",
 			three + "cluster test\nmachine prod/w-1 worker approved",
-			three + "cluster test\nremove prod/w-1\nmachine test/w-1 worker uuid=" + uuidOf("prod", "w-1"),
+			three + "cluster test\nremove prod/w-1\nmachine test/w-1 worker uuid=" + rulefleet.UUIDOf("prod", "w-1"),
 			[]string{"cluster-ref-immutable prod/w-1", "cluster-ref-immutable test/w-1"}},
 		{"deleting one of four passes", three + `machine prod/cp-4 controlplane approved`, three, nil},
 		{"removing one of four passes",

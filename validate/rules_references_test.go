@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/test/support/rulefleet"
 )
 
 func TestUnique(t *testing.T) {
@@ -152,7 +153,7 @@ func TestTargets(t *testing.T) {
 		return o
 	}
 	ref := func(name string) schema.MachineRef {
-		return schema.MachineRef{Name: name, UUID: strings.ToUpper(uuidOf("prod", name))}
+		return schema.MachineRef{Name: name, UUID: strings.ToUpper(rulefleet.UUIDOf("prod", name))}
 	}
 	node := func(action, name string) *schema.TalosOperation {
 		return operation(func(o *schema.OperationSpec) {
@@ -167,10 +168,10 @@ func TestTargets(t *testing.T) {
 		"a reboot of a machine that isn't":     {node("reboot", "b"), false},
 		"a removal of a machine that was once": {node("remove", "b"), true},
 		"a machine of that uuid under another name": {operation(func(o *schema.OperationSpec) {
-			o.Kind, o.Node = schema.OperationNode, &schema.NodeOperation{Action: "reboot", MachineRef: schema.MachineRef{Name: "x", UUID: uuidOf("prod", "a")}}
+			o.Kind, o.Node = schema.OperationNode, &schema.NodeOperation{Action: "reboot", MachineRef: schema.MachineRef{Name: "x", UUID: rulefleet.UUIDOf("prod", "a")}}
 		}), false},
 		"a machine of another cluster": {operation(func(o *schema.OperationSpec) {
-			o.Kind, o.Node = schema.OperationNode, &schema.NodeOperation{Action: "reboot", MachineRef: schema.MachineRef{Name: "a", UUID: uuidOf("test", "a")}}
+			o.Kind, o.Node = schema.OperationNode, &schema.NodeOperation{Action: "reboot", MachineRef: schema.MachineRef{Name: "a", UUID: rulefleet.UUIDOf("test", "a")}}
 		}), false},
 		"an adoption of a machine that is there": {operation(func(o *schema.OperationSpec) {
 			o.Kind, o.Adopt = schema.OperationAdopt, &schema.MachineOperation{MachineRef: ref("a")}
@@ -198,7 +199,7 @@ func TestTargets(t *testing.T) {
 			engine, err := New()
 			require.NoError(t, err)
 			fleet := func() *schema.Fleet {
-				return fleetOf(t, `cluster prod
+				return rulefleet.Parse(t, `cluster prod
 					cluster test
 					machine prod/a approved
 					machine test/a
@@ -223,7 +224,7 @@ func TestTargets(t *testing.T) {
 func TestNothingOfARolloutIsPassedOver(t *testing.T) {
 	engine, err := New()
 	require.NoError(t, err)
-	require.Empty(t, engine.Check(nil, fleetOf(t, `cluster prod reboots=window window=0_2_*_*_SAT
+	require.Empty(t, engine.Check(nil, rulefleet.Parse(t, `cluster prod reboots=window window=0_2_*_*_SAT
 		backup prod/hourly`)))
-	require.Empty(t, engine.Check(nil, fleetOf(t, `cluster prod reboots=automatic`)))
+	require.Empty(t, engine.Check(nil, rulefleet.Parse(t, `cluster prod reboots=automatic`)))
 }

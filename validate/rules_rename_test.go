@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/test/support/rulefleet"
 )
 
 func TestClusterRename(t *testing.T) {
@@ -16,7 +18,7 @@ func TestClusterRename(t *testing.T) {
 	engine, err := New()
 	require.NoError(t, err)
 	refusals := func(old, proposed, rule string) (messages []string) {
-		for _, f := range engine.Check(fleetOf(t, old), fleetOf(t, proposed)) {
+		for _, f := range engine.Check(rulefleet.Parse(t, old), rulefleet.Parse(t, proposed)) {
 			if f.Severity == Error && (rule == "" || f.Rule == rule) {
 				messages = append(messages, f.Message)
 			}

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/test/support/rulefleet"
 )
 
 // step is a change of a fleet and what is found about it. "-" as old means that there is no base.
@@ -25,10 +26,10 @@ func judge(t *testing.T, steps []step) {
 		t.Run(s.name, func(t *testing.T) {
 			var old *schema.Fleet
 			if s.old != "-" {
-				old = fleetOf(t, s.old)
+				old = rulefleet.Parse(t, s.old)
 			}
 			var got []string
-			for _, f := range engine.Check(old, fleetOf(t, s.new), Without(RuleNotYet)) {
+			for _, f := range engine.Check(old, rulefleet.Parse(t, s.new), Without(RuleNotYet)) {
 				require.NotContains(t, f.Message, "could not be evaluated")
 				require.Equal(t, strings.ToLower(f.Message[:1]), f.Message[:1], f.Message)
 				got = append(got, f.Rule+" "+f.Cluster+"/"+f.Name)

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/test/support/rulefleet"
 )
 
 func TestNetworks(t *testing.T) {
@@ -128,7 +130,7 @@ func TestBackupsInsideOfAClusterAreWarnedAbout(t *testing.T) {
 }
 
 func TestInside(t *testing.T) {
-	fleet := fleetOf(t, `cluster prod
+	fleet := rulefleet.Parse(t, `cluster prod
 		cluster test pods=10.50.0.0/16
 		machine test/w-1 endpoint=10.0.0.21`)
 	for endpoint, want := range map[string]string{

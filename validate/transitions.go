@@ -34,7 +34,7 @@ func (c *configs) installed() map[string]*renderTry {
 func transitions(name string, before, after *configs, history History) []Finding {
 	old, proposed := before.fleet.Cluster(name), after.fleet.Cluster(name)
 	was, is := before.installed(), after.installed()
-	sameEncrypted := sameEncryptedFiles(before.fleet, onlyCluster(after.fleet, name))
+	sameEncrypted := sameEncryptedFiles(before.fleet, OnlyCluster(after.fleet, name))
 	reverts := reversions{history: history, name: name, base: before}
 	known := map[[2]*render.Settings][]transition.Danger{} // Most machines share their renderings.
 	addresses := newAddressChanges(name, after)

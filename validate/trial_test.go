@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/test/support/rulefleet"
 )
 
 func TestARuleThatWouldFailLaterFailsTheChangeThatBringsIt(t *testing.T) {
@@ -13,7 +14,7 @@ func TestARuleThatWouldFailLaterFailsTheChangeThatBringsIt(t *testing.T) {
 	policies := func(expr string) map[string]string {
 		return map[string]string{"p.yaml": policyOf("p", "name: r\nscope: machine\nexpr: \""+expr+"\"\nmessage: \"'m'\"")}
 	}
-	old := fleetOf(t, objects)
+	old := rulefleet.Parse(t, objects)
 	for name, c := range map[string]struct{ expr, want string }{
 		"on a machine that is new": {"oldSelf.value().spec.role == self.spec.role",
 			"the rule r would fail if every object were new: TalosMachine m is rejected because the rule's expr could not be evaluated"},
@@ -22,7 +23,7 @@ func TestARuleThatWouldFailLaterFailsTheChangeThatBringsIt(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			for _, base := range []*schema.Fleet{nil, old} {
-				findings := newEngine(t).Check(base, withPolicies(t, fleetOf(t, objects), policies(c.expr)))
+				findings := newEngine(t).Check(base, withPolicies(t, rulefleet.Parse(t, objects), policies(c.expr)))
 				require.Len(t, findings, 1)
 				if findings[0].Rule == RulePolicy {
 					require.Contains(t, findings[0].Message, c.want)
@@ -32,12 +33,12 @@ func TestARuleThatWouldFailLaterFailsTheChangeThatBringsIt(t *testing.T) {
 					require.Contains(t, findings[0].Message, "could not be evaluated", "it failed already")
 				}
 			}
-			before := withPolicies(t, fleetOf(t, objects), policies(c.expr))
+			before := withPolicies(t, rulefleet.Parse(t, objects), policies(c.expr))
 			require.NotContains(t, rulesOf(newEngine(t).Check(before, before)), RulePolicy, "what was there before is not tried again")
 		})
 	}
 	good := policies("oldSelf.?spec.role.orValue(self.spec.role) == self.spec.role")
-	require.Empty(t, newEngine(t).Check(old, withPolicies(t, fleetOf(t, objects), good)))
+	require.Empty(t, newEngine(t).Check(old, withPolicies(t, rulefleet.Parse(t, objects), good)))
 }
 
 func rulesOf(findings []Finding) []string {
@@ -50,9 +51,9 @@ func rulesOf(findings []Finding) []string {
 
 func TestANewRuleThatIsAskedOfNothingIsAWarning(t *testing.T) {
 	with := func() *schema.Fleet {
-		return withPolicies(t, fleetOf(t, "cluster a"), map[string]string{"p.yaml": policyOf("p", isHA)})
+		return withPolicies(t, rulefleet.Parse(t, "cluster a"), map[string]string{"p.yaml": policyOf("p", isHA)})
 	}
-	findings := newEngine(t).Check(fleetOf(t, "cluster a"), with())
+	findings := newEngine(t).Check(rulefleet.Parse(t, "cluster a"), with())
 	require.Len(t, findings, 1)
 	require.Equal(t, Warning, findings[0].Severity)
 	require.Contains(t, findings[0].String(), "p.yaml:6:11: warning: policy: the new rule prod-is-ha applies to nothing: no TalosCluster")
@@ -62,7 +63,7 @@ func TestANewRuleThatIsAskedOfNothingIsAWarning(t *testing.T) {
 
 func TestARuleThatGoesWithWhatItForbadeIsAWarning(t *testing.T) {
 	labelled := func(count string, policies map[string]string) *schema.Fleet {
-		f := withPolicies(t, fleetOf(t, "cluster a count="+count), policies)
+		f := withPolicies(t, rulefleet.Parse(t, "cluster a count="+count), policies)
 		f.Clusters[0].Metadata.Labels = map[string]string{"tier": "prod"}
 		return f
 	}

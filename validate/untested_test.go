@@ -8,6 +8,7 @@ import (
 
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos/machineconfig/talosrelease"
+	"ichor.maesh.dev/test/support/rulefleet"
 )
 
 func TestUntestedTalos(t *testing.T) {
@@ -37,10 +38,10 @@ func TestUntestedTalos(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			var old *schema.Fleet
 			if test.old != "" {
-				old = fleetOf(t, "cluster prod "+versions.Replace(test.old))
+				old = rulefleet.Parse(t, "cluster prod "+versions.Replace(test.old))
 			}
 			var got []string
-			for _, f := range engine.Check(old, fleetOf(t, "cluster prod "+versions.Replace(test.proposed))) {
+			for _, f := range engine.Check(old, rulefleet.Parse(t, "cluster prod "+versions.Replace(test.proposed))) {
 				require.False(t, f.failed, f.Message)
 				got = append(got, string(f.Severity)+" "+f.Rule)
 			}

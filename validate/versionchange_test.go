@@ -9,6 +9,7 @@ import (
 
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos/machineconfig/talosrelease"
+	"ichor.maesh.dev/test/support/rulefleet"
 )
 
 func TestCheck_UpgradeRules(t *testing.T) {
@@ -48,10 +49,10 @@ func TestCheck_UpgradeRules(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			var old *schema.Fleet
 			if c.old != "" {
-				old = fleetOf(t, c.old)
+				old = rulefleet.Parse(t, c.old)
 			}
 			var got []string
-			for _, f := range engine.Check(old, fleetOf(t, c.proposed)) {
+			for _, f := range engine.Check(old, rulefleet.Parse(t, c.proposed)) {
 				require.False(t, f.failed, f.Message)
 				require.Contains(t, f.Message, "v1.")
 				got = append(got, fmt.Sprint(f.Severity, " ", f.Rule, " ", f.Name))
@@ -64,7 +65,7 @@ func TestCheck_UpgradeRules(t *testing.T) {
 func TestCheck_WithRunningVersions(t *testing.T) {
 	engine, err := New()
 	require.NoError(t, err)
-	low, high := fleetOf(t, "cluster prod kubernetes=v1.34.2"), fleetOf(t, "cluster prod kubernetes=v1.36.2")
+	low, high := rulefleet.Parse(t, "cluster prod kubernetes=v1.34.2"), rulefleet.Parse(t, "cluster prod kubernetes=v1.36.2")
 	runs := func(a, b string) Running { return Running{Kubernetes: map[string]string{"cp-1": a, "w-1": b}} }
 	for name, c := range map[string]struct {
 		running Running

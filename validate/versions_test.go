@@ -9,6 +9,7 @@ import (
 
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos/machineconfig/talosrelease"
+	"ichor.maesh.dev/test/support/rulefleet"
 )
 
 // untested is the first version of the Talos release that follows the supported ones.
@@ -113,10 +114,10 @@ func messages(t *testing.T, old, proposed string) []string {
 	require.NoError(t, err)
 	var before *schema.Fleet
 	if old != "-" {
-		before = fleetOf(t, old)
+		before = rulefleet.Parse(t, old)
 	}
 	var found []string
-	for _, f := range engine.Check(before, fleetOf(t, proposed), Without(RuleNotYet)) {
+	for _, f := range engine.Check(before, rulefleet.Parse(t, proposed), Without(RuleNotYet)) {
 		found = append(found, f.Message)
 	}
 	return found

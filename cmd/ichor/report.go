@@ -16,6 +16,7 @@ import (
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/validate"
+	"ichor.maesh.dev/validate/report"
 )
 
 // reportFormats are the forms in which validate prints its findings.
@@ -23,7 +24,7 @@ func reportFormats() []string { return []string{"text", "json", "github", "sarif
 
 // printReport prints the findings to standard output or into a file, and to standard error how many they are and what they
 // rest on.
-func (a *app) printReport(engine *validate.Engine, fleet *schema.Fleet, f *validateFlags, report validate.Report, c *change.Change) error {
+func (a *app) printReport(engine *validate.Engine, fleet *schema.Fleet, f *validateFlags, report report.Report, c *change.Change) error {
 	if f.strict {
 		for i := range report.Findings {
 			report.Findings[i].Severity = validate.Error
@@ -47,23 +48,23 @@ func (a *app) printReport(engine *validate.Engine, fleet *schema.Fleet, f *valid
 	return nil
 }
 
-func (a *app) writeReport(engine *validate.Engine, fleet *schema.Fleet, f *validateFlags, report validate.Report, c *change.Change) error {
+func (a *app) writeReport(engine *validate.Engine, fleet *schema.Fleet, f *validateFlags, result report.Report, c *change.Change) error {
 	write := func(w io.Writer) error {
 		switch f.output {
 		case "json":
-			return report.WriteJSON(w)
+			return result.WriteJSON(w)
 		case "github":
-			return report.WriteGitHub(w)
+			return result.WriteGitHub(w)
 		case "sarif":
-			return report.WriteSARIF(w, readVersion().Version, append(engine.Rules(), validate.PolicyRules(fleet)...), engine.ExplainWith(fleet))
+			return result.WriteSARIF(w, readVersion().Version, append(engine.Rules(), validate.PolicyRules(fleet)...), engine.ExplainWith(fleet))
 		case "junit":
-			return report.WriteJUnit(w)
+			return result.WriteJUnit(w)
 		default:
 			source := func(file string) []byte { return changeSource(c, file) }
-			caused := validate.Report{Findings: slices.DeleteFunc(slices.Clone(report.Findings), validate.Finding.Inherited)}
+			caused := report.Report{Findings: slices.DeleteFunc(slices.Clone(result.Findings), validate.Finding.Inherited)}
 			wrap := func(line string) string { return screen.Wrap(line, screen.Columns(w)) }
-			err := caused.WriteText(screen.Verbatim(w), validate.TextOptions{Source: source, Wrap: wrap, Colour: f.outputFile == "" && a.colours()})
-			if inherited := len(report.Findings) - len(caused.Findings); inherited > 0 && err == nil {
+			err := caused.WriteText(screen.Verbatim(w), report.TextOptions{Source: source, Wrap: wrap, Colour: f.outputFile == "" && a.colours()})
+			if inherited := len(result.Findings) - len(caused.Findings); inherited > 0 && err == nil {
 				_, err = fmt.Fprintf(w, "not shown: %s that the base has too; --strict lists them\n", plural.Count(inherited, "warning"))
 			}
 			return err

@@ -15,6 +15,7 @@ import (
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/validate"
+	"ichor.maesh.dev/validate/proposal"
 )
 
 // signerFlags say who may sign operations.
@@ -130,7 +131,7 @@ func (f *signerFlags) mustLoad() (*operation.AllowedSigners, error) {
 }
 
 // checkOperations judges what the rules can't, and says what was checked of signatures.
-func (a *app) checkOperations(engine *validate.Engine, f *signerFlags, old *schema.Fleet, proposal validate.Proposal) ([]validate.Finding, error) {
+func (a *app) checkOperations(engine *validate.Engine, f *signerFlags, old *schema.Fleet, proposal proposal.Proposal) ([]validate.Finding, error) {
 	signers, err := f.load()
 	if err != nil {
 		return nil, err

@@ -14,6 +14,8 @@ import (
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/validate"
+	"ichor.maesh.dev/validate/plaintext"
+	"ichor.maesh.dev/validate/report"
 )
 
 // validateFlags are the command line of validate.
@@ -76,7 +78,7 @@ Exits 1 if there are errors, and 2 if validation cannot run.`,
 func (a *app) validate(rules func() (*validate.Engine, error), f *validateFlags, path string) error {
 	// The command lives for a moment and keeps most of what it reads: collecting half as often saves more than it costs.
 	defer debug.SetGCPercent(debug.SetGCPercent(200))
-	search := validate.NewSecretSearch()
+	search := plaintext.NewSecretSearch()
 	c, err := change.Load(path, a.paths, f.base, a.getenv, schema.Watched(search.File))
 	if err != nil {
 		return err
@@ -90,12 +92,12 @@ func (a *app) validate(rules func() (*validate.Engine, error), f *validateFlags,
 		return err
 	}
 	base, old, proposal := c.Base, c.Old, c.Proposal
-	report := validate.Report{}
+	report := report.Report{}
 	if base != nil {
 		report.Checked.Base = base.Tip.Commit
 	}
 	report.Findings = slices.Concat(validate.FromProblems(proposal.Problems), proposal.Findings, c.Uncompared)
-	searched := make(chan validate.Secrets, 1)
+	searched := make(chan plaintext.Secrets, 1)
 	go func() { // while the rules are asked, since both only read
 		searched <- search.Finish(c.Repo.Tree, c.Repo.Roots, proposal.Fleet)
 	}()
@@ -105,7 +107,7 @@ func (a *app) validate(rules func() (*validate.Engine, error), f *validateFlags,
 		return err
 	}
 	report.Findings = append(report.Findings, secrets...)
-	report.Findings = append(report.Findings, validate.CheckRecipients(old, proposal.Fleet)...)
+	report.Findings = append(report.Findings, plaintext.CheckRecipients(old, proposal.Fleet)...)
 	operations, err := a.checkOperations(engine, &f.signers, old, proposal)
 	if err != nil {
 		return err
@@ -156,7 +158,7 @@ func (a *app) renderConfigs(f *validateFlags, c *change.Change, identities *seal
 }
 
 // judgeSecrets gives the findings of the search for secrets in the clear. What Git leaves out can't be pushed, and is said alone.
-func (a *app) judgeSecrets(c *change.Change, found validate.Secrets) ([]validate.Finding, error) {
+func (a *app) judgeSecrets(c *change.Change, found plaintext.Secrets) ([]validate.Finding, error) {
 	for _, name := range found.Partly {
 		fmt.Fprintf(a.err, "%s is too large; only its beginning was scanned for secrets\n", a.clean(name))
 	}

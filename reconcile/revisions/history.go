@@ -18,6 +18,7 @@ import (
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/validate"
+	"ichor.maesh.dev/validate/plaintext"
 )
 
 // Source is the part of the watched branch that a History reads.
@@ -67,7 +68,7 @@ type History struct {
 	recentChanges int
 	// decoded and searched skip the files that a commit leaves unchanged.
 	decoded  schema.LoadCache
-	searched validate.SecretCache
+	searched plaintext.SecretCache
 	// idle spares the rules for commits that do not touch the fleet.
 	idle atomic.Pointer[idleVerdict]
 

@@ -8,6 +8,7 @@ import (
 	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/validate"
+	"ichor.maesh.dev/validate/plaintext"
 )
 
 // checkFleet validates what was written, as ichor validate would. Only patches need rendering and
@@ -25,7 +26,7 @@ func checkFleet(dir string, patched bool) error {
 		if err != nil {
 			return failure.New(err, "")
 		}
-		found := validate.FindSecrets(fleet.Tree, []string{"."}, fleet).Findings
+		found := plaintext.FindSecrets(fleet.Tree, []string{"."}, fleet).Findings
 		findings = slices.Concat(findings, configs.Findings, found)
 		for _, finding := range findings {
 			if finding.Rule == validate.RuleSecret {

@@ -19,6 +19,7 @@ import (
 	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/validate"
+	"ichor.maesh.dev/validate/plaintext"
 )
 
 // Coexist makes a fleet valid in a directory that also has other tools' files, or prints how to.
@@ -39,7 +40,7 @@ func Coexist(ctx context.Context, dir string, notes io.Writer) (written []string
 		}
 	}
 	private := importer.GitPrivate(ctx)
-	for _, finding := range validate.FindSecrets(tree, roots, fleet).Findings {
+	for _, finding := range plaintext.FindSecrets(tree, roots, fleet).Findings {
 		if reason, _ := private(filepath.Join(dir, finding.File)); reason == "" && finding.Severity == validate.Error {
 			fmt.Fprintf(notes, "'ichor validate' will report a plaintext secret in %s; remove it, or keep the fleet in a directory of its own\n", printable.Text(finding.File))
 			break

@@ -15,6 +15,7 @@ import (
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos/render"
 	"ichor.maesh.dev/validate"
+	"ichor.maesh.dev/validate/plaintext"
 )
 
 // verify reads the fleet back as an agent would, compares each config with its source, and tries an upgrade.
@@ -92,7 +93,7 @@ func (b *builder) validate(dir string, identities *sealed.Identities) (*schema.F
 		return nil, err
 	}
 	for _, finding := range slices.Concat(validate.FromProblems(problems), engine.Check(nil, fleet, validate.WithProblems(problems)),
-		validate.FindSecrets(tree, roots, fleet).Findings, configs.Findings) {
+		plaintext.FindSecrets(tree, roots, fleet).Findings, configs.Findings) {
 		if finding.Severity == validate.Error && !slices.Contains(runsWith, finding.Rule) {
 			return nil, fmt.Errorf("%s: the imported fleet would be invalid: %s: %s", b.origin(finding), finding.Rule, finding.Message)
 		}

@@ -7,6 +7,7 @@ import (
 	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/validate"
+	"ichor.maesh.dev/validate/proposal"
 )
 
 // Change is a proposed fleet and, if known, the revision that it will be merged into.
@@ -15,7 +16,7 @@ type Change struct {
 	Base     *Base
 	Old      *schema.Fleet
 	History  validate.History
-	Proposal validate.Proposal
+	Proposal proposal.Proposal
 	// Uncompared has a warning for each cluster that Old lacks although it may not be new.
 	Uncompared []validate.Finding
 	// applied is the commit of Old if a cluster is on it, and empty if the change is to be merged.
@@ -63,13 +64,13 @@ func load(path string, saved []string, base func(*Repository) (*Base, error), op
 		return nil, err
 	}
 	fleet, problems := repo.Load(options...)
-	c.Proposal = validate.Proposal{Fleet: fleet, Problems: problems}
+	c.Proposal = proposal.Proposal{Fleet: fleet, Problems: problems}
 	if c.Base != nil {
 		tip, fork := c.Base.load(repo)
 		c.Base.Moved = tip.Moved
 		c.History = c.Base.history(repo)
 		c.Old = c.History.Repair(tip.Fleet, tip.Problems)
-		c.Proposal = validate.Propose(fork, tip.Fleet, fleet, problems)
+		c.Proposal = proposal.Propose(fork, tip.Fleet, fleet, problems)
 		c.Uncompared = c.uncompared(tip)
 	}
 	if fleet.Files == 0 && (c.Old == nil || c.Old.Files == 0) && len(problems) == 0 {

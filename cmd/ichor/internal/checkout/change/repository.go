@@ -15,7 +15,7 @@ import (
 	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/validate"
+	"ichor.maesh.dev/validate/plaintext"
 )
 
 // Repository is a working tree. Paths are relative to Dir, and references cannot leave it.
@@ -75,7 +75,7 @@ func OpenRepository(path string, saved ...string) (*Repository, error) {
 		repo.Roots = append(repo.Roots, filepath.ToSlash(filepath.Join(below, root)))
 	}
 	for _, root := range repo.Roots {
-		for _, dir := range validate.Around(tree, root) {
+		for _, dir := range plaintext.Around(tree, root) {
 			if !slices.Contains(repo.Around, dir) {
 				repo.Around = append(repo.Around, dir)
 			}
@@ -138,5 +138,5 @@ func (r *Repository) loadCommit(revision *gitsource.Revision) relocation.Earlier
 
 func (r *Repository) read(tree fs.FS, roots []string, options ...schema.LoadOption) (*schema.Fleet, []schema.Problem) {
 	fleet, problems := schema.Load(tree, slices.Concat(roots, relocation.Existing(tree, r.Around)), options...)
-	return validate.TrimAround(fleet, problems, r.Around)
+	return plaintext.TrimAround(fleet, problems, r.Around)
 }

@@ -1,4 +1,4 @@
-package validate
+package proposal
 
 import (
 	"slices"
@@ -9,6 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/test/support/rulefleet"
+	"ichor.maesh.dev/validate"
 )
 
 // told says what a fleet holds, as "prod/cp-1:hostname".
@@ -67,12 +69,12 @@ func TestPropose(t *testing.T) {
 			[]string{"a", "a/b@x", "a/remove-m", "a/remove-n"}, nil},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			p := Propose(fleetOf(t, c.fork), fleetOf(t, c.base), fleetOf(t, c.branch), nil)
+			p := Propose(rulefleet.Parse(t, c.fork), rulefleet.Parse(t, c.base), rulefleet.Parse(t, c.branch), nil)
 			require.Equal(t, c.want, told(p.Fleet))
 			var conflicts []string
 			for _, f := range p.Findings {
-				require.Equal(t, RuleBothSides, f.Rule)
-				require.Equal(t, Error, f.Severity)
+				require.Equal(t, validate.RuleBothSides, f.Rule)
+				require.Equal(t, validate.Error, f.Severity)
 				require.NotEmpty(t, f.File)
 				conflicts = append(conflicts, f.Cluster+"/"+f.Name)
 			}
@@ -82,24 +84,24 @@ func TestPropose(t *testing.T) {
 }
 
 func TestABranchThatIsBehindItsBaseDeletesNothing(t *testing.T) {
-	engine, err := New()
+	engine, err := validate.New()
 	require.NoError(t, err)
 	fork := `cluster prod count=1
 		machine prod/cp-1 controlplane approved`
-	base := fleetOf(t, fork+`
+	base := rulefleet.Parse(t, fork+`
 		machine prod/cp-2 controlplane approved`)
-	branch := fleetOf(t, fork+`
+	branch := rulefleet.Parse(t, fork+`
 		machine prod/cp-3 controlplane approved`)
-	require.Empty(t, Propose(fleetOf(t, fork), base, branch, nil).Findings)
-	findings := engine.Check(base, Propose(fleetOf(t, fork), base, branch, nil).Fleet)
+	require.Empty(t, Propose(rulefleet.Parse(t, fork), base, branch, nil).Findings)
+	findings := engine.Check(base, Propose(rulefleet.Parse(t, fork), base, branch, nil).Fleet)
 	require.Len(t, findings, 1, "each of the two changes passes by itself, and together they exceed the cap")
 	require.Equal(t, "approval-cap", findings[0].Rule)
 	require.Equal(t, "cp-3", findings[0].Name)
 }
 
 func TestWhatTheBranchCannotReadIsLeftAsOnTheBase(t *testing.T) {
-	old := fleetOf(t, "machine a/m\nmachine a/n")
-	branch := fleetOf(t, "machine a/n")
+	old := rulefleet.Parse(t, "machine a/m\nmachine a/n")
+	branch := rulefleet.Parse(t, "machine a/n")
 	branch.Broken = []schema.Broken{{Position: schema.Position{File: "new-name.yaml"}, Kind: schema.KindMachine, Cluster: "a", Name: "m"}}
 	problem := schema.Problem{Position: schema.Position{File: "new-name.yaml"}, Message: "bad"}
 	p := Propose(old, old, branch, []schema.Problem{problem})

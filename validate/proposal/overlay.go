@@ -1,12 +1,12 @@
-package validate
+package proposal
 
 import (
 	"bytes"
 	"io/fs"
-	"path"
 	"sync"
 
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/validate"
 )
 
 // overlay shows the files that a merge would give: a file that the branch changed since the fork as it is on the branch, all
@@ -54,38 +54,21 @@ func (o *overlay) Lstat(name string) (fs.FileInfo, error) {
 		return info.(fs.FileInfo), nil
 	}
 	for _, tree := range []fs.FS{o.branch, o.base} {
-		if info, err := lstat(tree, name); err == nil && info.IsDir() {
+		if info, err := validate.Lstat(tree, name); err == nil && info.IsDir() {
 			o.folders.Store(name, info)
 			return info, nil
 		}
 	}
-	return lstat(o.of(name), name)
+	return validate.Lstat(o.of(name), name)
 }
 
 // ReadLink implements fs.ReadLinkFS.
 func (o *overlay) ReadLink(name string) (string, error) { return fs.ReadLink(o.of(name), name) }
 
-// lstat looks at a name without following a symlink.
-func lstat(tree fs.FS, name string) (fs.FileInfo, error) {
-	if _, ok := tree.(fs.ReadLinkFS); ok {
-		return fs.Lstat(tree, name)
-	}
-	entries, err := fs.ReadDir(tree, path.Dir(name))
-	if err != nil {
-		return nil, err
-	}
-	for _, e := range entries {
-		if e.Name() == path.Base(name) {
-			return e.Info()
-		}
-	}
-	return nil, fs.ErrNotExist
-}
-
 // sameFile says whether a file is there in both trees with the same content, or in neither.
 func sameFile(a, b fs.FS, name string) bool {
-	infoA, errA := lstat(a, name)
-	infoB, errB := lstat(b, name)
+	infoA, errA := validate.Lstat(a, name)
+	infoB, errB := validate.Lstat(b, name)
 	if errA != nil || errB != nil {
 		return errA != nil && errB != nil
 	}

@@ -1,4 +1,5 @@
-package validate
+// Package report writes findings as text, JSON, GitHub annotations, SARIF and JUnit.
+package report
 
 import (
 	"bytes"
@@ -9,7 +10,7 @@ import (
 	"unicode"
 	"unicode/utf16"
 
-	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/validate"
 )
 
 // Checked summarizes what was validated.
@@ -28,19 +29,14 @@ type Checked struct {
 
 // Report is the result of `ichor validate`. Its JSON form is stable.
 type Report struct {
-	Findings []Finding `json:"findings"`
-	Checked  Checked   `json:"checked"`
-}
-
-// Objects counts the objects of a fleet.
-func Objects(f *schema.Fleet) int {
-	return len(f.Clusters) + len(f.Machines) + len(f.Backups) + len(f.Operations) + len(f.Policies)
+	Findings []validate.Finding `json:"findings"`
+	Checked  Checked            `json:"checked"`
 }
 
 // Count returns the number of errors and warnings.
 func (r Report) Count() (errorCount, warnings int) {
 	for _, f := range r.Findings {
-		if f.Severity == Error {
+		if f.Severity == validate.Error {
 			errorCount++
 		} else {
 			warnings++
@@ -52,7 +48,7 @@ func (r Report) Count() (errorCount, warnings int) {
 // WriteJSON writes the report as indented JSON.
 func (r Report) WriteJSON(w io.Writer) error {
 	if r.Findings == nil {
-		r.Findings = []Finding{}
+		r.Findings = []validate.Finding{}
 	}
 	return writeJSON(w, r)
 }

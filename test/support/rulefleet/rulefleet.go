@@ -1,4 +1,5 @@
-package validate
+// Package rulefleet builds fleets from short lines of text, for the tests of validation.
+package rulefleet
 
 import (
 	"crypto/sha256"
@@ -13,16 +14,16 @@ import (
 	"ichor.maesh.dev/schema"
 )
 
-// morning is when everything in these tests was made, unless they say otherwise.
-var morning = time.Date(2026, 11, 29, 10, 0, 0, 0, time.UTC)
+// Morning is when everything in these tests was made, unless they say otherwise.
+var Morning = time.Date(2026, 11, 29, 10, 0, 0, 0, time.UTC)
 
-// fleetOf makes a fleet of lines like these; a machine's address and UUID follow from its cluster and name:
+// Parse makes a fleet of lines like these; a machine's address and UUID follow from its cluster and name:
 //
 //	cluster prod count=3 schedulable=false
 //	machine prod/cp-1 controlplane approved
 //	remove  prod/cp-1 gone made=2h
 //	backup  prod/hourly prefix=a
-func fleetOf(t *testing.T, text string) *schema.Fleet {
+func Parse(t *testing.T, text string) *schema.Fleet {
 	t.Helper()
 	f := &schema.Fleet{Tree: fstest.MapFS{"secrets.age": {}}}
 	for _, line := range strings.Split(text, "\n") {
@@ -143,7 +144,7 @@ func machineOf(t *testing.T, cluster, name string, settings map[string]string) *
 	takeFlag(settings, "worker")
 	m.Spec.Approved = takeFlag(settings, "approved")
 	m.Spec.Endpoint = take(settings, "endpoint", name+"."+cluster+".example.com")
-	m.Spec.UUID = take(settings, "uuid", uuidOf(cluster, name))
+	m.Spec.UUID = take(settings, "uuid", UUIDOf(cluster, name))
 	m.Spec.TalosVersion = take(settings, "talos", "")
 	if id := take(settings, "schematic", ""); id != "" {
 		m.Spec.Install = &schema.MachineInstall{Schematic: &schema.SchematicRef{ID: id}}
@@ -152,7 +153,7 @@ func machineOf(t *testing.T, cluster, name string, settings map[string]string) *
 	if decided := take(settings, "decided", ""); decided != "" {
 		after, err := time.ParseDuration(decided)
 		require.NoError(t, err)
-		m.Spec.ApprovalDecision = &schema.ApprovalDecision{At: morning.Add(after)}
+		m.Spec.ApprovalDecision = &schema.ApprovalDecision{At: Morning.Add(after)}
 	}
 	if patch := take(settings, "patch", ""); patch != "" {
 		m.Spec.Patches = []schema.Patch{{File: patch}}
@@ -161,7 +162,7 @@ func machineOf(t *testing.T, cluster, name string, settings map[string]string) *
 	return m
 }
 
-func uuidOf(cluster, name string) string {
+func UUIDOf(cluster, name string) string {
 	sum := sha256.Sum256([]byte(cluster + "/" + name))
 	return fmt.Sprintf("%x-%x-%x-%x-%x", sum[:4], sum[4:6], sum[6:8], sum[8:10], sum[10:16])
 }
@@ -176,12 +177,12 @@ func removeOf(t *testing.T, cluster, machine string, settings map[string]string)
 	o.Spec.Kind = schema.OperationNode
 	made, err := time.ParseDuration(take(settings, "made", "0s"))
 	require.NoError(t, err)
-	o.Spec.CreatedAt, o.Spec.ExpiresAt = morning.Add(made), morning.Add(made+time.Hour)
+	o.Spec.CreatedAt, o.Spec.ExpiresAt = Morning.Add(made), Morning.Add(made+time.Hour)
 	o.Spec.Node = &schema.NodeOperation{
 		Action:     take(settings, "action", "remove"),
 		Image:      take(settings, "image", ""),
 		Gone:       takeFlag(settings, "gone"),
-		MachineRef: schema.MachineRef{Name: machine, UUID: take(settings, "uuid", uuidOf(cluster, machine))},
+		MachineRef: schema.MachineRef{Name: machine, UUID: take(settings, "uuid", UUIDOf(cluster, machine))},
 	}
 	require.Empty(t, settings, name)
 	return o

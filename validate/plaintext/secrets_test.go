@@ -1,4 +1,4 @@
-package validate_test
+package plaintext_test
 
 import (
 	"fmt"
@@ -18,6 +18,7 @@ import (
 	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/support/cputime"
 	"ichor.maesh.dev/validate"
+	"ichor.maesh.dev/validate/plaintext"
 )
 
 func newIdentity(t testing.TB) string {
@@ -27,7 +28,7 @@ func newIdentity(t testing.TB) string {
 	return identity.String()
 }
 
-func findSecrets(t *testing.T, files map[string]string, roots ...string) validate.Secrets {
+func findSecrets(t *testing.T, files map[string]string, roots ...string) plaintext.Secrets {
 	t.Helper()
 	tree := fstest.MapFS{}
 	for name, text := range files {
@@ -37,7 +38,7 @@ func findSecrets(t *testing.T, files map[string]string, roots ...string) validat
 	if len(roots) == 0 {
 		roots = []string{"."}
 	}
-	return validate.FindSecrets(tree, roots, fleet)
+	return plaintext.FindSecrets(tree, roots, fleet)
 }
 
 // identifiedTree uses each file's content as its content ID, and records what is opened.
@@ -54,7 +55,7 @@ func (t identifiedTree) Open(name string) (fs.File, error) {
 }
 
 func TestSecretCache_MatchesFindSecrets(t *testing.T) {
-	cache, files, secret := &validate.SecretCache{}, fstest.MapFS{}, newIdentity(t)
+	cache, files, secret := &plaintext.SecretCache{}, fstest.MapFS{}, newIdentity(t)
 	for _, step := range []struct {
 		file, text string
 		clusters   []string // of the findings
@@ -68,7 +69,7 @@ func TestSecretCache_MatchesFindSecrets(t *testing.T) {
 		fleet, _ := schema.Load(files, []string{"."})
 		tree := identifiedTree{files, &sync.Map{}}
 		got := cache.Find(tree, []string{"."}, fleet)
-		require.Equal(t, validate.FindSecrets(files, []string{"."}, fleet), got)
+		require.Equal(t, plaintext.FindSecrets(files, []string{"."}, fleet), got)
 		var clusters []string
 		for _, f := range got.Findings {
 			clusters = append(clusters, f.Cluster)
@@ -148,8 +149,8 @@ func TestSymlinksAreNoFilesToSearch(t *testing.T) {
 	require.NoError(t, os.Symlink(outside, filepath.Join(dir, "key.txt")))
 	require.NoError(t, os.Symlink(".", filepath.Join(dir, "loop")))
 	require.NoError(t, os.Symlink("/dev/zero", filepath.Join(dir, "zero")))
-	got := validate.FindSecrets(os.DirFS(dir), []string{".", "loop"}, &schema.Fleet{})
-	require.Equal(t, validate.Secrets{}, got)
+	got := plaintext.FindSecrets(os.DirFS(dir), []string{".", "loop"}, &schema.Fleet{})
+	require.Equal(t, plaintext.Secrets{}, got)
 }
 
 // hugeTree has one file of 1 GiB that counts what is read of it, and one that can't be read.
@@ -187,7 +188,7 @@ func (h hugeFile) Read(into []byte) (int, error) {
 func TestAHugeFileIsSearchedAtItsBeginningAndThatIsSaid(t *testing.T) {
 	read := 0
 	tree := hugeTree{fstest.MapFS{"huge.img": {}, "broken.img": {}, "a/key": {Data: []byte(newIdentity(t))}}, &read}
-	got := validate.FindSecrets(tree, []string{"."}, &schema.Fleet{})
+	got := plaintext.FindSecrets(tree, []string{"."}, &schema.Fleet{})
 	require.Equal(t, []string{"huge.img"}, got.Partly)
 	require.Equal(t, []string{"broken.img"}, got.Unread)
 	require.Len(t, got.Findings, 1)
@@ -211,7 +212,7 @@ func BenchmarkFindSecrets(b *testing.B) {
 	b.ReportAllocs()
 	defer cputime.Of(b)()
 	for b.Loop() {
-		got := validate.FindSecrets(os.DirFS(dir), []string{"."}, &schema.Fleet{})
+		got := plaintext.FindSecrets(os.DirFS(dir), []string{"."}, &schema.Fleet{})
 		require.Empty(b, got.Findings)
 		require.Len(b, got.Partly, 1)
 	}

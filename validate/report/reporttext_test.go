@@ -1,4 +1,4 @@
-package validate
+package report
 
 import (
 	"bytes"
@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/validate"
 )
 
 func textOf(t *testing.T, r Report, o TextOptions) string {
@@ -19,7 +20,7 @@ func textOf(t *testing.T, r Report, o TextOptions) string {
 
 // pointing is a report of one finding, in a file of that text.
 func pointing(text string, line, column int) (Report, TextOptions) {
-	return Report{Findings: []Finding{{Rule: "r", Severity: Error, Position: schema.Position{File: "a.yaml", Line: line, Column: column}, Message: "m"}}},
+	return Report{Findings: []validate.Finding{{Rule: "r", Severity: validate.Error, Position: schema.Position{File: "a.yaml", Line: line, Column: column}, Message: "m"}}},
 		TextOptions{Source: func(string) []byte { return []byte(text) }}
 }
 
@@ -93,11 +94,11 @@ func TestNoLineIsShownThatMayHoldASecret(t *testing.T) {
 func TestNothingIsShownOfAFileInWhichASecretStands(t *testing.T) {
 	source := func(string) []byte { return []byte("a: 1\nb: 2\n") }
 	at := func(file string, line int) schema.Position { return schema.Position{File: file, Line: line, Column: 1} }
-	report := Report{Findings: []Finding{
-		{Rule: "schema", Severity: Error, Position: at("leaked.yaml", 1), Message: "m"},
-		{Rule: RuleSecret, Severity: Error, Position: at("leaked.yaml", 2), Message: "m"},
-		{Rule: "schema", Severity: Warning, Position: at("other.yaml", 1), Message: "m"},
-		{Rule: "schema", Severity: Error, Position: at("sealed.age", 1), Message: "m"},
+	report := Report{Findings: []validate.Finding{
+		{Rule: "schema", Severity: validate.Error, Position: at("leaked.yaml", 1), Message: "m"},
+		{Rule: validate.RuleSecret, Severity: validate.Error, Position: at("leaked.yaml", 2), Message: "m"},
+		{Rule: "schema", Severity: validate.Warning, Position: at("other.yaml", 1), Message: "m"},
+		{Rule: "schema", Severity: validate.Error, Position: at("sealed.age", 1), Message: "m"},
 	}}
 	require.Equal(t, `leaked.yaml:1:1: error: schema: m
 leaked.yaml:2:1: error: secret-in-clear: m

@@ -1,4 +1,4 @@
-package validate
+package report
 
 import (
 	"cmp"
@@ -8,6 +8,7 @@ import (
 	"path"
 
 	"ichor.maesh.dev/internal/text/printable"
+	"ichor.maesh.dev/validate"
 )
 
 // The elements of JUnit's XML that test reports in CI are made of.
@@ -61,7 +62,7 @@ func (r Report) WriteJUnit(w io.Writer) error {
 		suite := &suites.Suites[len(suites.Suites)-1]
 		text, message := printable.Text(f.String()), printable.Text(f.Message)
 		one := junitCase{Name: junitName(f), Class: cmp.Or(printable.Text(f.File), "none"), Time: "0"}
-		if f.Severity == Error {
+		if f.Severity == validate.Error {
 			suite.Failures++
 			suites.Failures++
 			one.Failure = &junitFailure{Message: message, Type: f.Rule, Text: text}
@@ -85,7 +86,7 @@ func (r Report) WriteJUnit(w io.Writer) error {
 }
 
 // junitName names a case so that two findings of a file differ.
-func junitName(f Finding) string {
+func junitName(f validate.Finding) string {
 	name := f.Rule
 	if f.Name != "" {
 		name += " of " + f.Kind + " " + path.Join(f.Cluster, f.Name)

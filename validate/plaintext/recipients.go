@@ -1,4 +1,4 @@
-package validate
+package plaintext
 
 import (
 	"bytes"
@@ -12,13 +12,12 @@ import (
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/validate"
 )
-
-const ruleRecipients = "recipients"
 
 // CheckRecipients warns of each recipients.txt that a referenced file is not encrypted for. It
 // needs no identity. The base may be nil.
-func CheckRecipients(base, fleet *schema.Fleet) []Finding {
+func CheckRecipients(base, fleet *schema.Fleet) []validate.Finding {
 	causes := map[string][]string{}
 	for _, name := range encryptedReferences(fleet) {
 		file, ok := readEncrypted(fleet, name)
@@ -29,14 +28,14 @@ func CheckRecipients(base, fleet *schema.Fleet) []Finding {
 			causes[file.list] = append(causes[file.list], cause)
 		}
 	}
-	var findings []Finding
+	var findings []validate.Finding
 	for _, list := range slices.Sorted(maps.Keys(causes)) {
 		message := causes[list][0]
 		if more := len(causes[list]) - 1; more > 0 {
 			message += fmt.Sprintf(" (and %s)", plural.Count(more, "other file"))
 		}
-		findings = append(findings, Finding{
-			Rule: ruleRecipients, Severity: Warning, Cluster: fleet.ClusterFor(list, ""), Position: schema.Position{File: list},
+		findings = append(findings, validate.Finding{
+			Rule: validate.RuleRecipients, Severity: validate.Warning, Cluster: fleet.ClusterFor(list, ""), Position: schema.Position{File: list},
 			Message: fmt.Sprintf("%s; check the list, and run 'ichor secrets rekey %s'", message, printable.Text(path.Dir(list))),
 		})
 	}

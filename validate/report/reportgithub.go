@@ -1,4 +1,4 @@
-package validate
+package report
 
 import (
 	"fmt"
@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/internal/text/printable"
+	"ichor.maesh.dev/validate"
 )
 
 // WriteGitHub writes each finding as a workflow command, which GitHub, Gitea and Forgejo show at
@@ -27,7 +28,7 @@ func (r Report) WriteGitHub(w io.Writer) error {
 		}
 		add("title", f.Rule)
 		command := "error"
-		if f.Severity == Warning {
+		if f.Severity == validate.Warning {
 			command = "warning"
 		}
 		_, err := fmt.Fprintf(w, "::%s %s::%s\n", command, strings.Join(properties, ","), escapeData(printable.Text(f.Message)))

@@ -1,4 +1,4 @@
-package validate
+package report
 
 import (
 	"crypto/sha256"
@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/internal/text/printable"
+	"ichor.maesh.dev/validate"
 )
 
 // The parts of SARIF 2.1.0 that a report is made of.
@@ -51,7 +52,7 @@ type (
 	sarifResult struct {
 		RuleID       string            `json:"ruleId"`
 		RuleIndex    int               `json:"ruleIndex"`
-		Level        Severity          `json:"level"`
+		Level        validate.Severity `json:"level"`
 		Message      sarifText         `json:"message"`
 		Locations    []sarifLocation   `json:"locations,omitempty"`
 		Fingerprints map[string]string `json:"partialFingerprints"`
@@ -137,7 +138,7 @@ func describeRule(name string, explain func(rule string) (string, bool)) sarifRu
 
 // sarifLocations gives where a finding points. One about a whole file points at its first line, since what shows SARIF asks
 // for a line.
-func sarifLocations(f Finding) []sarifLocation {
+func sarifLocations(f validate.Finding) []sarifLocation {
 	if f.File == "" {
 		return nil
 	}
@@ -165,7 +166,7 @@ func fileURI(file string) string {
 }
 
 // fingerprint finds a finding again after lines have moved: it is of what is wrong with what, not of where that stands.
-func fingerprint(f Finding) string {
+func fingerprint(f validate.Finding) string {
 	what := []string{f.Rule, f.Kind, f.Cluster, f.Name, f.Message}
 	if f.Name == "" {
 		what = append(what, f.File)

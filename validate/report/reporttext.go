@@ -1,4 +1,4 @@
-package validate
+package report
 
 import (
 	"fmt"
@@ -12,6 +12,7 @@ import (
 	"golang.org/x/text/width"
 
 	"ichor.maesh.dev/internal/text/printable"
+	"ichor.maesh.dev/validate"
 )
 
 // TextOptions configures [Report.WriteText].
@@ -31,7 +32,7 @@ type TextOptions struct {
 func (r Report) WriteText(w io.Writer, o TextOptions) error {
 	out := &textReport{style: style{o.Colour}, source: o.Source, wrap: o.Wrap, secret: map[string]bool{}, secrecy: newSecrecy()}
 	for _, f := range r.Findings {
-		if f.Rule == RuleSecret {
+		if f.Rule == validate.RuleSecret {
 			out.secret[f.File] = true
 		}
 	}
@@ -60,10 +61,10 @@ type textReport struct {
 	lines []string
 }
 
-func (t *textReport) finding(f Finding) {
+func (t *textReport) finding(f validate.Finding) {
 	place, rest, _ := strings.Cut(printable.Text(f.String()), string(f.Severity)+": ")
 	colour := red
-	if f.Severity == Warning {
+	if f.Severity == validate.Warning {
 		colour = yellow
 	}
 	message := t.paint(bold, place) + t.paint(colour, string(f.Severity)+":") + " " + rest
@@ -84,9 +85,9 @@ func (t *textReport) finding(f Finding) {
 }
 
 // line gives the line at which a finding points, if it may be shown.
-func (t *textReport) line(f Finding) (string, bool) {
+func (t *textReport) line(f validate.Finding) (string, bool) {
 	extension := path.Ext(f.File)
-	if t.source == nil || f.Line < 1 || t.secret[f.File] || f.Rule == RuleSecret || extension != ".yaml" && extension != ".yml" {
+	if t.source == nil || f.Line < 1 || t.secret[f.File] || f.Rule == validate.RuleSecret || extension != ".yaml" && extension != ".yml" {
 		return "", false
 	}
 	if t.file != f.File || t.lines == nil {

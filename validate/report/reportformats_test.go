@@ -1,4 +1,4 @@
-package validate
+package report
 
 import (
 	"bytes"
@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/validate"
 )
 
 // awkward is a report in which every text tries to break out of its place.
@@ -21,14 +22,14 @@ func awkward() Report {
 	at := func(file string, line, column int) schema.Position {
 		return schema.Position{File: file, Line: line, Column: column}
 	}
-	return Report{Findings: []Finding{
-		{Rule: "cluster-removal", Severity: Error, Message: "belongs to no file"},
-		{Rule: "r", Severity: Error, Position: at("a b:c,d%.yaml", 0, 0), Message: "100% \r\n::error::forged"},
-		{Rule: "r", Severity: Error, Position: at("a.yaml", 3, 5), Kind: "TalosMachine", Name: "cp-1", Cluster: "prod",
+	return Report{Findings: []validate.Finding{
+		{Rule: "cluster-removal", Severity: validate.Error, Message: "belongs to no file"},
+		{Rule: "r", Severity: validate.Error, Position: at("a b:c,d%.yaml", 0, 0), Message: "100% \r\n::error::forged"},
+		{Rule: "r", Severity: validate.Error, Position: at("a.yaml", 3, 5), Kind: "TalosMachine", Name: "cp-1", Cluster: "prod",
 			Message: "it's <wrong> & \"more\"]]>\x1b[31m\x00\u202e\uffff"},
-		{Rule: "r", Severity: Error, Position: at("a.yaml", 3, 5), Kind: "TalosMachine", Name: "cp-1", Cluster: "prod", Message: "twice"},
-		{Rule: "r", Severity: Error, Position: at("a.yaml", 7, 5), Kind: "TalosMachine", Name: "cp-1", Cluster: "prod", Message: "twice"},
-		{Rule: "w", Severity: Warning, Position: at("dir/\n\x1b\xff.yaml", 4, 0), Message: "only a warning"},
+		{Rule: "r", Severity: validate.Error, Position: at("a.yaml", 3, 5), Kind: "TalosMachine", Name: "cp-1", Cluster: "prod", Message: "twice"},
+		{Rule: "r", Severity: validate.Error, Position: at("a.yaml", 7, 5), Kind: "TalosMachine", Name: "cp-1", Cluster: "prod", Message: "twice"},
+		{Rule: "w", Severity: validate.Warning, Position: at("dir/\n\x1b\xff.yaml", 4, 0), Message: "only a warning"},
 	}, Checked: Checked{Files: 2, Objects: 3, Rules: 4}}
 }
 
@@ -71,7 +72,7 @@ func TestGitHubGetsOneCommandAFinding(t *testing.T) {
 
 func TestSARIFIsWhatItsSchemaSays(t *testing.T) {
 	compiled := sarifSchema(t)
-	engine, err := New()
+	engine, err := validate.New()
 	require.NoError(t, err)
 	for name, report := range map[string]Report{"awkward": awkward(), "empty": {}} {
 		var out bytes.Buffer
@@ -100,7 +101,7 @@ func sarifSchema(t *testing.T) *jsonschema.Schema {
 }
 
 func TestSARIFSaysWhereAndWhy(t *testing.T) {
-	engine, err := New()
+	engine, err := validate.New()
 	require.NoError(t, err)
 	var out bytes.Buffer
 	require.NoError(t, awkward().WriteSARIF(&out, "v1.2.3", engine.Rules(), engine.Explain))
@@ -125,12 +126,12 @@ func TestSARIFSaysWhereAndWhy(t *testing.T) {
 	require.Equal(t, sarifPhysical{sarifArtifact{"a%20b%3Ac%2Cd%25.yaml", "%SRCROOT%"}, sarifRegion{Line: 1}}, run.Results[1].Locations[0].Physical)
 	require.Equal(t, sarifRegion{3, 5}, run.Results[2].Locations[0].Physical.Region)
 	require.Equal(t, "prod/TalosMachine/cp-1", run.Results[2].Locations[0].Logical[0].Name)
-	require.Equal(t, Warning, run.Results[5].Level)
+	require.Equal(t, validate.Warning, run.Results[5].Level)
 	require.Equal(t, "dir/%0A%1B%FF.yaml", run.Results[5].Locations[0].Physical.Artifact.URI)
 }
 
 func TestAFindingKeepsItsFingerprintWhenItsLineMoves(t *testing.T) {
-	f := Finding{Rule: "r", Kind: "TalosMachine", Cluster: "prod", Name: "cp-1", Message: "m", Position: schema.Position{File: "a.yaml", Line: 3}}
+	f := validate.Finding{Rule: "r", Kind: "TalosMachine", Cluster: "prod", Name: "cp-1", Message: "m", Position: schema.Position{File: "a.yaml", Line: 3}}
 	moved, other := f, f
 	moved.File, moved.Line = "b.yaml", 9
 	other.Name = "cp-2"

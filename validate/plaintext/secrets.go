@@ -1,4 +1,5 @@
-package validate
+// Package plaintext finds secrets that a repository holds unencrypted, and encrypted files whose recipients are outdated.
+package plaintext
 
 import (
 	"errors"
@@ -14,6 +15,7 @@ import (
 	"ichor.maesh.dev/internal/secret/cleartext"
 	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/validate"
 )
 
 // Bounds of the search for secrets: a Git tree of a few hundred bytes can name billions of files.
@@ -24,7 +26,7 @@ const (
 
 // Secrets is the result of a search for plaintext secrets.
 type Secrets struct {
-	Findings []Finding
+	Findings []validate.Finding
 	// Partly lists the large files of which only the start was searched, and Unread the unreadable
 	// ones. Both are sorted.
 	Partly, Unread []string
@@ -107,13 +109,13 @@ func (s *SecretSearch) secrets(fleet *schema.Fleet) Secrets {
 	documents := documentsOf(fleet)
 	for name, found := range s.found {
 		for _, secret := range found {
-			result.Findings = append(result.Findings, Finding{
-				Rule: RuleSecret, Severity: Error, Cluster: fleet.ClusterFor(name, ""),
+			result.Findings = append(result.Findings, validate.Finding{
+				Rule: validate.RuleSecret, Severity: validate.Error, Cluster: fleet.ClusterFor(name, ""),
 				Position: schema.Position{File: name, Line: secret.Line, Column: secret.Column}, Message: secretMessage(name, secret, documents[name]),
 			})
 		}
 	}
-	Sort(result.Findings)
+	validate.Sort(result.Findings)
 	slices.Sort(result.Partly)
 	slices.Sort(result.Unread)
 	return result
@@ -142,7 +144,7 @@ func (w *secretWalk) walk(name string, depth int) {
 		return
 	}
 	w.seen[name] = true
-	info, err := lstat(w.tree, name)
+	info, err := validate.Lstat(w.tree, name)
 	switch {
 	case err != nil:
 		if depth > 0 || !errors.Is(err, fs.ErrNotExist) {

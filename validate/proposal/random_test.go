@@ -1,4 +1,4 @@
-package validate
+package proposal
 
 import (
 	"cmp"
@@ -13,6 +13,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/test/support/rulefleet"
+	"ichor.maesh.dev/validate"
 )
 
 // The tests of this file compare the rules and Propose with a second, plain account of what they must say, over random fleets
@@ -262,11 +264,11 @@ func tooFew(old, proposed plainFleet, cluster string) bool {
 }
 
 // onTransitions keeps the findings of the rules that judged knows.
-func onTransitions(findings []Finding) []string {
+func onTransitions(findings []validate.Finding) []string {
 	var kept []string
 	for _, f := range findings {
 		switch f.Rule {
-		case RuleApprovalCap, "approval-is-later", "removal-is-later", "schedulable-needs-worker", "last-worker", "control-plane-count", "last-control-plane":
+		case validate.RuleApprovalCap, "approval-is-later", "removal-is-later", "schedulable-needs-worker", "last-worker", "control-plane-count", "last-control-plane":
 			kept = append(kept, f.Rule+" "+f.Cluster+"/"+f.Name)
 		}
 	}
@@ -274,7 +276,7 @@ func onTransitions(findings []Finding) []string {
 }
 
 func TestTheRulesAgreeWithAPlainAccountOfThem(t *testing.T) {
-	engine, err := New()
+	engine, err := validate.New()
 	require.NoError(t, err)
 	seen := map[string]int{}
 	for seed := range uint64(100) {
@@ -283,7 +285,7 @@ func TestTheRulesAgreeWithAPlainAccountOfThem(t *testing.T) {
 		for range 8 {
 			next := fleet.changed(random, 1+random.IntN(5))
 			before, after := fleet.text(random), next.text(random)
-			findings := engine.Check(fleetOf(t, before), fleetOf(t, after))
+			findings := engine.Check(rulefleet.Parse(t, before), rulefleet.Parse(t, after))
 			for _, f := range findings {
 				require.NotContains(t, f.Message, "could not be evaluated")
 				seen[f.Rule]++
@@ -294,7 +296,7 @@ func TestTheRulesAgreeWithAPlainAccountOfThem(t *testing.T) {
 			fleet = next
 		}
 	}
-	for _, rule := range []string{RuleApprovalCap, "approval-is-later", "removal-is-later", "schedulable-needs-worker", "last-worker", "control-plane-count", "last-control-plane", "passes"} {
+	for _, rule := range []string{validate.RuleApprovalCap, "approval-is-later", "removal-is-later", "schedulable-needs-worker", "last-worker", "control-plane-count", "last-control-plane", "passes"} {
 		require.Greater(t, seen[rule], 5, "%s was hardly tried: %v", rule, seen)
 	}
 }
@@ -363,7 +365,7 @@ func spoken(f *schema.Fleet) []string {
 // A history of merged branches, each forked somewhere back: what validate says of a branch before its merge is what the agent
 // says of the merge, commit after commit along the first parents.
 func TestWhatIsSaidBeforeTheMergeIsWhatIsSaidAfterIt(t *testing.T) {
-	engine, err := New()
+	engine, err := validate.New()
 	require.NoError(t, err)
 	behind, refused, clashed := 0, 0, 0
 	for seed := range uint64(40) {
@@ -375,9 +377,9 @@ func TestWhatIsSaidBeforeTheMergeIsWhatIsSaidAfterIt(t *testing.T) {
 			fork := mainline[len(mainline)-at]
 			branch := fork.changed(random, 1+random.IntN(4))
 			want, conflicts := laidOver(fork, tip, branch)
-			base := fleetOf(t, tip.text(random))
-			proposal := Propose(fleetOf(t, fork.text(random)), base, fleetOf(t, branch.text(random)), nil)
-			require.Equal(t, spoken(fleetOf(t, want.withoutFiles().text(random))), spoken(proposal.Fleet), "seed %d", seed)
+			base := rulefleet.Parse(t, tip.text(random))
+			proposal := Propose(rulefleet.Parse(t, fork.text(random)), base, rulefleet.Parse(t, branch.text(random)), nil)
+			require.Equal(t, spoken(rulefleet.Parse(t, want.withoutFiles().text(random))), spoken(proposal.Fleet), "seed %d", seed)
 			var clashes []string
 			for _, f := range proposal.Findings {
 				clashes = append(clashes, f.Cluster+"/"+f.Name)
@@ -385,8 +387,8 @@ func TestWhatIsSaidBeforeTheMergeIsWhatIsSaidAfterIt(t *testing.T) {
 			require.ElementsMatch(t, conflicts, clashes, "seed %d", seed)
 
 			// Files mean nothing here, and to operation-file they do.
-			before := engine.Check(base, proposal.Fleet, Without("operation-file"))
-			after := engine.Check(base, fleetOf(t, want.text(random)), Without("operation-file"))
+			before := engine.Check(base, proposal.Fleet, validate.Without("operation-file"))
+			after := engine.Check(base, rulefleet.Parse(t, want.text(random)), validate.Without("operation-file"))
 			require.ElementsMatch(t, saying(before), saying(after), "seed %d", seed)
 			require.ElementsMatch(t, judged(tip, want), onTransitions(before), "seed %d", seed)
 			behind += min(1, at-1)
@@ -402,7 +404,7 @@ func TestWhatIsSaidBeforeTheMergeIsWhatIsSaidAfterIt(t *testing.T) {
 
 // saying gives which rule speaks of which name. The cluster of a machine whose TalosCluster isn't there follows from its file,
 // which means nothing here.
-func saying(findings []Finding) []string {
+func saying(findings []validate.Finding) []string {
 	var all []string
 	for _, f := range findings {
 		all = append(all, f.Rule+" "+f.Name)
@@ -416,8 +418,8 @@ func TestABranchWithoutChangesProposesItsBase(t *testing.T) {
 		random := rand.New(rand.NewPCG(seed, 11))
 		fork := plainFleet{}.changed(random, 20)
 		tip := fork.changed(random, 10)
-		base := fleetOf(t, tip.text(random))
-		proposal := Propose(fleetOf(t, fork.text(random)), base, fleetOf(t, fork.text(random)), nil)
+		base := rulefleet.Parse(t, tip.text(random))
+		proposal := Propose(rulefleet.Parse(t, fork.text(random)), base, rulefleet.Parse(t, fork.text(random)), nil)
 		require.Empty(t, proposal.Findings)
 		require.Equal(t, spoken(base), spoken(proposal.Fleet))
 	}

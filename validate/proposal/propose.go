@@ -1,4 +1,5 @@
-package validate
+// Package proposal computes the fleet that merging a branch would give.
+package proposal
 
 import (
 	"fmt"
@@ -7,16 +8,14 @@ import (
 
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/validate"
 )
-
-// RuleBothSides reports an object that both a branch and its base changed.
-const RuleBothSides = "changed-on-both-sides"
 
 // Proposal is the fleet that would result from a merge.
 type Proposal struct {
 	Fleet *schema.Fleet
 	// Findings report the objects with conflicting changes.
-	Findings []Finding
+	Findings []validate.Finding
 	// Problems are the branch's decode problems that would remain after the merge.
 	Problems []schema.Problem
 }
@@ -26,7 +25,7 @@ func (p Proposal) Only(cluster string) *schema.Fleet {
 	if cluster == "" {
 		return p.Fleet
 	}
-	return onlyCluster(p.Fleet, cluster)
+	return validate.OnlyCluster(p.Fleet, cluster)
 }
 
 // Propose applies the changes from fork to branch onto base, object by object, so an outdated
@@ -37,7 +36,7 @@ func Propose(fork, base, branch *schema.Fleet, problems []schema.Problem) Propos
 	p := Proposal{Fleet: &merged}
 	tree := newOverlay(fork.Tree, base.Tree, branch.Tree)
 	merged.Tree = tree
-	m := &merge{fork: fork, base: base, branch: branch, broken: map[brokenObject]bool{}, brokenFiles: map[string]bool{}}
+	m := &merge{fork: fork, base: base, branch: branch, broken: map[objectID]bool{}, brokenFiles: map[string]bool{}}
 	merged.Broken = nil
 	for _, b := range branch.Broken {
 		if tree.fromBase(b.File) && !tree.same(b.File) {
@@ -48,7 +47,7 @@ func Propose(fork, base, branch *schema.Fleet, problems []schema.Problem) Propos
 		if b.Kind == schema.KindCluster {
 			cluster = b.Name
 		}
-		m.broken[brokenObject{b.Kind, key{cluster, b.Name}}] = true
+		m.broken[objectID{b.Kind, objectName{cluster, b.Name}}] = true
 		m.brokenFiles[b.File] = true
 	}
 	merged.Unread = xslices.Filter(branch.Unread, func(file schema.Problem) bool {
@@ -63,24 +62,24 @@ func Propose(fork, base, branch *schema.Fleet, problems []schema.Problem) Propos
 		m.brokenFiles[problem.File] = true
 	}
 	merged.Clusters = mergeObjects(m, fork.Clusters, base.Clusters, branch.Clusters, func(c *schema.TalosCluster) *part {
-		return &part{schema.KindCluster, key{c.Metadata.Name, c.Metadata.Name}, &c.Source}
+		return &part{schema.KindCluster, objectName{c.Metadata.Name, c.Metadata.Name}, &c.Source}
 	})
 	merged.Machines = mergeObjects(m, fork.Machines, base.Machines, branch.Machines, func(o *schema.TalosMachine) *part {
-		return &part{schema.KindMachine, key{o.Spec.ClusterRef.Name, o.Metadata.Name}, &o.Source}
+		return &part{schema.KindMachine, objectName{o.Spec.ClusterRef.Name, o.Metadata.Name}, &o.Source}
 	})
 	merged.Backups = mergeObjects(m, fork.Backups, base.Backups, branch.Backups, func(b *schema.TalosEtcdBackup) *part {
-		return &part{schema.KindBackup, key{b.Spec.ClusterRef.Name, b.Metadata.Name}, &b.Source}
+		return &part{schema.KindBackup, objectName{b.Spec.ClusterRef.Name, b.Metadata.Name}, &b.Source}
 	})
 	merged.Operations = mergeObjects(m, fork.Operations, base.Operations, branch.Operations, func(o *schema.TalosOperation) *part {
-		return &part{schema.KindOperation, key{o.Spec.ClusterRef.Name, o.Metadata.Name}, &o.Source}
+		return &part{schema.KindOperation, objectName{o.Spec.ClusterRef.Name, o.Metadata.Name}, &o.Source}
 	})
 	merged.Policies = mergeObjects(m, fork.Policies, base.Policies, branch.Policies, func(o *schema.Policy) *part {
-		return &part{schema.KindPolicy, key{name: o.Metadata.Name}, &o.Source}
+		return &part{schema.KindPolicy, objectName{name: o.Metadata.Name}, &o.Source}
 	})
 	p.Findings = m.findings
 	// A conflict in a test refuses nothing, because tests are not part of the desired state.
 	merged.PolicyTests = mergeObjects(m, fork.PolicyTests, base.PolicyTests, branch.PolicyTests, func(o *schema.PolicyTest) *part {
-		return &part{schema.KindPolicyTest, key{name: o.Metadata.Name}, &o.Source}
+		return &part{schema.KindPolicyTest, objectName{name: o.Metadata.Name}, &o.Source}
 	})
 	return p
 }
@@ -88,29 +87,29 @@ func Propose(fork, base, branch *schema.Fleet, problems []schema.Problem) Propos
 // part is what merging must know of an object.
 type part struct {
 	kind string
-	key
+	objectName
 	source *schema.Source
 }
 
 type merge struct {
 	fork, base, branch *schema.Fleet
-	broken             map[brokenObject]bool
+	broken             map[objectID]bool
 	brokenFiles        map[string]bool
-	findings           []Finding
+	findings           []validate.Finding
 }
 
 // nth tells objects of one name apart: unique-name reports them, and each is merged with its like.
 type nth struct {
-	key
+	objectName
 	n int
 }
 
 // numbered gives the objects of one kind, and which is which.
 func numbered[T any](objects []*T, of func(*T) *part) (ids []nth, found map[nth]*T) {
 	found = map[nth]*T{}
-	times := map[key]int{}
+	times := map[objectName]int{}
 	for _, o := range objects {
-		k := of(o).key
+		k := of(o).objectName
 		id := nth{k, times[k]}
 		times[k]++
 		ids, found[id] = append(ids, id), o
@@ -165,7 +164,7 @@ func mergeObjects[T any](m *merge, fork, base, branch []*T, of func(*T) *part) [
 
 // unreadable says whether an object that stood at the fork may still be on the branch, where it can't be read.
 func (m *merge) unreadable(p *part) bool {
-	return m.broken[brokenObject{p.kind, p.key}] || m.brokenFiles[p.source.File]
+	return m.broken[objectID{p.kind, p.objectName}] || m.brokenFiles[p.source.File]
 }
 
 func (m *merge) conflict(p *part, how string) {
@@ -173,9 +172,18 @@ func (m *merge) conflict(p *part, how string) {
 	if cluster == "" {
 		cluster = m.branch.ClusterFor(p.source.File, "")
 	}
-	m.findings = append(m.findings, Finding{
-		Rule: RuleBothSides, Severity: Error, Position: p.source.Position, Kind: p.kind, Name: p.name, Cluster: cluster,
+	m.findings = append(m.findings, validate.Finding{
+		Rule: validate.RuleBothSides, Severity: validate.Error, Position: p.source.Position, Kind: p.kind, Name: p.name, Cluster: cluster,
 		Message: fmt.Sprintf("%s %s was %s; merge the base into the branch and resolve the conflict",
 			p.kind, p.name, how),
 	})
+}
+
+// objectName identifies an object within its kind. The cluster is empty for the kinds that belong to none.
+type objectName struct{ cluster, name string }
+
+// objectID identifies an object among all kinds.
+type objectID struct {
+	kind string
+	objectName
 }

@@ -1,4 +1,4 @@
-package validate
+package plaintext
 
 import (
 	"io/fs"
@@ -8,6 +8,7 @@ import (
 
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/validate"
 )
 
 // aroundFolders are the directories whose documents refer to clusters in other directories.
@@ -17,7 +18,7 @@ var aroundFolders = []string{"policies", "operations"}
 // operations/ in the nearest ancestor that has either. It returns nil if part has its own or is not
 // a directory.
 func Around(tree fs.FS, part string) []string {
-	info, err := lstat(tree, part)
+	info, err := validate.Lstat(tree, part)
 	if err != nil || !info.IsDir() {
 		return nil // A single file does not declare enough of its cluster to validate an operation.
 	}
@@ -37,7 +38,7 @@ func Around(tree fs.FS, part string) []string {
 func foldersOf(tree fs.FS, folder string) []string {
 	var found []string
 	for _, name := range aroundFolders {
-		if info, err := lstat(tree, path.Join(folder, name)); err == nil && info.IsDir() {
+		if info, err := validate.Lstat(tree, path.Join(folder, name)); err == nil && info.IsDir() {
 			found = append(found, path.Join(folder, name))
 		}
 	}
