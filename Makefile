@@ -34,7 +34,7 @@ TESTFLAGS := -count=1 $(BUILDFLAGS)
 # test/support/tier/doc.go defines the tiers.
 packages-matching = $(sort $(dir $(shell grep -rlE --include='*_test.go' --exclude-dir=bin $(1) .)))
 # These packages have only integration tests or whole histories, or test the simulator. The unit tier does not link them.
-NOT_UNIT := /test/|/soak$$|/internal/dev/(bench|demo|crosscheck)|/talossim($$|/conformance|/kubeapi|/member)|/s3gateway|/gittest
+NOT_UNIT := /test/(acceptance|compat|e2e|kube|smoke|soak|tools/(bench|demo|crosscheck))|/talossim($$|/conformance|/kubeapi|/member)|/s3gateway|/gittest
 UNIT = $$(go list ./... | grep -vE '$(NOT_UNIT)')
 LONG := AgentKilled|Histories|^TestLong_
 # These long tests follow a recovery for a simulated week, which takes minutes of CPU each.
@@ -55,7 +55,7 @@ LIFECYCLE := ^TestBackupDirectory_RestoreRecoverAndMoveToS3$$
 # This lists the first argument's packages in order, without those of the second.
 without = $$(go list $(1) | grep -vxF "$$(go list $(2))")
 # These packages are the simulator and the other development tools. Most link all of the product for a few tests.
-TOOLS := ./test/support/... ./cmd/talossim ./test/tools/bench ./test/tools/demo ./test/acceptance
+TOOLS := ./test/support/... ./test/model ./test/talossim/... ./cmd/talossim ./test/tools/bench ./test/tools/demo ./test/acceptance
 SLOWEST_LONG := ./test/e2e ./cmd/ichor
 # These packages test the simulator, or run the reconciler on it without the command.
 SIMULATOR := ./reconcile ./test/talossim/conformance ./test/talossim ./cmd/talossim
@@ -76,7 +76,8 @@ MAINTAINER ?= Ichor maintainers
 SOURCE_DATE_EPOCH ?= $(shell git log -1 --format=%ct 2>/dev/null || date +%s)
 # The workflows that `ichor init` writes download RELEASE_URL/VERSION/ARCHIVE.
 RELEASE_URL ?=
-STAMP = -ldflags "-s -w -X main.version=$(VERSION) -X main.releaseURL=$(RELEASE_URL)"
+CLI := ichor.maesh.dev/cmd/ichor/internal/command/cli
+STAMP = -ldflags "-s -w -X $(CLI).Version=$(VERSION) -X $(CLI).ReleaseURL=$(RELEASE_URL)"
 CRANE := github.com/google/go-containerregistry/cmd/crane@v0.22.1
 
 .PHONY: lint-new vulncheck typecheck install dist push test-dist test-packager

@@ -9,8 +9,8 @@
 //
 // All other Go names in this module may change in any release.
 //
-// This package has the loop and its I/O. The rest is in internal packages, most of them in the groups
-// engine and report. These are the main ones, and each imports only those before it:
+// This package has the loop and its I/O. The rest is in the packages below it, most of them in the
+// groups engine and report. These are the main ones, and each imports only those before it:
 //
 //	core       the input and result of a decision, and views of etcd and health
 //	reclaim    which disks and partitions a signed wipe covers
@@ -25,6 +25,8 @@
 //	upgrade    Talos and Kubernetes upgrades
 //	converge   the table of what the agent does on its own to match Git
 //	ops        signed operations, one file per kind
+//	intake     which signed files become operations
+//	opplan     the plan that is shown before an operation is signed
 //	events     what changed between two states, for the audit and the log
 //	status     the status that commands and the web API show
 //	decide     one decision from start to end

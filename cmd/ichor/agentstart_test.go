@@ -14,6 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/cmd/ichor/internal/command/cli"
 	"ichor.maesh.dev/test/support/s3gateway"
 	"ichor.maesh.dev/test/support/s3quirks"
 	"ichor.maesh.dev/test/support/tier"
@@ -44,5 +45,5 @@ func TestAgentStart_OutlastsFailedRequests(t *testing.T) {
 	down.Store(false)
 	b.eventually(func() bool { return !strings.Contains(b.get("readyz"), "waiting to start") }, "it starts")
 	require.Contains(t, b.log.String(), "recording the number of shards")
-	require.Equal(t, exitOK, b.stop())
+	require.Equal(t, cli.ExitOK, b.stop())
 }

@@ -19,6 +19,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"k8s.io/utils/clock"
 
+	"ichor.maesh.dev/cmd/ichor/internal/command/cli"
+	"ichor.maesh.dev/cmd/ichor/internal/command/root"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/test/support/tier"
 )
@@ -56,7 +58,7 @@ const webHookSecret = "the secret of the webhook"
 func newWebBench(t *testing.T, extra ...string) *webBench {
 	t.Helper()
 	b := &webBench{T: t, dir: t.TempDir(), log: &lockedLog{}}
-	b.ichor(exitOK, "init", b.path("fleet"), "--talos-version", "v1.13.6", "--cluster", "prod", "--endpoint", "https://127.0.64.1:6443", "--control-plane",
+	b.ichor(cli.ExitOK, "init", b.path("fleet"), "--talos-version", "v1.13.6", "--cluster", "prod", "--endpoint", "https://127.0.64.1:6443", "--control-plane",
 		"cp-1=127.0.64.1,4c4c4544-0039-5310-8052-b4c04f384c31", "--approve", "--age-identity-out", b.path("age.key"), "--install-disk", "/dev/sda",
 		"--backup-to", b.path("backups"))
 	require.NoError(t, os.Remove(b.path("fleet/clusters/prod/backup.yaml")))
@@ -68,7 +70,7 @@ func newWebBench(t *testing.T, extra ...string) *webBench {
 	ended := make(chan int, 1)
 	args := append([]string{"agent", "--repo", "file://" + b.path("fleet"), "--state", "file://" + b.path("state"), "--cache", b.path("cache"),
 		"--age-identity", b.path("age.key"), "--interval", "1h", "--hook-secret-file", b.path("hook-secret")}, extra...)
-	go func() { ended <- b.app(b.log).execute(ctx, args) }()
+	go func() { ended <- root.Execute(ctx, b.app(b.log), args) }()
 	b.stop = sync.OnceValue(func() int {
 		cancel()
 		return <-ended
@@ -77,8 +79,8 @@ func newWebBench(t *testing.T, extra ...string) *webBench {
 	return b
 }
 
-func (b *webBench) app(out io.Writer) *app {
-	return &app{terminal: &terminal{in: strings.NewReader(""), out: out, err: out}, clock: clock.RealClock{}, getenv: func(string) string { return "" }}
+func (b *webBench) app(out io.Writer) *cli.App {
+	return &cli.App{Terminal: &cli.Terminal{In: strings.NewReader(""), Out: out, Err: out}, Clock: clock.RealClock{}, Getenv: func(string) string { return "" }}
 }
 
 func (b *webBench) path(name string) string { return filepath.Join(b.dir, name) }
@@ -86,7 +88,7 @@ func (b *webBench) path(name string) string { return filepath.Join(b.dir, name) 
 func (b *webBench) ichor(code int, args ...string) string {
 	b.Helper()
 	var out lockedLog
-	require.Equal(b, code, b.app(&out).execute(context.Background(), args), out.String())
+	require.Equal(b, code, root.Execute(context.Background(), b.app(&out), args), out.String())
 	return out.String()
 }
 
@@ -157,7 +159,7 @@ func TestAnAgentServesWhatTheCommandPrints(t *testing.T) {
 	b.served()
 	b.eventually(func() bool { return strings.Contains(b.get("api/v1/status"), `"cp-1"`) }, "the machine is in the status")
 	b.eventually(func() bool {
-		return b.get("api/v1/status") == b.ichor(exitNo, "status", "--state", "file://"+b.path("state"), "--age-identity", b.path("age.key"), "--fleet",
+		return b.get("api/v1/status") == b.ichor(cli.ExitNo, "status", "--state", "file://"+b.path("state"), "--age-identity", b.path("age.key"), "--fleet",
 			b.path("fleet"), "-o", "json")
 	}, "both are the same while nothing changes")
 	require.Equal(t, "ok\n", b.get("readyz"))
@@ -182,7 +184,7 @@ func TestAnAgentServesWhatTheCommandPrints(t *testing.T) {
 	_, err = fmt.Fprint(conn, "GET / HTTP/1.1\r\nHost: localhost\r\n") // and nothing more
 	require.NoError(t, err)
 	began := time.Now()
-	require.Equal(t, exitOK, b.stop(), "it does not wait for a client that says nothing")
+	require.Equal(t, cli.ExitOK, b.stop(), "it does not wait for a client that says nothing")
 	t.Logf("the agent stopped after %s", time.Since(began))
 	_, err = http.Get(b.url)
 	require.Error(t, err)
@@ -203,7 +205,7 @@ func TestAnAgentWhoseUsualAddressIsTakenWorksWithoutAPage(t *testing.T) {
 		_, err := os.Stat(filepath.Join(b.path("state"), "prod", "state.json"))
 		return err == nil
 	}, "it works")
-	require.Equal(t, exitOK, b.stop())
+	require.Equal(t, cli.ExitOK, b.stop())
 }
 
 func TestAnAddressThatWasAskedForAndIsTakenKeepsTheAgentFromStarting(t *testing.T) {
@@ -212,9 +214,9 @@ func TestAnAddressThatWasAskedForAndIsTakenKeepsTheAgentFromStarting(t *testing.
 	defer taken.Close()
 	var out lockedLog
 	dir := t.TempDir()
-	a := &app{terminal: &terminal{in: strings.NewReader(""), out: &out, err: &out}, clock: clock.RealClock{}, getenv: func(string) string { return "" }}
-	code := a.execute(t.Context(), []string{"agent", "--repo", "file:///nowhere", "--state", "file://" + dir, "--cache", dir, "--listen", taken.Addr().String()})
-	require.Equal(t, exitCannot, code)
+	a := &cli.App{Terminal: &cli.Terminal{In: strings.NewReader(""), Out: &out, Err: &out}, Clock: clock.RealClock{}, Getenv: func(string) string { return "" }}
+	code := root.Execute(t.Context(), a, []string{"agent", "--repo", "file:///nowhere", "--state", "file://" + dir, "--cache", dir, "--listen", taken.Addr().String()})
+	require.Equal(t, cli.ExitCannot, code)
 	require.Contains(t, out.String(), "--listen "+taken.Addr().String())
 	require.Contains(t, out.String(), "address already in use")
 }

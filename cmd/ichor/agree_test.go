@@ -12,6 +12,9 @@ import (
 	"github.com/stretchr/testify/require"
 	"k8s.io/utils/clock"
 	"sigs.k8s.io/yaml"
+
+	"ichor.maesh.dev/cmd/ichor/internal/command/cli"
+	"ichor.maesh.dev/cmd/ichor/internal/command/root"
 )
 
 func eachCommand(cmd *cobra.Command, visit func(*cobra.Command)) {
@@ -21,9 +24,9 @@ func eachCommand(cmd *cobra.Command, visit func(*cobra.Command)) {
 	}
 }
 
-func quietApp() (*app, *bytes.Buffer) {
+func quietApp() (*cli.App, *bytes.Buffer) {
 	out := &bytes.Buffer{}
-	return &app{terminal: &terminal{out: out, err: &bytes.Buffer{}}, clock: clock.RealClock{}, getenv: func(string) string { return "" }}, out
+	return &cli.App{Terminal: &cli.Terminal{Out: out, Err: &bytes.Buffer{}}, Clock: clock.RealClock{}, Getenv: func(string) string { return "" }}, out
 }
 
 func TestCommands_TakeAClusterBothWays(t *testing.T) {
@@ -31,7 +34,7 @@ func TestCommands_TakeAClusterBothWays(t *testing.T) {
 	// These have other arguments, or --cluster names a cluster that they create.
 	ambiguous := regexp.MustCompile(`^\S+ (\[?(MACHINE|OPERATION|FILE|NAME( \[FILE\])?$|DIR|ADDRESS|HOST|BACKUP|talos\|))|^ichor import `)
 	checked := 0
-	eachCommand(a.rootCommand(), func(cmd *cobra.Command) {
+	eachCommand(root.Command(a), func(cmd *cobra.Command) {
 		flag := cmd.Flags().Lookup("cluster")
 		if flag == nil && !strings.Contains(cmd.Use, "CLUSTER") || ambiguous.MatchString(cmd.Use) || ambiguous.MatchString(cmd.CommandPath()+" ") && cmd.Parent().Name() == "import" {
 			return
@@ -49,7 +52,7 @@ func TestCommands_TakeAClusterBothWays(t *testing.T) {
 func TestCommands_TakeTheSameOutputFormats(t *testing.T) {
 	a, _ := quietApp()
 	checked := 0
-	eachCommand(a.rootCommand(), func(cmd *cobra.Command) {
+	eachCommand(root.Command(a), func(cmd *cobra.Command) {
 		flag := cmd.Flags().ShorthandLookup("o")
 		for _, word := range []string{"text", "table", "json", "yaml", "xml"} {
 			if flag == nil {
@@ -57,11 +60,11 @@ func TestCommands_TakeTheSameOutputFormats(t *testing.T) {
 			}
 			checked++
 			require.NoError(t, flag.Value.Set(word))
-			if err := a.checkOutput(cmd); word == "xml" {
+			if err := a.CheckOutput(cmd); word == "xml" {
 				require.Error(t, err, cmd.CommandPath())
 			} else {
 				require.NoError(t, err, "%s -o %s", cmd.CommandPath(), word)
-				require.Contains(t, flag.Annotations[formsNote], flag.Value.String())
+				require.Contains(t, flag.Annotations[cli.FormsNote], flag.Value.String())
 			}
 		}
 	})
@@ -71,7 +74,7 @@ func TestCommands_TakeTheSameOutputFormats(t *testing.T) {
 func TestOutput_YAMLHasTheFieldsOfTheJSON(t *testing.T) {
 	printed := func(format string) string {
 		a, out := quietApp()
-		require.Equal(t, exitOK, a.execute(t.Context(), []string{"version", "-o", format}))
+		require.Equal(t, cli.ExitOK, root.Execute(t.Context(), a, []string{"version", "-o", format}))
 		return out.String()
 	}
 	converted, err := yaml.YAMLToJSON([]byte(printed("yaml")))
@@ -83,15 +86,15 @@ func TestOutput_YAMLHasTheFieldsOfTheJSON(t *testing.T) {
 func TestCommands_NameBothClustersOfAConflict(t *testing.T) {
 	for _, command := range []string{"apply", "backup list"} {
 		a, _ := quietApp()
-		require.NotEqual(t, exitOK, a.execute(t.Context(), strings.Fields(command+" other --cluster prod")))
-		require.Contains(t, a.err.(*bytes.Buffer).String(), `the argument is "other", but --cluster is "prod"`, command)
+		require.NotEqual(t, cli.ExitOK, root.Execute(t.Context(), a, strings.Fields(command+" other --cluster prod")))
+		require.Contains(t, a.Err.(*bytes.Buffer).String(), `the argument is "other", but --cluster is "prod"`, command)
 	}
 }
 
 func TestCommands_EmptyClusterDoesNotSelectAll(t *testing.T) {
 	for _, command := range []string{"apply", "plan", "validate", "status"} {
 		a, _ := quietApp()
-		cmd, _, err := a.rootCommand().Find([]string{command})
+		cmd, _, err := root.Command(a).Find([]string{command})
 		require.NoError(t, err)
 		require.ErrorContains(t, cmd.ParseFlags([]string{"--cluster", ""}), "name a cluster", command)
 	}
@@ -100,7 +103,7 @@ func TestCommands_EmptyClusterDoesNotSelectAll(t *testing.T) {
 func TestOutput_FileGetsYAMLToo(t *testing.T) {
 	a, _ := quietApp()
 	file := filepath.Join(t.TempDir(), "findings")
-	a.execute(t.Context(), []string{"validate", "../../examples/single-node", "-o", "yaml", "--output-file", file})
+	root.Execute(t.Context(), a, []string{"validate", "../../examples/single-node", "-o", "yaml", "--output-file", file})
 	written, err := os.ReadFile(file)
 	require.NoError(t, err)
 	require.Regexp(t, "(?m)^findings:", string(written))
@@ -108,10 +111,10 @@ func TestOutput_FileGetsYAMLToo(t *testing.T) {
 
 func TestNextCommand_RepeatsTypedFlags(t *testing.T) {
 	a, _ := quietApp()
-	apply, _, err := a.rootCommand().Find([]string{"apply"})
+	apply, _, err := root.Command(a).Find([]string{"apply"})
 	require.NoError(t, err)
 	require.NoError(t, apply.ParseFlags([]string{"--yes", "--state", "file:///my state", "--age-identity", "a,b", "--fleet", "f"}))
-	a.typed = typedFlags(apply)
-	require.Equal(t, "ichor status --age-identity a --age-identity b --fleet f --state 'file:///my state'", a.nextCommand("status"))
-	require.Equal(t, "ichor kubeconfig prod --age-identity a --age-identity b --fleet f", a.nextCommand("kubeconfig prod"))
+	a.Typed = cli.TypedFlags(apply)
+	require.Equal(t, "ichor status --age-identity a --age-identity b --fleet f --state 'file:///my state'", a.NextCommand("status"))
+	require.Equal(t, "ichor kubeconfig prod --age-identity a --age-identity b --fleet f", a.NextCommand("kubeconfig prod"))
 }

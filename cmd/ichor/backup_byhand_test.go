@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/cmd/ichor/internal/command/cli"
 	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/test/support/s3gateway"
 	"ichor.maesh.dev/test/support/tier"
@@ -59,7 +60,7 @@ func TestAStoredObjectOpensByHandAsTheDocumentationSays(t *testing.T) {
 	require.EqualValues(t, 200, status.TotalKey)
 
 	code, _, stderr := s.run("get", s.newer, "--decrypt", "--out", filepath.Join(s.dir, "by-ichor"))
-	require.Equal(t, exitOK, code, stderr)
+	require.Equal(t, cli.ExitOK, code, stderr)
 	one, err := os.ReadFile(filepath.Join(s.dir, "etcd.snapshot"))
 	require.NoError(t, err)
 	two, err := os.ReadFile(filepath.Join(s.dir, "by-ichor"))

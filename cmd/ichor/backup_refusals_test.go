@@ -27,6 +27,8 @@ import (
 	clocktesting "k8s.io/utils/clock/testing"
 
 	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/cmd/ichor/internal/command/cli"
+	"ichor.maesh.dev/cmd/ichor/internal/command/root"
 	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/support/keptport"
@@ -119,10 +121,10 @@ func (s *site) run(args ...string) (code int, stdout, stderr string) {
 		line = append(line, "--spool", out)
 	}
 	var a, b bytes.Buffer
-	app := &app{terminal: &terminal{in: strings.NewReader(""), out: &a, err: &b}, getenv: func(string) string { return "" },
-		clock: clocktesting.NewFakeClock(time.Date(2026, 11, 29, 12, 0, 0, 0, time.UTC))}
-	code = app.execute(s.t.Context(), append(line, args[1:]...))
-	if code != exitOK || args[0] == "drill" {
+	app := &cli.App{Terminal: &cli.Terminal{In: strings.NewReader(""), Out: &a, Err: &b}, Getenv: func(string) string { return "" },
+		Clock: clocktesting.NewFakeClock(time.Date(2026, 11, 29, 12, 0, 0, 0, time.UTC))}
+	code = root.Execute(s.t.Context(), app, append(line, args[1:]...))
+	if code != cli.ExitOK || args[0] == "drill" {
 		left, err := os.ReadDir(out)
 		require.NoError(s.t, err)
 		require.Empty(s.t, left, "what was half done is left")
@@ -203,7 +205,7 @@ func TestWhatIsNoGoodInTheBucketIsRefusedWithTheReason(t *testing.T) {
 			s := newSite(t, server, strings.ReplaceAll(name, " ", "-")).fill(objectstore.S3Config{})
 			c.change(t, s)
 			for command, want := range c.want {
-				s.refused(exitNo, want, strings.Fields(strings.ReplaceAll(command, "NEWER", s.newer))...)
+				s.refused(cli.ExitNo, want, strings.Fields(strings.ReplaceAll(command, "NEWER", s.newer))...)
 			}
 		})
 	}
@@ -241,14 +243,14 @@ func TestWithoutAUsableIndexANamedSnapshotIsUsedWithAWarning(t *testing.T) {
 	s := newSite(t, startServer(t, s3gateway.Options{}), "prod").fill(objectstore.S3Config{})
 	require.NoError(t, flipBit(filepath.Join(s.objects, "etcd-index.json"), 400))
 	code, stdout, stderr := s.run("get", s.newer, "--decrypt")
-	require.Equal(t, exitOK, code, stderr)
+	require.Equal(t, cli.ExitOK, code, stderr)
 	require.Contains(t, stderr, "warning: "+s.newer+" is not in the index (prod/etcd-index.json: it failed the integrity check")
 	require.Contains(t, stdout, "(not in the index)")
 	code, stdout, _ = s.run("drill", s.newer)
-	require.Equal(t, exitOK, code)
+	require.Equal(t, cli.ExitOK, code)
 	require.Contains(t, stdout, "result not recorded")
 	code, stdout, _ = s.run("list", "-o", "json")
-	require.Equal(t, exitNo, code)
+	require.Equal(t, cli.ExitNo, code)
 	require.Contains(t, stdout, `"state": "unlisted"`)
 }
 
@@ -264,13 +266,13 @@ func TestAFlippedBitAnywhereIsRefused(t *testing.T) {
 	}
 	for _, offset := range offsets {
 		require.NoError(t, flipBit(path, offset))
-		s.refused(exitNo, "so it was replaced or damaged", "verify")
+		s.refused(cli.ExitNo, "so it was replaced or damaged", "verify")
 		code, _, stderr := s.run("verify", "--file", path)
-		require.Equal(t, exitNo, code, "bit of byte %d: %s", offset, stderr)
+		require.Equal(t, cli.ExitNo, code, "bit of byte %d: %s", offset, stderr)
 		require.NoError(t, flipBit(path, offset))
 	}
 	code, _, _ := s.run("verify")
-	require.Equal(t, exitOK, code)
+	require.Equal(t, cli.ExitOK, code)
 }
 
 // middlebox stands between the command and the server, and answers some requests itself.
@@ -345,7 +347,7 @@ func TestWhatTheStoreRefusesIsSaidWithTheWayOut(t *testing.T) {
 				c.args = []string{"list"}
 			}
 			c.arrange(&s)
-			s.refused(exitCannot, c.want, c.args...)
+			s.refused(cli.ExitCannot, c.want, c.args...)
 		})
 	}
 }
@@ -365,9 +367,9 @@ func TestThePrivateAuthorityOfAServerIsGivenOrAskedFor(t *testing.T) {
 	require.NoError(t, os.WriteFile(certificate, authority, 0o600))
 	require.NoError(t, os.WriteFile(keyFile, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: encoded}), 0o600))
 	s := newSite(t, startServer(t, s3gateway.Options{CertFile: certificate, KeyFile: keyFile}), "prod").fill(objectstore.S3Config{CA: authority})
-	s.refused(exitCannot, "its certificate is not trusted; specify its CA", "list")
+	s.refused(cli.ExitCannot, "its certificate is not trusted; specify its CA", "list")
 	code, _, stderr := s.run("list", "--s3-ca", certificate)
-	require.Equal(t, exitOK, code, stderr)
+	require.Equal(t, cli.ExitOK, code, stderr)
 }
 
 func TestCtrlCLeavesNothing(t *testing.T) {
@@ -382,7 +384,7 @@ func TestCtrlCLeavesNothing(t *testing.T) {
 		})
 		out := t.TempDir()
 		var a, b bytes.Buffer
-		app := &app{terminal: &terminal{in: strings.NewReader(""), out: &a, err: &b}, getenv: func(string) string { return "" }, clock: clocktesting.NewFakeClock(time.Now())}
+		app := &cli.App{Terminal: &cli.Terminal{In: strings.NewReader(""), Out: &a, Err: &b}, Getenv: func(string) string { return "" }, Clock: clocktesting.NewFakeClock(time.Now())}
 		line := []string{"backup", command, "--bundle", filepath.Join(s.dir, "bundle.yaml"), "--from", "s3://backups/prod", "--s3-endpoint", s.endpoint,
 			"--s3-credentials", filepath.Join(s.dir, "s3.yaml")}
 		switch command {
@@ -391,7 +393,7 @@ func TestCtrlCLeavesNothing(t *testing.T) {
 		case "drill":
 			line = append(line, "--spool", out)
 		}
-		require.Equal(t, exitCannot, app.execute(ctx, line), b.String())
+		require.Equal(t, cli.ExitCannot, root.Execute(ctx, app, line), b.String())
 		require.Contains(t, b.String(), ".snapshot.age: interrupted\n")
 		left, err := os.ReadDir(out)
 		require.NoError(t, err)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/cmd/ichor/internal/command/cli"
 	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/support/s3gateway"
@@ -56,7 +57,7 @@ func TestNoWritingOfASecretThatAStoreRepeatsIsPrinted(t *testing.T) {
 		echo = each
 		args := [][]string{{"list"}, {"verify"}, {"get", "--decrypt"}, {"drill"}}[n%4]
 		code, _, stderr := s.run(args...)
-		require.Equal(t, exitCannot, code, stderr)
+		require.Equal(t, cli.ExitCannot, code, stderr)
 		require.Contains(t, stderr, "HTTP 403 ", "what the store says is said, without the secret")
 		for shift := range 3 { // in base64 of something longer it stands at one of three alignments
 			for _, secret := range []string{canarySecret, canaryToken, s.passphrase(s.bundle)} {

@@ -17,6 +17,7 @@ import (
 	testclock "k8s.io/utils/clock/testing"
 
 	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/cmd/ichor/internal/command/backupcmd"
 	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/support/etcdfile"
@@ -158,6 +159,6 @@ func flipBit(path string, offset int64) error {
 }
 
 func TestSnapshotAge(t *testing.T) {
-	require.Equal(t, "5m", snapshotAge(330*time.Second))
-	require.Equal(t, "in the future", snapshotAge(-time.Second))
+	require.Equal(t, "5m", backupcmd.SnapshotAge(330*time.Second))
+	require.Equal(t, "in the future", backupcmd.SnapshotAge(-time.Second))
 }

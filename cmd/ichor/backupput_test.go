@@ -15,6 +15,8 @@ import (
 	"golang.org/x/crypto/nacl/secretbox"
 
 	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/cmd/ichor/internal/command/backupcmd"
+	"ichor.maesh.dev/cmd/ichor/internal/command/cli"
 	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/model"
@@ -69,20 +71,20 @@ func TestBackupPut(t *testing.T) {
 	require.NoError(t, encrypting.Close())
 	before, err := os.ReadDir(s.objects)
 	require.NoError(t, err)
-	s.refused(exitNo, "no checksum trailer", put(own[:len(own)-31])...)
-	s.refused(exitNo, "its drill failed", put(own[:3*4096])...)
-	s.refused(exitNo, "trailer does not match", put(flipped)...)
-	s.refused(exitNo, "nothing was uploaded", put(nil)...)
-	s.refused(exitNo, "is from another cluster", put(foreign)...)
-	s.refused(exitNo, backup.ErrOtherBundle.Error(), put(otherPassphrase.Bytes())...)
-	s.refused(exitNo, "already has a different snapshot named "+s.older, put(own, "--taken-at", "2026-11-29T10:00:00Z")...)
-	s.refused(exitCannot, "in the future", put(own, "--taken-at", "2026-11-29T12:00:01Z")...)
-	s.refused(exitCannot, "cannot tell when", put(own, "--taken-at", "")...)
+	s.refused(cli.ExitNo, "no checksum trailer", put(own[:len(own)-31])...)
+	s.refused(cli.ExitNo, "its drill failed", put(own[:3*4096])...)
+	s.refused(cli.ExitNo, "trailer does not match", put(flipped)...)
+	s.refused(cli.ExitNo, "nothing was uploaded", put(nil)...)
+	s.refused(cli.ExitNo, "is from another cluster", put(foreign)...)
+	s.refused(cli.ExitNo, backup.ErrOtherBundle.Error(), put(otherPassphrase.Bytes())...)
+	s.refused(cli.ExitNo, "already has a different snapshot named "+s.older, put(own, "--taken-at", "2026-11-29T10:00:00Z")...)
+	s.refused(cli.ExitCannot, "in the future", put(own, "--taken-at", "2026-11-29T12:00:01Z")...)
+	s.refused(cli.ExitCannot, "cannot tell when", put(own, "--taken-at", "")...)
 	after, err := os.ReadDir(s.objects)
 	require.NoError(t, err)
 	require.Len(t, after, len(before), "a refused file is not uploaded")
 
-	var first, second backupAnswer
+	var first, second backupcmd.BackupAnswer
 	stdout, stderr := succeeds(put(own, "-o", "json")...)
 	require.Empty(t, stderr)
 	require.NoError(t, json.Unmarshal([]byte(stdout), &first))
@@ -123,7 +125,7 @@ func TestBundle_DecryptsAESCBCSecret(t *testing.T) {
 	put := func(key []byte) []string {
 		return []string{"put", s.write("etcd-20261128T090000Z.snapshot", string(snapshotWithSecret("aescbc", key))), "--spool", t.TempDir()}
 	}
-	s.refused(exitNo, "is from another cluster", put(make([]byte, 32))...)
+	s.refused(cli.ExitNo, "is from another cluster", put(make([]byte, 32))...)
 	code, _, stderr := s.run(put(encryptionKey(t, bundle))...)
 	require.Zero(t, code, stderr)
 	require.Empty(t, stderr)

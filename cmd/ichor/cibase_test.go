@@ -13,6 +13,8 @@ import (
 	"k8s.io/utils/clock"
 
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/change"
+	"ichor.maesh.dev/cmd/ichor/internal/command/cli"
+	"ichor.maesh.dev/cmd/ichor/internal/command/root"
 	"ichor.maesh.dev/test/support/gittest"
 )
 
@@ -80,9 +82,9 @@ type validated struct {
 func validateIn(t *testing.T, folder string, environment map[string]string) validated {
 	t.Helper()
 	var out, errors bytes.Buffer
-	app := &app{terminal: &terminal{in: strings.NewReader(""), out: &out, err: &errors}, clock: clock.RealClock{},
-		getenv: func(name string) string { return environment[name] }}
-	code := app.execute(t.Context(), []string{"validate", "--no-render", folder})
+	app := &cli.App{Terminal: &cli.Terminal{In: strings.NewReader(""), Out: &out, Err: &errors}, Clock: clock.RealClock{},
+		Getenv: func(name string) string { return environment[name] }}
+	code := root.Execute(t.Context(), app, []string{"validate", "--no-render", folder})
 	return validated{code, out.String(), errors.String()}
 }
 
@@ -131,7 +133,7 @@ func TestEachCISystemNamesTheBase(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			got := validateIn(t, full, c.environment)
-			require.Equal(t, exitNo, got.code, got.errors)
+			require.Equal(t, cli.ExitNo, got.code, got.errors)
 			require.Contains(t, got.out, "cluster.yaml: error: cluster-removal: prod cannot be removed")
 			require.Contains(t, got.errors, "compared with ")
 			require.Contains(t, got.errors, c.want)
@@ -183,14 +185,14 @@ func TestTheCommandThatFetchesTheBaseWorks(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			folder := h.checkout(t, c.ref, c.depth)
 			got := validateIn(t, folder, c.environment)
-			require.Equal(t, exitCannot, got.code)
+			require.Equal(t, cli.ExitCannot, got.code)
 			require.Empty(t, got.out)
 			require.Contains(t, got.errors, "cannot read the base, guessed from ")
 			require.Contains(t, got.errors, "run `"+c.want+"`")
 			gitRun(t, folder, append([]string{"-c", "protocol.file.allow=always"}, strings.Fields(c.want)[1:]...)...)
 
 			got = validateIn(t, folder, c.environment)
-			require.Equal(t, exitNo, got.code, got.errors)
+			require.Equal(t, cli.ExitNo, got.code, got.errors)
 			require.Contains(t, got.out, "cluster-removal")
 		})
 	}
@@ -202,7 +204,7 @@ func TestAShallowHistoryIsNoReasonToGuess(t *testing.T) {
 	folder := h.checkout(t, "refs/heads/topic", "1")
 	gitRun(t, folder, "fetch", "--quiet", "--depth=1", "origin", "+refs/heads/main:refs/remotes/origin/main")
 	got := validateIn(t, folder, map[string]string{"GITHUB_BASE_REF": "main"})
-	require.Equal(t, exitCannot, got.code)
+	require.Equal(t, cli.ExitCannot, got.code)
 	require.Contains(t, got.errors, "the checkout is shallow and lacks their history")
 	require.Contains(t, got.errors, "run `git fetch --unshallow origin +refs/heads/main:refs/remotes/origin/main`")
 }
@@ -213,7 +215,7 @@ func TestTheMergeCommitOfAPullRequestIsComparedWithItsBase(t *testing.T) {
 	folder := h.checkout(t, "refs/pull/7/merge", "")
 	gitRun(t, folder, "fetch", "--quiet", "origin", "+refs/heads/main:refs/remotes/origin/main")
 	got := validateIn(t, folder, map[string]string{"GITHUB_BASE_REF": "main"})
-	require.Equal(t, exitNo, got.code, got.errors)
+	require.Equal(t, cli.ExitNo, got.code, got.errors)
 	require.Contains(t, got.out, "cluster-removal")
 	require.Contains(t, got.errors, "compared with refs/remotes/origin/main ("+h.main[:12]+"), guessed from GITHUB_BASE_REF\n")
 }
@@ -224,6 +226,6 @@ func TestThatTheBaseItselfIsCheckedOutIsSaid(t *testing.T) {
 	folder := h.checkout(t, "refs/heads/main", "")
 	gitRun(t, folder, "fetch", "--quiet", "origin", "+refs/heads/main:refs/remotes/origin/main")
 	got := validateIn(t, folder, map[string]string{"GITHUB_BASE_REF": "main"})
-	require.Equal(t, exitOK, got.code, got.errors)
+	require.Equal(t, cli.ExitOK, got.code, got.errors)
 	require.Contains(t, got.errors, "; checked uncommitted changes only")
 }

@@ -22,6 +22,8 @@ import (
 	"k8s.io/utils/clock"
 
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/access"
+	"ichor.maesh.dev/cmd/ichor/internal/command/cli"
+	"ichor.maesh.dev/cmd/ichor/internal/command/root"
 	"ichor.maesh.dev/cmd/ichor/internal/operate/diagnose"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/secretbundle"
@@ -68,7 +70,7 @@ func newDiagnosisBench(t *testing.T) *diagnosisBench {
 		require.NoError(t, os.WriteFile(b.path(name), []byte(text), 0o600))
 	}
 
-	fleet, _ := loadTree(b.dir)
+	fleet, _ := cli.LoadTree(b.dir)
 	rendered, err := access.Render(fleet, "", "cp-1", []string{b.path("key")})
 	require.NoError(t, err)
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
@@ -100,8 +102,8 @@ func (b *diagnosisBench) await(condition func() bool) {
 }
 
 func (b *diagnosisBench) execute(ctx context.Context, out, errText io.Writer, args ...string) int {
-	a := &app{terminal: &terminal{in: strings.NewReader(""), out: out, err: errText}, clock: clock.RealClock{}, getenv: func(string) string { return "" }}
-	return a.execute(ctx, append(args, "--fleet", b.dir, "--age-identity", b.path("key")))
+	a := &cli.App{Terminal: &cli.Terminal{In: strings.NewReader(""), Out: out, Err: errText}, Clock: clock.RealClock{}, Getenv: func(string) string { return "" }}
+	return root.Execute(ctx, a, append(args, "--fleet", b.dir, "--age-identity", b.path("key")))
 }
 
 // run checks the exit code, and that nothing unsafe is printed.
@@ -136,22 +138,22 @@ func TestDiagnosis(t *testing.T) {
 
 	t.Run("logs", func(t *testing.T) {
 		for _, log := range logs {
-			out, _ := b.run(t, exitOK, "node", "logs", "cp-1", log, "--tail", "-1")
+			out, _ := b.run(t, cli.ExitOK, "node", "logs", "cp-1", log, "--tail", "-1")
 			require.Contains(t, out, "....(hidden)\n", log)
 			require.Contains(t, out, "planted (hidden)\n", log)
 			for tail, lines := range map[string]int{"0": 0, "2": 2} {
-				out, _ = b.run(t, exitOK, "node", "logs", "cp-1", log, "--tail", tail)
+				out, _ = b.run(t, cli.ExitOK, "node", "logs", "cp-1", log, "--tail", tail)
 				require.Equal(t, lines, strings.Count(out, "\n"), log)
 			}
 		}
-		out, _ := b.run(t, exitOK, "node", "logs", "cp-1", "kube-apiserver", "--previous")
+		out, _ := b.run(t, cli.ExitOK, "node", "logs", "cp-1", "kube-apiserver", "--previous")
 		require.Contains(t, out, "unknown flag: --event-tll")
 		b.await(func() bool { // The container runs for a moment after each restart.
 			var out bytes.Buffer
 			b.execute(t.Context(), &out, io.Discard, "node", "logs", "cp-1")
 			return strings.Contains(out.String(), "unknown flag: --event-tll")
 		})
-		_, hint := b.run(t, exitCannot, "node", "logs", "cp-1", "etdc")
+		_, hint := b.run(t, cli.ExitCannot, "node", "logs", "cp-1", "etdc")
 		require.Regexp(t, "no log named etdc\n.* etcd, kernel, kube-apiserver", hint)
 	})
 
@@ -173,7 +175,7 @@ func TestDiagnosis(t *testing.T) {
 			}
 			cancel()
 			io.Copy(io.Discard, r)
-			require.Equal(t, exitOK, <-code)
+			require.Equal(t, cli.ExitOK, <-code)
 		}
 	})
 
@@ -189,7 +191,7 @@ func TestDiagnosis(t *testing.T) {
 		for _, want := range []string{`etcd +Running`, `/dev/sda +20`, `EPHEMERAL +ready`, `eth0 +up +127.0.63.1/24`, `(?s)Unavailable:.*Node conditions: `} {
 			require.Regexp(t, want, out)
 		}
-		out, _ = b.run(t, exitOK, "node", "describe", "cp-1", "-o", "json")
+		out, _ = b.run(t, cli.ExitOK, "node", "describe", "cp-1", "-o", "json")
 		var d diagnose.Description
 		require.NoError(t, json.Unmarshal([]byte(out), &d))
 		require.Len(t, d.StaticPods, 3)
@@ -197,25 +199,25 @@ func TestDiagnosis(t *testing.T) {
 	})
 
 	t.Run("maintenance mode and a dead machine", func(t *testing.T) {
-		out, _ := b.run(t, exitOK, "node", "logs", "w-1")
+		out, _ := b.run(t, cli.ExitOK, "node", "logs", "w-1")
 		require.Contains(t, out, "Kernel command line: (hidden)")
-		_, message := b.run(t, exitCannot, "node", "logs", "w-2")
+		_, message := b.run(t, cli.ExitCannot, "node", "logs", "w-2")
 		require.Contains(t, message, "only from v1.13 on")
-		out, _ = b.run(t, exitOK, "node", "describe", "w-2")
+		out, _ = b.run(t, cli.ExitOK, "node", "describe", "w-2")
 		require.Regexp(t, "(?s)maintenance, Talos v1.12.11.*/dev/sda", out)
-		_, message = b.run(t, exitCannot, "node", "pcap", "w-1", "--out", b.path("none.pcap"))
+		_, message = b.run(t, cli.ExitCannot, "node", "pcap", "w-1", "--out", b.path("none.pcap"))
 		require.Contains(t, message, "maintenance mode")
 		for _, verb := range []string{"logs", "describe"} {
-			_, message = b.run(t, exitCannot, "node", verb, "w-3")
+			_, message = b.run(t, cli.ExitCannot, "node", verb, "w-3")
 			require.Regexp(t, "cannot reach w-3 at 127.0.63.4:50000.*\n.*power", message)
 		}
 	})
 
 	t.Run("pcap", func(t *testing.T) {
 		file := b.path("cp-1.pcap")
-		b.run(t, exitOK, "node", "pcap", "cp-1", "--count", "3", "--duration", "5m", "--out", file)
-		b.run(t, exitNo, "node", "pcap", "cp-1", "--out", file)
-		_, hint := b.run(t, exitCannot, "node", "pcap", "cp-1", "-i", "eth7", "--out", b.path("none.pcap"))
+		b.run(t, cli.ExitOK, "node", "pcap", "cp-1", "--count", "3", "--duration", "5m", "--out", file)
+		b.run(t, cli.ExitNo, "node", "pcap", "cp-1", "--out", file)
+		_, hint := b.run(t, cli.ExitCannot, "node", "pcap", "cp-1", "-i", "eth7", "--out", b.path("none.pcap"))
 		require.Contains(t, hint, "one of: eth0")
 		require.NoFileExists(t, b.path("none.pcap"))
 		info, err := os.Stat(file)
@@ -226,7 +228,7 @@ func TestDiagnosis(t *testing.T) {
 		tier.Need(t, "tcpdump")
 		filter, err := exec.Command("tcpdump", "-dd", "-y", "EN10MB", "tcp").Output()
 		require.NoError(t, err)
-		capture, _ := b.run(t, exitOK, "node", "pcap", "cp-1", "--count", "1", "--duration", "5m", "--bpf", string(filter), "--out", b.path("tcp.pcap"))
+		capture, _ := b.run(t, cli.ExitOK, "node", "pcap", "cp-1", "--count", "1", "--duration", "5m", "--bpf", string(filter), "--out", b.path("tcp.pcap"))
 		require.Empty(t, capture)
 		for name, packets := range map[string]int{file: 3, b.path("tcp.pcap"): 1} {
 			data, err := os.ReadFile(name)
@@ -240,7 +242,7 @@ func TestDiagnosis(t *testing.T) {
 	})
 
 	t.Run("support", func(t *testing.T) {
-		out, _ := b.run(t, exitOK, "support", "prod", "--out", b.path("support"), "--state", "file://"+b.path("missing"))
+		out, _ := b.run(t, cli.ExitOK, "support", "prod", "--out", b.path("support"), "--state", "file://"+b.path("missing"))
 		require.Contains(t, out, "3 of 4 machines responded")
 		data, err := os.ReadFile(b.path("support"))
 		require.NoError(t, err)
@@ -271,13 +273,13 @@ func TestDiagnosis(t *testing.T) {
 
 	t.Run("a value that only the machine has", func(t *testing.T) {
 		require.NoError(t, os.WriteFile(b.path("secret.yaml.age"), []byte(b.key.Encrypt("machine: {nodeAnnotations: {example.com/key: newer-value}}")), 0o600))
-		out, _ := b.run(t, exitOK, "node", "logs", "cp-1", "etcd", "--tail", "-1")
+		out, _ := b.run(t, cli.ExitOK, "node", "logs", "cp-1", "etcd", "--tail", "-1")
 		require.Contains(t, out, "....(hidden)\n")
 	})
 
 	t.Run("a patch that cannot be decrypted", func(t *testing.T) {
 		require.NoError(t, os.WriteFile(b.path("secret.yaml.age"), []byte(fleettest.NewKey().Encrypt("{}")), 0o600))
-		_, message := b.run(t, exitCannot, "node", "logs", "cp-1", "etcd")
+		_, message := b.run(t, cli.ExitCannot, "node", "logs", "cp-1", "etcd")
 		require.Contains(t, message, "could not be hidden")
 	})
 }

@@ -8,6 +8,7 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/author/approval"
 	"ichor.maesh.dev/cmd/ichor/internal/author/scaffold"
+	"ichor.maesh.dev/cmd/ichor/internal/command/cli"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/render"
@@ -29,7 +30,7 @@ func TestDiscover_OverridesTheClustersInstallerOnlyIfNeeded(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
 			test.cluster.write(t, dir)
-			fleet, problems := loadTree(dir)
+			fleet, problems := cli.LoadTree(dir)
 			require.Empty(t, problems)
 			on := render.Installation{Known: true, Platform: test.platform, Schematic: test.schematic}
 			found := talos.Observation{Mode: talos.ModeMaintenance, Installation: on}

@@ -1,6 +1,5 @@
 // Command ichor manages Talos Linux clusters from a Git repository.
 //
-// Commands parse flags, prompt and print. Their workflows are in the packages under
-// cmd/ichor/internal. See terminal.go for output, exit.go for exit codes and environment.go for the
-// ICHOR_* variables.
+// This package only starts the root command, and tests the program as a whole. The commands are in
+// internal/command, and their workflows are in the other groups beside it.
 package main

@@ -10,6 +10,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"k8s.io/utils/clock"
+
+	"ichor.maesh.dev/cmd/ichor/internal/command/cli"
+	"ichor.maesh.dev/cmd/ichor/internal/command/root"
 )
 
 // TestEachCommandThatThePagesShowIsOne types what the pages tell people to type, as far as flags and arguments go.
@@ -28,7 +31,7 @@ func TestEachCommandThatThePagesShowIsOne(t *testing.T) {
 		for _, line := range commandsIn(string(text)) {
 			shown++
 			words := shellWords(substitutedFlags.ReplaceAllString(line, ""))
-			command, rest, err := (&app{terminal: &terminal{}, clock: clock.RealClock{}}).rootCommand().Find(words[1:])
+			command, rest, err := root.Command(&cli.App{Terminal: &cli.Terminal{}, Clock: clock.RealClock{}}).Find(words[1:])
 			require.NoError(t, err, "%s: %s", page, line)
 			require.NoError(t, command.ParseFlags(rest), "%s: %s", page, line)
 			if !slices.Contains(words, "…") { // what is left out may be the arguments

@@ -8,6 +8,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/require"
 	"k8s.io/utils/clock"
+
+	"ichor.maesh.dev/cmd/ichor/internal/command/cli"
+	"ichor.maesh.dev/cmd/ichor/internal/command/root"
 )
 
 func TestTheFormOfOutputInTheEnvironmentIsForTheCommandsThatHaveIt(t *testing.T) {
@@ -29,7 +32,7 @@ func TestTheFormOfOutputInTheEnvironmentIsForTheCommandsThatHaveIt(t *testing.T)
 	} {
 		t.Run(name, func(t *testing.T) {
 			cmd := parsed(t, test.line)
-			require.NoError(t, flagsFromEnvironment(cmd, func(key string) string { return map[string]string{"ICHOR_OUTPUT": test.value}[key] }))
+			require.NoError(t, cli.FlagsFromEnvironment(cmd, func(key string) string { return map[string]string{"ICHOR_OUTPUT": test.value}[key] }))
 			if flag := cmd.Flags().Lookup("output"); test.want != "" {
 				require.Equal(t, test.want, flag.Value.String())
 			} else {
@@ -37,13 +40,13 @@ func TestTheFormOfOutputInTheEnvironmentIsForTheCommandsThatHaveIt(t *testing.T)
 			}
 		})
 	}
-	err := flagsFromEnvironment(parsed(t, "status"), func(key string) string { return map[string]string{"ICHOR_OUTPUT": "xml"}[key] })
+	err := cli.FlagsFromEnvironment(parsed(t, "status"), func(key string) string { return map[string]string{"ICHOR_OUTPUT": "xml"}[key] })
 	require.EqualError(t, err, "ICHOR_OUTPUT: unknown output format xml")
 }
 
 func parsed(t *testing.T, line string) *cobra.Command {
 	t.Helper()
-	cmd, rest, err := (&app{terminal: &terminal{out: io.Discard, err: io.Discard}, clock: clock.RealClock{}}).rootCommand().Find(strings.Fields(line))
+	cmd, rest, err := root.Command(&cli.App{Terminal: &cli.Terminal{Out: io.Discard, Err: io.Discard}, Clock: clock.RealClock{}}).Find(strings.Fields(line))
 	require.NoError(t, err)
 	require.NoError(t, cmd.ParseFlags(rest))
 	return cmd
@@ -54,8 +57,8 @@ func TestEveryCommandNotesItsFormsOfOutput(t *testing.T) {
 	look = func(cmd *cobra.Command) (found int) {
 		if flag := cmd.Flags().Lookup("output"); flag != nil {
 			found++
-			require.NotEmpty(t, flag.Annotations[formsNote], cmd.CommandPath())
-			require.Equal(t, flag.DefValue, flag.Annotations[formsNote][0], cmd.CommandPath())
+			require.NotEmpty(t, flag.Annotations[cli.FormsNote], cmd.CommandPath())
+			require.Equal(t, flag.DefValue, flag.Annotations[cli.FormsNote][0], cmd.CommandPath())
 		}
 		for _, child := range cmd.Commands() {
 			found += look(child)

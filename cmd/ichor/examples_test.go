@@ -8,6 +8,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"k8s.io/utils/clock"
+
+	"ichor.maesh.dev/cmd/ichor/internal/command/cli"
+	"ichor.maesh.dev/cmd/ichor/internal/command/root"
 )
 
 // Each example is clean as it stands, warnings included, and a plan can be made of it.
@@ -16,8 +19,8 @@ func TestEachExampleValidatesAndPlans(t *testing.T) {
 		dir := checkoutOf(t, filepath.Join("..", "..", "examples", example))
 		for _, command := range [][]string{{"validate", "--strict"}, {"plan"}} {
 			var out, errs bytes.Buffer
-			a := &app{terminal: &terminal{in: strings.NewReader(""), out: &out, err: &errs}, clock: clock.RealClock{}, getenv: func(string) string { return "" }}
-			code := a.execute(t.Context(), append(command, "--base", "main", dir))
+			a := &cli.App{Terminal: &cli.Terminal{In: strings.NewReader(""), Out: &out, Err: &errs}, Clock: clock.RealClock{}, Getenv: func(string) string { return "" }}
+			code := root.Execute(t.Context(), a, append(command, "--base", "main", dir))
 			require.Zero(t, code, "%s of %s: %s%s", command[0], example, out.String(), errs.String())
 		}
 	}

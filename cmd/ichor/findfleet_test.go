@@ -13,6 +13,8 @@ import (
 	"k8s.io/utils/clock"
 
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/locate"
+	"ichor.maesh.dev/cmd/ichor/internal/command/cli"
+	"ichor.maesh.dev/cmd/ichor/internal/command/root"
 	"ichor.maesh.dev/internal/git/gitexec"
 )
 
@@ -43,8 +45,8 @@ func fleetCommands(cmd *cobra.Command) (commands [][]string) {
 func foundFleet(t *testing.T, words []string, named string, env map[string]string) (dir, printed string, err error) {
 	t.Helper()
 	var output bytes.Buffer
-	a := &app{terminal: &terminal{out: &output, err: &output}, clock: clock.RealClock{}, getenv: func(name string) string { return env[name] }}
-	cmd, _, err := a.rootCommand().Find(words)
+	a := &cli.App{Terminal: &cli.Terminal{Out: &output, Err: &output}, Clock: clock.RealClock{}, Getenv: func(name string) string { return env[name] }}
+	cmd, _, err := root.Command(a).Find(words)
 	require.NoError(t, err)
 	var args []string
 	switch {
@@ -62,7 +64,7 @@ func foundFleet(t *testing.T, words []string, named string, env map[string]strin
 	if flag := cmd.Flags().Lookup("fleet"); flag != nil {
 		return flag.Value.String(), output.String(), nil
 	}
-	return a.fleet.Dir, output.String(), nil
+	return a.Fleet.Dir, output.String(), nil
 }
 
 // An agent's host has ICHOR_REPO, which only a live restore reads.

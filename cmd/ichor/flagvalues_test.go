@@ -14,6 +14,8 @@ import (
 	"k8s.io/utils/clock"
 
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/userconfig"
+	"ichor.maesh.dev/cmd/ichor/internal/command/cli"
+	"ichor.maesh.dev/cmd/ichor/internal/command/root"
 )
 
 // settingSamples has a valid value, its normal form if that differs, and an invalid value for every key with a form.
@@ -50,14 +52,14 @@ var freeText = []string{"state-region", "agent.git-username", "agent.oidc-client
 
 // settingUser is a user with an empty config file.
 type settingUser struct {
-	*app
+	*cli.App
 	env    map[string]string
 	output bytes.Buffer
 }
 
 func newSettingUser(t *testing.T, home string) *settingUser {
 	u := &settingUser{env: map[string]string{"HOME": home, "USERPROFILE": home, "ICHOR_CONFIG": filepath.Join(t.TempDir(), "config.yaml")}}
-	u.app = &app{terminal: &terminal{out: &u.output, err: &u.output}, clock: clock.RealClock{}, getenv: func(name string) string { return u.env[name] }}
+	u.App = &cli.App{Terminal: &cli.Terminal{Out: &u.output, Err: &u.output}, Clock: clock.RealClock{}, Getenv: func(name string) string { return u.env[name] }}
 	return u
 }
 
@@ -69,11 +71,11 @@ func (u *settingUser) give(t *testing.T, source, key, value string) (string, err
 	case "flag":
 		args = []string{"--" + name + "=" + value}
 	case "variable":
-		u.env[environmentName(name)] = value
+		u.env[cli.EnvironmentName(name)] = value
 	case "file":
 		require.NoError(t, os.WriteFile(u.env["ICHOR_CONFIG"], fmt.Appendf(nil, "%s: %q\n", key, value), 0o600))
 	case "config set":
-		if err := u.setConfig(map[string][]string{key: {value}}); err != nil {
+		if err := root.SetConfig(u.App, map[string][]string{key: {value}}); err != nil {
 			return "", err
 		}
 	}
@@ -81,13 +83,13 @@ func (u *settingUser) give(t *testing.T, source, key, value string) (string, err
 	if strings.HasPrefix(key, userconfig.AgentPrefix) {
 		command = "agent"
 	}
-	cmd, _, err := u.rootCommand().Find([]string{command})
+	cmd, _, err := root.Command(u.App).Find([]string{command})
 	require.NoError(t, err)
 	if err := cmd.ParseFlags(args); err != nil {
 		return "", err
 	}
-	err = u.fillFlags(cmd)
-	return strings.Join(flagValues(cmd.Flags().Lookup(name)), ","), err
+	err = u.FillFlags(cmd)
+	return strings.Join(cli.FlagValues(cmd.Flags().Lookup(name)), ","), err
 }
 
 func TestSettings_EverySourceHasOneParser(t *testing.T) {
@@ -121,8 +123,8 @@ func TestSettings_EverySourceHasOneParser(t *testing.T) {
 					require.Contains(t, u.output.String(), "warning: ")
 					require.Equal(t, sample.invalid, got, "without the value, the command would use another one")
 				}
-				require.NoError(t, u.setConfig(map[string][]string{"state-region": {"north"}}))
-				require.NoError(t, u.setConfig(map[string][]string{key: nil}))
+				require.NoError(t, root.SetConfig(u.App, map[string][]string{"state-region": {"north"}}))
+				require.NoError(t, root.SetConfig(u.App, map[string][]string{key: nil}))
 			})
 		}
 	}

@@ -17,6 +17,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/cmd/ichor/internal/command/cli"
+	"ichor.maesh.dev/cmd/ichor/internal/command/validatecmd"
 	"ichor.maesh.dev/test/support/tier"
 )
 
@@ -125,7 +127,7 @@ func TestNamesOfFilesCanNotForgeALine(t *testing.T) {
 	for _, name := range []string{"a\nx.yaml: error: forged: b.yaml", "\x1b[2Jc.yaml", "\xff\xfe.yaml", "\u202elmay.yaml"} {
 		require.NoError(t, os.WriteFile(filepath.Join(folder, name), []byte("kind: Nothing\n"), 0o600))
 	}
-	for _, format := range reportFormats() {
+	for _, format := range validatecmd.ReportFormats() {
 		out := checkGarbage(t, folder, "Nothing", "-o", format)
 		require.NotContains(t, out, "\x1b", format)
 		require.NotContains(t, out, "\u202e", format)
@@ -154,7 +156,7 @@ func checkGarbage(t *testing.T, folder, want string, arguments ...string) string
 		require.NoError(t, err, "%.2000s\n%.2000s", out.String(), errs.String())
 		require.Empty(t, out.String())
 	} else {
-		require.True(t, errors.As(err, &exit) && exit.ExitCode() == exitNo, "%v: %.2000s", err, errs.String())
+		require.True(t, errors.As(err, &exit) && exit.ExitCode() == cli.ExitNo, "%v: %.2000s", err, errs.String())
 		require.True(t, regexp.MustCompile(want).MatchString(out.String()), "want %s, got %.2000s", want, out.String())
 	}
 	require.NotContains(t, errs.String(), "panic")

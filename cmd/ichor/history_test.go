@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/cmd/ichor/internal/screen"
+	"ichor.maesh.dev/cmd/ichor/internal/command/cli"
 	"ichor.maesh.dev/statefile/clusterstate"
 )
 
@@ -24,7 +24,7 @@ func TestHistory(t *testing.T) {
 		{Commit: commit, CommitOutcome: clusterstate.CommitOutcome{Result: clusterstate.ResultPending}, Upgrade: "Talos v1.14.1", StartedAt: at},
 	}}))
 	code, out, errText := b.run("history", "--state", "file://"+b.state)
-	require.Equal(t, exitOK, code, errText)
+	require.Equal(t, cli.ExitOK, code, errText)
 	require.Equal(t, "STARTED CLUSTER TYPE NAME OUTCOME DURATION LANDED AUTHOR SUMMARY "+
 		"2026-11-30T13:00:00Z prod operation reboot-w-1 Completed 2m0s - ops node reboot w-1 "+
 		"2026-11-30T12:00:00Z prod upgrade abababababab pending - - Test upgrade to Talos v1.14.1 "+
@@ -33,11 +33,11 @@ func TestHistory(t *testing.T) {
 	_, out, _ = b.run("history", "--state", "file://"+b.state, "--since", "2026-11-30 12:01")
 	require.Regexp(t, `^STARTED.*\n.* reboot-w-1 .*\n.* failure .*\n\n`, out, "the commit has ended since then")
 	code, _, errText = b.run("history", "--state", "file://"+b.state, "--since", "soon")
-	require.NotEqual(t, exitOK, code)
+	require.NotEqual(t, cli.ExitOK, code)
 	require.Contains(t, errText, `--since: "soon" is neither a duration`)
 
 	code, _, errText = b.run("status", "--state", "file://"+b.state, "--commit", commit.Hash)
-	require.Equal(t, exitNo, code)
+	require.Equal(t, cli.ExitNo, code)
 	require.Contains(t, errText, "commit abababababab failed on cluster prod: RolledBack")
 }
 
@@ -55,38 +55,7 @@ func TestHistory_CommitThatWasPassedOver(t *testing.T) {
 	require.Regexp(t, `abababababab +superseded \(NotChecked\) +- +- +- +Tune`, out)
 
 	code, _, errText := b.run("status", "--state", "file://"+b.state, "--commit", commit.Hash)
-	require.Equal(t, exitNo, code)
+	require.Equal(t, cli.ExitNo, code)
 	require.Contains(t, errText, "commit abababababab has no outcome of its own")
 	require.Contains(t, errText, "ask about commit cdcdcdcdcdcd")
-}
-
-func TestHistory_StaysATableWithLongNamesAndReasons(t *testing.T) {
-	var out strings.Builder
-	a := &app{terminal: &terminal{out: screen.New(&out, func() (int, int) { return 100, 24 })}}
-	at := time.Date(2026, 11, 30, 12, 0, 0, 0, time.UTC)
-	require.NoError(t, a.printHistory([]historyRow{
-		{Cluster: "prod", Type: "operation", Name: "20261130-etcd-restore-prod-2", Outcome: "Completed", Summary: "etcd-restore prod", Author: "ops", StartedAt: at},
-		{Cluster: "prod", Type: "commit", Name: strings.Repeat("ab", 20), Outcome: "failure", Reason: "WorkloadsRegressed", Summary: "tune", Author: "Alice Liddell", StartedAt: at},
-	}))
-	require.Equal(t, `STARTED (UTC)  NAME                          OUTCOME    AUTHOR         SUMMARY
-Nov 30 12:00   20261130-etcd-restore-prod-2  Completed  ops            etcd-restore prod
-Nov 30 12:00   abababababab                  failure    Alice Liddell  (WorkloadsRegressed) tune
-`, out.String())
-}
-
-func TestHistory_Since(t *testing.T) {
-	now := time.Date(2026, 12, 3, 12, 30, 0, 0, time.UTC) // A Thursday.
-	for value, want := range map[string]string{
-		"90m": "12-03 11:00", "1d": "12-02 12:30", "2w": "11-19 12:30", "3 hours ago": "12-03 09:30", "2.days": "12-01 12:30",
-		"today": "12-03 00:00", "yesterday": "12-02 00:00", "Tuesday": "12-01 00:00", "friday": "11-27 00:00",
-		"2026-11-29": "11-29 00:00", "2026-11-29 10:15": "11-29 10:15", "2026-11-29T10:15:00+01:00": "11-29 09:15",
-	} {
-		got, err := parseSince(value, now)
-		require.NoError(t, err)
-		require.Equal(t, want, got.UTC().Format("01-02 15:04"), value)
-	}
-	for _, value := range []string{"-1h", "1", "d", "2026-13-01"} {
-		_, err := parseSince(value, now)
-		require.Error(t, err, value)
-	}
 }

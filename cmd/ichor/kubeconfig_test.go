@@ -14,6 +14,7 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 
+	"ichor.maesh.dev/cmd/ichor/internal/command/cli"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos/secretbundle"
@@ -67,9 +68,9 @@ func clientCertificate(t *testing.T, config *rest.Config) *x509.Certificate {
 
 // bundleFromCheckout opens the secrets bundle of a cluster in a directory.
 func bundleFromCheckout(dir, name string, identities *sealed.Identities) (*secretbundle.Bundle, error) {
-	fleet, problems := loadTree(dir)
+	fleet, problems := cli.LoadTree(dir)
 	if fleet.Cluster(name) == nil {
 		return nil, fmt.Errorf("%s has no cluster %s: %v", dir, name, problems)
 	}
-	return decryptBundle(fleet, fleet.Cluster(name), identities)
+	return cli.DecryptBundle(fleet, fleet.Cluster(name), identities)
 }

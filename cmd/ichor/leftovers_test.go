@@ -17,6 +17,9 @@ import (
 	"github.com/stretchr/testify/require"
 	"k8s.io/utils/clock"
 
+	"ichor.maesh.dev/cmd/ichor/internal/command/accesscmd"
+	"ichor.maesh.dev/cmd/ichor/internal/command/cli"
+	"ichor.maesh.dev/cmd/ichor/internal/command/root"
 	"ichor.maesh.dev/internal/file/wholefile"
 	"ichor.maesh.dev/statefile/clusterstate"
 )
@@ -43,7 +46,7 @@ func TestAFileIsNeverSealedOverItself(t *testing.T) {
 	require.NoError(t, os.WriteFile(file, []byte(plain), 0o600))
 	for _, args := range [][]string{{"secrets", "seal", "--force", file}, {"secrets", "seal", "--force", file, "--out", filepath.Join(filepath.Dir(file), ".", "s3.age")}} {
 		code, _, errText := b.run(args...)
-		require.Equal(t, exitCannot, code, errText)
+		require.Equal(t, cli.ExitCannot, code, errText)
 		require.Contains(t, errText, "would overwrite the input file")
 		require.NotContains(t, errText, "delete it")
 		data, err := os.ReadFile(file)
@@ -67,7 +70,7 @@ func TestAFolderThatIsNoStateIsNotMadeByWhoOnlyReads(t *testing.T) {
 	missing := filepath.Join(t.TempDir(), "tpyo")
 	for _, args := range [][]string{{"status"}, {"audit", "verify"}, {"state", "accept", "prod", "--confirm", "prod"}} {
 		code, _, errText := b.run(append(args, "--state", "file://"+missing, "--fleet", b.fleet, "--age-identity", b.identity)...)
-		require.Equal(t, exitCannot, code, args)
+		require.Equal(t, cli.ExitCannot, code, args)
 		require.Contains(t, errText, "no such file or directory", args)
 		require.Contains(t, errText, "use the agent's state directory", args)
 		require.NoDirExists(t, missing, args)
@@ -80,7 +83,7 @@ func TestARefusedBranchLeavesNothingInTheTemporaryFolder(t *testing.T) {
 		temporary := t.TempDir()
 		t.Setenv("TMPDIR", temporary)
 		code, _, errText := b.run(append([]string{"run-op", "node", "reboot", "w-1", "--key", b.key, "--yes", "--watched", "nope"}, args...)...)
-		require.Equal(t, exitCannot, code)
+		require.Equal(t, cli.ExitCannot, code)
 		if args == nil {
 			require.Contains(t, errText, "branch not found")
 		}
@@ -110,7 +113,7 @@ func TestASSHAgentThatNeverAnswersIsLeftWithCtrlC(t *testing.T) {
 	b.environment["SSH_AUTH_SOCK"] = socket
 	ends(t, "the command", func() {
 		code, _, errText := b.runFor(ctx, hurried{}, io.Discard, "run-op", "node", "reboot", "w-1", "--yes")
-		require.Equal(t, exitCannot, code)
+		require.Equal(t, cli.ExitCannot, code)
 		require.Contains(t, errText, "interrupted")
 	})
 	require.NotContains(t, b.server.Git("ls-tree", "-r", "--name-only", "main"), "operations/")
@@ -119,9 +122,9 @@ func TestASSHAgentThatNeverAnswersIsLeftWithCtrlC(t *testing.T) {
 func TestAKeyIsWrittenIntoAFileAndNothingElse(t *testing.T) {
 	pipe := filepath.Join(t.TempDir(), "pipe")
 	require.NoError(t, syscall.Mkfifo(pipe, 0o600))
-	a := &app{terminal: &terminal{in: strings.NewReader(""), out: io.Discard, err: io.Discard}, clock: clock.RealClock{}, getenv: func(string) string { return "" }}
+	a := &cli.App{Terminal: &cli.Terminal{In: strings.NewReader(""), Out: io.Discard, Err: io.Discard}, Clock: clock.RealClock{}, Getenv: func(string) string { return "" }}
 	ends(t, "reading what is to be replaced", func() {
-		err := a.writeCredential(credential{out: pipe, what: "kubeconfig", cluster: "prod", text: []byte("key"), replaces: onlyKubernetes, merge: "merge it"})
+		err := a.WriteCredential(cli.Credential{Out: pipe, What: "kubeconfig", Cluster: "prod", Text: []byte("key"), Replaces: accesscmd.OnlyKubernetes, Merge: "merge it"})
 		require.ErrorContains(t, err, "is not a regular file")
 	})
 }
@@ -147,7 +150,7 @@ func TestAListIsReadAlikeByEveryCommand(t *testing.T) {
 			}
 			if known := types[flag.Name]; known != "" && known != flag.Value.Type() {
 				t.Errorf("--%s is a %s in %q and a %s in %q: what stands in %s can't mean the same to both", flag.Name, known, of[flag.Name],
-					flag.Value.Type(), cmd.CommandPath(), environmentName(flag.Name))
+					flag.Value.Type(), cmd.CommandPath(), cli.EnvironmentName(flag.Name))
 			}
 			types[flag.Name], of[flag.Name] = flag.Value.Type(), cmd.CommandPath()
 		})
@@ -155,7 +158,7 @@ func TestAListIsReadAlikeByEveryCommand(t *testing.T) {
 			walk(child)
 		}
 	}
-	walk((&app{terminal: &terminal{}, clock: clock.RealClock{}, getenv: func(string) string { return "" }}).rootCommand())
+	walk(root.Command(&cli.App{Terminal: &cli.Terminal{}, Clock: clock.RealClock{}, Getenv: func(string) string { return "" }}))
 }
 
 func TestTheSecondCtrlCEndsWhatDoesNotHearTheFirst(t *testing.T) {

@@ -10,6 +10,8 @@ import (
 	"k8s.io/klog/v2"
 	"k8s.io/utils/clock"
 
+	"ichor.maesh.dev/cmd/ichor/internal/command/cli"
+	"ichor.maesh.dev/cmd/ichor/internal/command/root"
 	"ichor.maesh.dev/reconcile"
 )
 
@@ -25,12 +27,12 @@ func run() int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	context.AfterFunc(ctx, stop) // what doesn't hear the first Ctrl-C is ended by the second
-	app := &app{
-		terminal: newTerminal(os.Stdin, os.Stdout, os.Stderr),
-		clock:    clock.RealClock{},
-		getenv:   os.Getenv,
+	app := &cli.App{
+		Terminal: cli.NewTerminal(os.Stdin, os.Stdout, os.Stderr),
+		Clock:    clock.RealClock{},
+		Getenv:   os.Getenv,
 
-		releaseSignals: stop,
+		ReleaseSignals: stop,
 	}
-	return app.execute(ctx, os.Args[1:])
+	return root.Execute(ctx, app, os.Args[1:])
 }

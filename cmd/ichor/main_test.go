@@ -10,6 +10,7 @@ import (
 
 	"ichor.maesh.dev/backup/drill"
 	"ichor.maesh.dev/backup/revision"
+	"ichor.maesh.dev/cmd/ichor/internal/command/secretscmd"
 	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/support/cienv"
 	"ichor.maesh.dev/test/support/s3gateway"
@@ -25,7 +26,7 @@ func TestMain(m *testing.M) {
 		_ = os.Setenv("ICHOR_CONFIG", "none")
 		cienv.Clear()
 	}
-	generateBundle = generateQuickBundle
+	secretscmd.GenerateBundle = generateQuickBundle
 	testscript.Main(m, map[string]func(){
 		"ichor": func() {
 			code := run()

@@ -18,6 +18,8 @@ import (
 	"golang.org/x/tools/txtar"
 	testingclock "k8s.io/utils/clock/testing"
 
+	"ichor.maesh.dev/cmd/ichor/internal/command/cli"
+	"ichor.maesh.dev/cmd/ichor/internal/command/root"
 	"ichor.maesh.dev/test/support/tier"
 	"ichor.maesh.dev/validate"
 )
@@ -133,11 +135,11 @@ var whenMistaken = time.Date(2026, 11, 29, 12, 0, 0, 0, time.UTC)
 func validateAsNewcomer(t *testing.T, engine *validate.Engine, dir string) string {
 	t.Helper()
 	var out, errs bytes.Buffer
-	a := &app{terminal: &terminal{in: strings.NewReader(""), out: &out, err: &errs}, clock: testingclock.NewFakeClock(whenMistaken), getenv: func(string) string { return "" },
-		rules: func() (*validate.Engine, error) { return engine, nil }}
-	code := a.execute(context.Background(), []string{"validate", "--base", "main", dir})
+	a := &cli.App{Terminal: &cli.Terminal{In: strings.NewReader(""), Out: &out, Err: &errs}, Clock: testingclock.NewFakeClock(whenMistaken), Getenv: func(string) string { return "" },
+		Rules: func() (*validate.Engine, error) { return engine, nil }}
+	code := root.Execute(context.Background(), a, []string{"validate", "--base", "main", dir})
 	text := fmt.Sprintf("exit code %d\n%s", code, strings.ReplaceAll(out.String(), dir, "."))
-	if code == exitCannot {
+	if code == cli.ExitCannot {
 		text += strings.ReplaceAll(errs.String(), dir, ".")
 	}
 	return text

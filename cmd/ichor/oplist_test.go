@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/cmd/ichor/internal/command/cli"
 )
 
 func TestOperationList_UnreadableInboxIsNotEmpty(t *testing.T) {
@@ -19,6 +21,6 @@ func TestOperationList_UnreadableInboxIsNotEmpty(t *testing.T) {
 	require.NoError(t, os.Symlink(filepath.Base(files[0]), files[0])) // The loop fails every read.
 
 	code, _, errText = b.run(b.withState("operation", "list")...)
-	require.Equal(t, exitCannot, code)
+	require.Equal(t, cli.ExitCannot, code)
 	require.Contains(t, errText, "inbox")
 }

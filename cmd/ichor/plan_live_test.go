@@ -19,6 +19,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"k8s.io/utils/clock"
 
+	"ichor.maesh.dev/cmd/ichor/internal/command/cli"
+	"ichor.maesh.dev/cmd/ichor/internal/command/root"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/reconcile/plan"
 	"ichor.maesh.dev/statefile/objectstore"
@@ -38,8 +40,8 @@ type planBench struct {
 
 func (b *planBench) run(args ...string) (int, string, string) {
 	var out, errText bytes.Buffer
-	a := &app{verbose: true, terminal: &terminal{in: strings.NewReader(""), out: &out, err: &errText}, clock: clock.RealClock{}, getenv: func(string) string { return "" }}
-	code := a.execute(context.Background(), args)
+	a := &cli.App{Verbose: true, Terminal: &cli.Terminal{In: strings.NewReader(""), Out: &out, Err: &errText}, Clock: clock.RealClock{}, Getenv: func(string) string { return "" }}
+	code := root.Execute(context.Background(), a, args)
 	return code, out.String(), errText.String()
 }
 
@@ -54,10 +56,10 @@ func (b *planBench) agent(done func() bool, more ...string) {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Minute)
 	defer cancel()
 	var log bytes.Buffer
-	a := &app{verbose: true, terminal: &terminal{in: strings.NewReader(""), out: &log, err: &log}, clock: clock.RealClock{}, getenv: func(string) string { return "" }}
+	a := &cli.App{Verbose: true, Terminal: &cli.Terminal{In: strings.NewReader(""), Out: &log, Err: &log}, Clock: clock.RealClock{}, Getenv: func(string) string { return "" }}
 	ended := make(chan int, 1)
 	go func() {
-		ended <- a.execute(ctx, append([]string{"agent", "--repo", "file://" + b.fleet, "--state", "file://" + b.state, "--cache", filepath.Join(b.dir, "cache"),
+		ended <- root.Execute(ctx, a, append([]string{"agent", "--repo", "file://" + b.fleet, "--state", "file://" + b.state, "--cache", filepath.Join(b.dir, "cache"),
 			"--age-identity", b.keys, "--time-scale", "10", "--interval", "1s", "--trust-maintenance-network", "127.0.62.0/24", "--listen", "none"}, more...))
 	}()
 	look := time.NewTicker(200 * time.Millisecond)
@@ -106,7 +108,7 @@ func (b *planBench) begun() []string {
 func (b *planBench) plan(args ...string) *plan.Report {
 	b.t.Helper()
 	code, out, errText := b.run(append([]string{"plan", b.fleet, "-o", "json", "--age-identity", b.keys}, args...)...)
-	require.NotEqual(b.t, exitCannot, code, errText)
+	require.NotEqual(b.t, cli.ExitCannot, code, errText)
 	report := &plan.Report{}
 	require.NoError(b.t, json.Unmarshal([]byte(out), report))
 	return report
@@ -326,7 +328,7 @@ func (b *planBench) machinesInTrouble() {
 
 // planMark is the mark that the machines bear.
 func planMark(t *testing.T, b *planBench) string {
-	store, err := (&stateFlags{url: "file://" + b.state}).open(context.Background(), nil)
+	store, err := (&cli.StateFlags{URL: "file://" + b.state}).Open(context.Background(), nil)
 	require.NoError(t, err)
 	defer store.Close()
 	return objectstore.LocationHash(store)

@@ -16,6 +16,9 @@ import (
 	"github.com/spf13/pflag"
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/cmd/ichor/internal/command/cli"
+	"ichor.maesh.dev/cmd/ichor/internal/command/restorecmd"
+	"ichor.maesh.dev/cmd/ichor/internal/command/root"
 	"ichor.maesh.dev/problem/spelling"
 	"ichor.maesh.dev/schema"
 )
@@ -45,8 +48,8 @@ func TestHelp_GroupsEveryCommand(t *testing.T) {
 }
 
 func TestHelp_SeparatesRestoreModes(t *testing.T) {
-	groups := maps.Collect(groupedFlags(parsed(t, "restore").Flags()))
-	for title, name := range map[string]string{generalFlags: "snapshot", recoverOnlyFlags: "wipe", liveOnlyFlags: "key"} {
+	groups := maps.Collect(root.GroupedFlags(parsed(t, "restore").Flags()))
+	for title, name := range map[string]string{cli.GeneralFlags: "snapshot", restorecmd.RecoverOnlyFlags: "wipe", restorecmd.LiveOnlyFlags: "key"} {
 		require.NotNil(t, groups[title].Lookup(name), name)
 	}
 }
@@ -56,10 +59,10 @@ type reference struct{ strings.Builder }
 
 func (r *reference) add(cmd *cobra.Command) {
 	fmt.Fprintf(r, "\n## %s\n\n%s.\n", cmd.CommandPath(), cmd.Short)
-	parts := []string{cmd.UseLine(), cmd.Long, cmd.Example, strings.TrimSpace(flagHelp(cmd, sharedFlags(cmd.Root()), 0))}
+	parts := []string{cmd.UseLine(), cmd.Long, cmd.Example, strings.TrimSpace(root.FlagHelp(cmd, root.SharedFlags(cmd.Root()), 0))}
 	switch {
 	case cmd.IsAdditionalHelpTopicCommand():
-		parts = []string{strings.TrimSpace(sharedFlagsText(cmd.Root()))}
+		parts = []string{strings.TrimSpace(root.SharedFlagsText(cmd.Root()))}
 	case cmd.HasSubCommands() && cmd.Flags().Lookup("state") == nil:
 		parts = []string{cmd.CommandPath() + " COMMAND", cmd.Long, cmd.Example}
 	}
@@ -133,14 +136,14 @@ func TestVocabulary_OneSpellingInMessages(t *testing.T) {
 
 func TestHelp_NamesSharedFlagsWithoutDescribingThem(t *testing.T) {
 	reboot := parsed(t, "node reboot")
-	own, shared, _ := strings.Cut(flagHelp(reboot, sharedFlags(reboot.Root()), 0), "Shared Flags")
+	own, shared, _ := strings.Cut(root.FlagHelp(reboot, root.SharedFlags(reboot.Root()), 0), "Shared Flags")
 	require.Contains(t, own, "--skip-drain")
 	require.NotContains(t, own, "--state-region")
 	require.Contains(t, shared, "--state-region")
 	require.NotContains(t, shared, "region of the bucket")
-	require.Contains(t, sharedFlagsText(reboot.Root()), "region of the bucket")
+	require.Contains(t, root.SharedFlagsText(reboot.Root()), "region of the bucket")
 
 	agent := parsed(t, "agent")
-	own, _, _ = strings.Cut(flagHelp(agent, sharedFlags(agent.Root()), 0), "Shared Flags")
+	own, _, _ = strings.Cut(root.FlagHelp(agent, root.SharedFlags(agent.Root()), 0), "Shared Flags")
 	require.Contains(t, own, "--repo", "it has another meaning there")
 }

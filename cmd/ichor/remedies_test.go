@@ -19,6 +19,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"k8s.io/utils/clock"
 
+	"ichor.maesh.dev/cmd/ichor/internal/command/cli"
+	"ichor.maesh.dev/cmd/ichor/internal/command/root"
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/problem/remedy"
@@ -36,7 +38,7 @@ func checkRemedy(remedy string) error {
 		} else if words[0] != "ichor" {
 			continue
 		}
-		command, rest, err := (&app{terminal: &terminal{}, clock: clock.RealClock{}}).rootCommand().Find(words[1:])
+		command, rest, err := root.Command(&cli.App{Terminal: &cli.Terminal{}, Clock: clock.RealClock{}}).Find(words[1:])
 		if err != nil {
 			return err
 		}

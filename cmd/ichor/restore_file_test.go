@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/cmd/ichor/internal/command/cli"
 )
 
 func TestRecoverCluster_FileAndTarget(t *testing.T) {
@@ -23,7 +25,7 @@ func TestRecoverCluster_FileAndTarget(t *testing.T) {
 		return code, out + said
 	}
 	code, said := run(make([]byte, 32))
-	require.Equal(t, exitNo, code, said)
+	require.Equal(t, cli.ExitNo, code, said)
 	require.Contains(t, said, "is from another cluster")
 	require.Zero(t, b.accepted("cp-1", "ApplyConfiguration"))
 
@@ -32,6 +34,6 @@ func TestRecoverCluster_FileAndTarget(t *testing.T) {
 	require.Zero(t, code, said)
 	require.Contains(t, said, "cp-2 will recover etcd")
 	code, said = run(key, "--dry-run", "--target", "cp-2", "--control-plane", "cp-1=127.0.89.211", "--control-plane", "cp-3")
-	require.Equal(t, exitNo, code, said)
+	require.Equal(t, cli.ExitNo, code, said)
 	require.Contains(t, said, "cp-2 cannot be the target, because it is not one of the control planes being recovered")
 }

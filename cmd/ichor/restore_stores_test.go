@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/cmd/ichor/internal/command/cli"
 	"ichor.maesh.dev/test/support/s3quirks"
 )
 
@@ -87,7 +88,7 @@ func TestSingleAgent_StoreRejectsConditions(t *testing.T) {
 	agent := []string{"agent", "--repo", "file://" + b.fleet, "--state", "s3://backups/state", "--state-endpoint", b.s3, "--cache", t.TempDir(),
 		"--age-identity", b.keys, "--trust-maintenance-network", b.network, "--time-scale", "10", "--listen", "none"}
 	code, _, said := b.runUntil(nil, agent...)
-	require.Equal(t, exitCannot, code)
+	require.Equal(t, cli.ExitCannot, code)
 	require.Contains(t, said, "or --single-agent")
 	_, _, said = b.runUntil(func() bool { return b.accepted("cp-1", "ApplyConfiguration") > 0 }, append(agent, "--single-agent")...)
 	require.Equal(t, 1, b.accepted("cp-1", "ApplyConfiguration"), said)

@@ -19,6 +19,8 @@ import (
 	"go.uber.org/zap"
 	"k8s.io/utils/clock"
 
+	"ichor.maesh.dev/cmd/ichor/internal/command/cli"
+	"ichor.maesh.dev/cmd/ichor/internal/command/root"
 	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/schema"
@@ -96,9 +98,9 @@ func (b *restoreBench) runUntil(done func() bool, args ...string) (int, string, 
 	ctx, cancel := context.WithTimeout(context.Background(), 15*time.Minute)
 	defer cancel()
 	var out, errText syncBuffer
-	a := &app{verbose: true, terminal: &terminal{in: strings.NewReader(""), out: &out, err: &errText}, clock: clock.RealClock{}, getenv: func(string) string { return "" }}
+	a := &cli.App{Verbose: true, Terminal: &cli.Terminal{In: strings.NewReader(""), Out: &out, Err: &errText}, Clock: clock.RealClock{}, Getenv: func(string) string { return "" }}
 	ended := make(chan int, 1)
-	go func() { ended <- a.execute(ctx, args) }()
+	go func() { ended <- root.Execute(ctx, a, args) }()
 	look := time.NewTicker(10 * time.Millisecond)
 	defer look.Stop()
 	for {
@@ -241,7 +243,7 @@ func TestLong_EveryCommandOfThePageForThreeInTheMorningWorks(t *testing.T) {
 
 	// The same once more finds machines that run an etcd, and touches none.
 	code, _, said = b.runUntil(nil, b.typed(fresh)...)
-	require.Equal(t, exitNo, code, said)
+	require.Equal(t, cli.ExitNo, code, said)
 	require.Contains(t, said, "cp-2 (127.0.88.102) has etcd data, and its etcd responds with 3 members; to erase it, add --wipe cp-2")
 	require.Contains(t, said, "nothing was changed")
 	require.Contains(t, said, "to discard its data anyway, add --wipe to: ichor restore --recover-cluster")
@@ -249,7 +251,7 @@ func TestLong_EveryCommandOfThePageForThreeInTheMorningWorks(t *testing.T) {
 	// With all of them named it is broken off just after a machine was told to recover, and gone on with.
 	_, reached, _ := b.etcd("cp-1")
 	code, _, said = b.runUntil(func() bool { return b.accepted("cp-2", "Bootstrap") == 1 }, b.typed(wiping)...)
-	require.Equal(t, exitCannot, code, said)
+	require.Equal(t, cli.ExitCannot, code, said)
 	require.Contains(t, said, "was interrupted")
 	require.NotNil(t, b.lock(), "agents only look meanwhile")
 	code, out, said = b.runUntil(nil, b.typed(fresh)...)
@@ -264,14 +266,14 @@ func TestLong_EveryCommandOfThePageForThreeInTheMorningWorks(t *testing.T) {
 
 	// One is said to be gone for good, and is not: it would live on beside the recovered etcd.
 	code, _, said = b.runUntil(nil, b.typed(without)...)
-	require.Equal(t, exitNo, code, said)
+	require.Equal(t, cli.ExitNo, code, said)
 	require.Contains(t, said, "Git declares cp-3 (127.0.88.103) as a control plane outside this recovery, and it is reachable")
 	require.NotContains(t, said, "discovery lists cp-3", "it is named once")
 
 	// It is gone for good. The recovery without it is broken off and given up, and another one begun.
 	require.NoError(t, b.farm.Node("cp-3").PowerOff())
 	code, _, said = b.runUntil(func() bool { return b.accepted("cp-1", "Reset") == 2 }, b.typed(without)...)
-	require.Equal(t, exitCannot, code, said)
+	require.Equal(t, cli.ExitCannot, code, said)
 	require.Contains(t, said, "was interrupted")
 	code, out, said = b.runUntil(nil, b.typed(anew)...)
 	require.Zero(t, code, said)
@@ -343,12 +345,12 @@ func TestASingleControlPlaneIsRecoveredFromAFileAndTheBundleAlone(t *testing.T) 
 
 	// A machine in maintenance mode needs a config, and that a checkout.
 	code, _, said := b.runUntil(nil, args...)
-	require.Equal(t, exitNo, code, said)
+	require.Equal(t, cli.ExitNo, code, said)
 	require.Contains(t, said, "its config cannot be rendered without a fleet checkout; specify --fleet")
 
 	b.configure("cp-1")
 	code, _, said = b.runUntil(nil, append(args[:len(args):len(args)], "--confirm", "staging")...)
-	require.Equal(t, exitCannot, code, said)
+	require.Equal(t, cli.ExitCannot, code, said)
 	require.Contains(t, said, `"staging" does not match the cluster name prod; nothing was changed`)
 	code, out, said := b.runUntil(nil, args...)
 	require.Zero(t, code, said)
@@ -365,7 +367,7 @@ func TestASingleControlPlaneIsRecoveredFromAFileAndTheBundleAlone(t *testing.T) 
 // configure gives a machine its config as an agent would, and waits until it is up with an empty etcd.
 func (b *restoreBench) configure(name string) {
 	b.t.Helper()
-	tree, _ := loadTree(b.fleet)
+	tree, _ := cli.LoadTree(b.fleet)
 	cluster := tree.Cluster("prod")
 	var machine *schema.TalosMachine
 	for _, m := range tree.Machines {

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/cmd/ichor/internal/command/cli"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/clusterstate"
@@ -121,7 +122,7 @@ func TestLong_ARecoveryOutlivesItsSnapshot(t *testing.T) {
 	require.NoError(t, err)
 	own := backup.PinnedName(second.SHA256)
 	code, _, said = b.runUntil(func() bool { return b.accepted("cp-1", "Reset") == 1 }, append(b.typed(fresh), "--wipe", "cp-1")...)
-	require.Equal(t, exitCannot, code, said)
+	require.Equal(t, cli.ExitCannot, code, said)
 	requireCopy(t, destination, true, own, second.SHA256)
 	require.NoError(t, destination.Unpin(ctx, second.Name))
 	code, _, said = b.runUntil(nil, b.typed(fresh)...)

@@ -17,6 +17,8 @@ import (
 	testclock "k8s.io/utils/clock/testing"
 
 	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/cmd/ichor/internal/command/cli"
+	"ichor.maesh.dev/cmd/ichor/internal/command/operationcmd"
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/recovery"
@@ -152,13 +154,13 @@ func TestRecoverCluster_Plan(t *testing.T) {
 		repo.Commit(files)
 		for _, interactive := range []bool{false, true} {
 			var out strings.Builder
-			live := &runOpRun{app: &app{terminal: &terminal{in: strings.NewReader("\n"), err: &out, interactive: interactive}, clock: clock.RealClock{}},
-				scrubber: scrub.New(), f: &runOpFlags{print: true, restore: &restoreOpFlags{noFetch: true, noLook: true}}}
-			live.getenv = func(string) string { return "" }
-			live.f.workspace.Repo, live.f.state.identities = repo.URL(), []string{b.keys}
-			live.f.request = runop.Request{Kind: schema.OperationEtcdRestore, Target: "prod", Life: time.Hour}
-			t.Cleanup(live.close)
-			require.NoError(t, live.prepare(t.Context()))
+			live := &operationcmd.RunOpRun{App: &cli.App{Terminal: &cli.Terminal{In: strings.NewReader("\n"), Err: &out, Interactive: interactive}, Clock: clock.RealClock{}},
+				Scrubber: scrub.New(), Flags: &operationcmd.RunOpFlags{Print: true, Restore: &operationcmd.RestoreOpFlags{NoFetch: true, NoLook: true}}}
+			live.Getenv = func(string) string { return "" }
+			live.Flags.Workspace.Repo, live.Flags.State.Identities = repo.URL(), []string{b.keys}
+			live.Flags.Request = runop.Request{Kind: schema.OperationEtcdRestore, Target: "prod", Life: time.Hour}
+			t.Cleanup(live.Close)
+			require.NoError(t, live.Prepare(t.Context()))
 			require.Equal(t, "etcd-20261129T100000Z.snapshot.age", live.Draft.Operation.Spec.EtcdRestore.Snapshot.Name)
 			require.Equal(t, interactive, strings.Contains(out.String(), "Snapshot to restore [2]"))
 		}

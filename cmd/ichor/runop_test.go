@@ -22,6 +22,8 @@ import (
 	"golang.org/x/crypto/ssh/agent"
 	"k8s.io/utils/clock"
 
+	"ichor.maesh.dev/cmd/ichor/internal/command/cli"
+	"ichor.maesh.dev/cmd/ichor/internal/command/root"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile/report/status"
@@ -122,9 +124,9 @@ func (b *opBench) run(args ...string) (code int, out, errText string) {
 func (b *opBench) runFor(ctx context.Context, clk clock.WithTickerAndDelayedExecution, watch io.Writer, args ...string) (code int, out, errText string) {
 	b.t.Helper()
 	var stdout, stderr bytes.Buffer
-	a := &app{verbose: true, terminal: &terminal{in: strings.NewReader(""), out: io.MultiWriter(&stdout, watch), err: &stderr}, clock: clk,
-		getenv: func(name string) string { return b.environment[name] }}
-	code = a.execute(ctx, append(args, "--repo", b.fleet))
+	a := &cli.App{Verbose: true, Terminal: &cli.Terminal{In: strings.NewReader(""), Out: io.MultiWriter(&stdout, watch), Err: &stderr}, Clock: clk,
+		Getenv: func(name string) string { return b.environment[name] }}
+	code = root.Execute(ctx, a, append(args, "--repo", b.fleet))
 	return code, stdout.String(), stderr.String()
 }
 
@@ -189,7 +191,7 @@ func TestAPausedOperationIsShownWithWhatToTypeNextAndThatWorks(t *testing.T) {
 
 	// A reboot of another machine waits for it; the resume that was shown is signed and pushed as it stands.
 	code, out, _ = b.run(b.withState("run-op", "node", "reboot", "cp-1", "--dry-run")...)
-	require.Equal(t, exitNo, code)
+	require.Equal(t, cli.ExitNo, code)
 	require.Contains(t, out, "operation 20261130-reboot-w-1 is paused")
 	code, out, errText = b.run(append(strings.Fields(detail.Next[0])[1:], "--key", b.key, "--yes", "--allowed-signers", b.sig)...)
 	require.Zero(t, code, errText)
@@ -204,14 +206,14 @@ func TestAPausedOperationIsShownWithWhatToTypeNextAndThatWorks(t *testing.T) {
 	code, _, errText = b.run(b.withState("run-op", "resume", op.Name, "--key", b.key, "--yes")...)
 	require.Zero(t, code, errText)
 	code, out, _ = b.run(b.withState("run-op", "resume", op.Name, "--pause", "1", "--dry-run")...)
-	require.Equal(t, exitNo, code)
+	require.Equal(t, cli.ExitNo, code)
 	require.Contains(t, out, "is at pause 2, but this resume is for pause 1")
 }
 
 func TestAMachineThatGitForgotIsRemovedByWhatTheStateRemembers(t *testing.T) {
 	b := newOpBench(t)
 	code, _, errText := b.run("run-op", "node", "remove", "w-9", "--dry-run")
-	require.Equal(t, exitCannot, code)
+	require.Equal(t, cli.ExitCannot, code)
 	require.Contains(t, errText, "pass --state URL or --uuid")
 	code, out, errText := b.run(b.withState("run-op", "node", "remove", "w-9", "--confirm", "w-9", "--key", b.key)...)
 	require.Zero(t, code, errText)
@@ -251,8 +253,8 @@ func (w *cueWriter) Write(p []byte) (int, error) {
 }
 
 func TestFollowingEndsWithTheOperationsOwnAnswer(t *testing.T) {
-	for phase, want := range map[clusterstate.OperationPhase]int{clusterstate.OperationCompleted: exitOK, clusterstate.OperationPaused: exitNo, clusterstate.OperationRefused: exitNo,
-		clusterstate.OperationCancelled: exitNo, clusterstate.OperationShutDown: exitOK} {
+	for phase, want := range map[clusterstate.OperationPhase]int{clusterstate.OperationCompleted: cli.ExitOK, clusterstate.OperationPaused: cli.ExitNo, clusterstate.OperationRefused: cli.ExitNo,
+		clusterstate.OperationCancelled: cli.ExitNo, clusterstate.OperationShutDown: cli.ExitOK} {
 		t.Run(string(phase), func(t *testing.T) {
 			b := newOpBench(t)
 			turn := func(change func(*clusterstate.OperationState)) func() {
@@ -290,7 +292,7 @@ func TestWhoStopsFollowingDoesNotStopTheOperation(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	code, out, errText := b.runFor(ctx, hurried{}, &cueWriter{cues: map[string]func(){"drain): shop/cart": cancel}}, b.withState("operation", "get", op.Name, "--follow")...)
-	require.Equal(t, exitCannot, code)
+	require.Equal(t, cli.ExitCannot, code)
 	require.Contains(t, out, "Running (drain)")
 	require.Contains(t, errText, "stopped following 20261130-reboot-w-1; that does not cancel it")
 }
@@ -355,7 +357,7 @@ func TestTheSSHAgentSigns(t *testing.T) {
 	require.NoError(t, keyring.RemoveAll())
 	before := b.server.Tip("main")
 	code, _, errText = b.run("run-op", "node", "reboot", "w-1", "--yes")
-	require.Equal(t, exitCannot, code)
+	require.Equal(t, cli.ExitCannot, code)
 	require.Contains(t, errText, "the SSH agent has no keys")
 	require.Equal(t, before, b.server.Tip("main"))
 }
@@ -364,7 +366,7 @@ func TestAnUnreadableStateIsNoEmptyOne(t *testing.T) {
 	b := newOpBench(t)
 	require.NoError(t, os.WriteFile(filepath.Join(b.state, "prod", "state.json"), []byte("{}"), 0o600))
 	code, _, errText := b.run(b.withState("run-op", "node", "reboot", "w-1", "--key", b.key, "--yes")...)
-	require.Equal(t, exitCannot, code)
+	require.Equal(t, cli.ExitCannot, code)
 	require.Contains(t, errText, "make the state readable")
 	require.NotContains(t, b.server.Git("ls-tree", "-r", "--name-only", "main"), "operations/")
 }

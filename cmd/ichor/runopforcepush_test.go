@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/cmd/ichor/internal/command/cli"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile/clusterstate"
 )
@@ -17,7 +18,7 @@ func TestRunOp_BlockedAfterForcePush(t *testing.T) {
 	tip := b.server.Tip("main")
 	reboot := b.withState("run-op", "node", "reboot", "w-1", "--yes", "--key", b.key)
 	code, out, _ := b.run(reboot...)
-	require.Equal(t, exitNo, code)
+	require.Equal(t, cli.ExitNo, code)
 	require.Contains(t, out, "run this command with --via-state")
 	require.Equal(t, tip, b.server.Tip("main"))
 	code, _, errText := b.run(append(reboot, "--via-state")...)
@@ -26,6 +27,6 @@ func TestRunOp_BlockedAfterForcePush(t *testing.T) {
 	// An agent that lost the applied revision reads no inbox either.
 	b.change(func(s *clusterstate.State) { s.Revision.Observed = "f0rced" })
 	code, out, _ = b.run(append(reboot, "--via-state")...)
-	require.Equal(t, exitNo, code)
+	require.Equal(t, cli.ExitNo, code)
 	require.Contains(t, out, "--allow-rewind")
 }

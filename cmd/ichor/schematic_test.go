@@ -14,6 +14,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/cmd/ichor/internal/command/cli"
+	"ichor.maesh.dev/cmd/ichor/internal/command/root"
+	"ichor.maesh.dev/cmd/ichor/internal/command/setupcmd"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/schema/schematic"
 	"ichor.maesh.dev/test/support/fleettest"
@@ -49,9 +52,9 @@ func TestSchematicPush(t *testing.T) {
 			require.NoError(t, os.WriteFile(file, []byte(c.file), 0o600))
 
 			var stdout, stderr bytes.Buffer
-			a := &app{terminal: &terminal{out: &stdout, err: &stderr}, getenv: func(string) string { return "" }}
-			code := a.execute(t.Context(), []string{"schematic", "push", file, "--factory", strings.Replace(factory.URL, "//", "//user:hunter2@", 1)})
-			require.Equal(t, c.stderr == "", code == exitOK, stderr.String())
+			a := &cli.App{Terminal: &cli.Terminal{Out: &stdout, Err: &stderr}, Getenv: func(string) string { return "" }}
+			code := root.Execute(t.Context(), a, []string{"schematic", "push", file, "--factory", strings.Replace(factory.URL, "//", "//user:hunter2@", 1)})
+			require.Equal(t, c.stderr == "", code == cli.ExitOK, stderr.String())
 			require.Equal(t, c.stderr == "", stdout.String() == schema.EmptySchematic+"\n")
 			require.Contains(t, stderr.String(), c.stderr)
 			require.NotContains(t, stderr.String(), "hunter2")
@@ -67,7 +70,7 @@ func TestSchematicPush_ChecksExtensions(t *testing.T) {
 		switch r.URL.Path {
 		case "/version/v1.13.6/extensions/official":
 			fmt.Fprint(w, `[{"name":"siderolabs/iscsi-tools","ref":"r","digest":"d"},{"name":"siderolabs/gone"}]`)
-		case "/version/" + defaultTalosVersion + "/extensions/official":
+		case "/version/" + setupcmd.DefaultTalosVersion + "/extensions/official":
 			fmt.Fprint(w, `[{"name":"siderolabs/iscsi-tools"}]`)
 		case "/schematics":
 			body, _ := io.ReadAll(r.Body)
@@ -83,16 +86,16 @@ func TestSchematicPush_ChecksExtensions(t *testing.T) {
 		t.Helper()
 		require.NoError(t, os.WriteFile(file, []byte("customization: {systemExtensions: {officialExtensions: ["+extension+"]}}\n"), 0o600))
 		var stderr bytes.Buffer
-		a := &app{terminal: &terminal{out: io.Discard, err: &stderr}, getenv: func(string) string { return "" }}
-		code := a.execute(t.Context(), append([]string{"schematic", "push", file, "--factory", factory.URL}, flags...))
-		require.Equal(t, registered, code == exitOK, stderr.String())
+		a := &cli.App{Terminal: &cli.Terminal{Out: io.Discard, Err: &stderr}, Getenv: func(string) string { return "" }}
+		code := root.Execute(t.Context(), a, append([]string{"schematic", "push", file, "--factory", factory.URL}, flags...))
+		require.Equal(t, registered, code == cli.ExitOK, stderr.String())
 		require.Equal(t, registered, pushed.Swap(0) == 1)
 		require.Contains(t, stderr.String(), says)
 	}
 	push("siderolabs/iscsi-tools", true, "")
 	push("siderolabs/iscsi-tool", false, `"siderolabs/iscsi-tool"; did you mean "siderolabs/iscsi-tools"?`)
 	push("iscsi-tools", false, `did you mean "siderolabs/iscsi-tools"?`)
-	push("siderolabs/gone", false, "for Talos "+defaultTalosVersion)
+	push("siderolabs/gone", false, "for Talos "+setupcmd.DefaultTalosVersion)
 	push("siderolabs/gone", true, "", "--skip-extension-check")
 	push("siderolabs/gone", true, "not checked", "--talos-version", "1.12.0")
 

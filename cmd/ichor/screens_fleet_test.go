@@ -13,6 +13,8 @@ import (
 	"github.com/stretchr/testify/require"
 	testingclock "k8s.io/utils/clock/testing"
 
+	"ichor.maesh.dev/cmd/ichor/internal/command/cli"
+	"ichor.maesh.dev/cmd/ichor/internal/command/statuscmd"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/test/soak"
 )
@@ -44,8 +46,8 @@ func TestScreens_FleetOfTen(t *testing.T) {
 	r.clock = testingclock.NewFakeClock(now)
 
 	r.typed("status")
-	require.NoError(t, r.app().printStatus("table", fleet))
-	require.Equal(t, exitNo, asExit(exitFor(fleet.Verdict())).code)
+	require.NoError(t, statuscmd.PrintStatus(r.app(), "table", fleet))
+	require.Equal(t, cli.ExitNo, cli.AsExit(cli.ExitFor(fleet.Verdict())).Code)
 	require.LessOrEqual(t, strings.Count(r.text.String(), "\n"), 25, "ten clusters with one problem fit one screen")
 	r.compare("fleet")
 }

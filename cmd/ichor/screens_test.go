@@ -20,6 +20,9 @@ import (
 	"k8s.io/utils/clock"
 	testingclock "k8s.io/utils/clock/testing"
 
+	"ichor.maesh.dev/cmd/ichor/internal/command/cli"
+	"ichor.maesh.dev/cmd/ichor/internal/command/root"
+	"ichor.maesh.dev/cmd/ichor/internal/command/statuscmd"
 	"ichor.maesh.dev/cmd/ichor/internal/screen"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/test/soak"
@@ -58,9 +61,9 @@ func (r *screenRecording) Write(data []byte) (int, error) {
 	return len(data), nil
 }
 
-func (r *screenRecording) app() *app {
+func (r *screenRecording) app() *cli.App {
 	out := screen.New(r, func() (int, int) { return screenColumns, 24 })
-	return &app{terminal: &terminal{in: strings.NewReader(""), out: out, err: out}, clock: r.clock, getenv: func(name string) string { return r.env[name] }}
+	return &cli.App{Terminal: &cli.Terminal{In: strings.NewReader(""), Out: out, Err: out}, Clock: r.clock, Getenv: func(name string) string { return r.env[name] }}
 }
 
 func (r *screenRecording) typed(args ...string) {
@@ -69,7 +72,7 @@ func (r *screenRecording) typed(args ...string) {
 
 func (r *screenRecording) run(args ...string) {
 	r.typed(args...)
-	r.app().execute(r.t.Context(), args)
+	root.Execute(r.t.Context(), r.app(), args)
 }
 
 // runIn runs a command that prints paths under dir. It wraps the text once dir is replaced, because the
@@ -77,9 +80,9 @@ func (r *screenRecording) run(args ...string) {
 func (r *screenRecording) runIn(dir string, args ...string) {
 	var text strings.Builder
 	a := r.app()
-	a.out, a.err = &text, &text
-	require.Equal(r.t, exitOK, a.execute(r.t.Context(), args), text.String())
-	fmt.Fprint(r.app().out, varyingAge.ReplaceAllString(strings.ReplaceAll(text.String(), dir, "/home/alice"), "25m ago"))
+	a.Out, a.Err = &text, &text
+	require.Equal(r.t, cli.ExitOK, root.Execute(r.t.Context(), a, args), text.String())
+	fmt.Fprint(r.app().Out, varyingAge.ReplaceAllString(strings.ReplaceAll(text.String(), dir, "/home/alice"), "25m ago"))
 }
 
 // wholeLine matches a line that may be too long, because it is one command, path or key.
@@ -131,7 +134,7 @@ func TestScreens_Status(t *testing.T) {
 						return
 					}
 					r.typed("status")
-					require.NoError(t, r.app().printStatus("table", status))
+					require.NoError(t, statuscmd.PrintStatus(r.app(), "table", status))
 				}))
 				r.compare(name)
 			})
@@ -141,13 +144,13 @@ func TestScreens_Status(t *testing.T) {
 
 // history shows the table and, if verbose is set, also the details of the last three rows.
 func (r *screenRecording) history(status *status.Status, verbose bool) {
-	a, rows := r.app(), historyRows(status)
+	a, rows := r.app(), statuscmd.HistoryRows(status)
 	r.typed("history")
-	require.NoError(r.t, a.printHistory(rows))
+	require.NoError(r.t, statuscmd.PrintHistory(a, rows))
 	if verbose {
-		a.verbose = true
+		a.Verbose = true
 		r.typed("history --verbose --limit 3")
-		require.NoError(r.t, a.printHistory(rows[:3]))
+		require.NoError(r.t, statuscmd.PrintHistory(a, rows[:3]))
 	}
 }
 
@@ -210,9 +213,9 @@ func TestScreens_BackupsAndRestore(t *testing.T) {
 
 func TestScreens_HelpFits(t *testing.T) {
 	r := newScreenRecording(t)
-	eachCommand(r.app().rootCommand(), func(cmd *cobra.Command) {
+	eachCommand(root.Command(r.app()), func(cmd *cobra.Command) {
 		r.text.Reset()
-		r.app().execute(t.Context(), append([]string{"help"}, strings.Fields(cmd.CommandPath())[1:]...))
+		root.Execute(t.Context(), r.app(), append([]string{"help"}, strings.Fields(cmd.CommandPath())[1:]...))
 		// Examples are commands, and may be long.
 		require.Contains(t, varyingHash.ReplaceAllString(r.text.String(), ""), varyingHash.ReplaceAllString(cmd.Example, ""))
 		r.requireFit(cmd.CommandPath(), strings.Replace(r.text.String(), cmd.Example, "", 1))
@@ -225,8 +228,8 @@ func TestScreens_DataIsNotWrapped(t *testing.T) {
 	printed := func(columns int, args ...string) string {
 		var text strings.Builder
 		a := newScreenRecording(t).app()
-		a.out = screen.New(&text, func() (int, int) { return columns, 24 })
-		a.execute(t.Context(), args)
+		a.Out = screen.New(&text, func() (int, int) { return columns, 24 })
+		root.Execute(t.Context(), a, args)
 		return text.String()
 	}
 	printed(0, "init", "fleet", "--cluster", "prod", "--talos-version", "v1.13.6", "--age-identity-out", "age.key", "--approve", "--backup-to", "backups",
@@ -255,9 +258,9 @@ func TestScreens_CommandsDiffsAndExcerptsAreNotWrapped(t *testing.T) {
 	printed := func(columns int, command string) string {
 		var text strings.Builder
 		a := newScreenRecording(t).app()
-		a.out = screen.New(&text, func() (int, int) { return columns, 24 })
-		a.err = a.out
-		a.execute(t.Context(), strings.Fields(command))
+		a.Out = screen.New(&text, func() (int, int) { return columns, 24 })
+		a.Err = a.Out
+		root.Execute(t.Context(), a, strings.Fields(command))
 		return text.String()
 	}
 	const create = "init fleet --cluster prod --talos-version v1.13.6 --age-identity-out age.key --approve --backup-to backups " +

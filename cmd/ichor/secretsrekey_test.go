@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/cmd/ichor/internal/command/cli"
 	"ichor.maesh.dev/test/support/agetest"
 )
 
@@ -18,7 +19,7 @@ func TestNothingIsSealedAnewWithoutAYes(t *testing.T) {
 	for _, answer := range []string{"n\n", "\n", "perhaps\n"} {
 		b.in = strings.NewReader(answer)
 		code, out, errText := b.run("secrets", "rekey", folder, "--age-identity", identity)
-		require.Equal(t, exitNo, code)
+		require.Equal(t, cli.ExitNo, code)
 		require.Empty(t, out)
 		require.Contains(t, errText, "Re-encrypt 2 files? [y/N] ")
 		require.Contains(t, errText, "nothing was changed")

@@ -9,6 +9,9 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/cmd/ichor/internal/command/cli"
+	"ichor.maesh.dev/cmd/ichor/internal/command/restorecmd"
 )
 
 func TestShortcuts_MatchRunOp(t *testing.T) {
@@ -43,7 +46,7 @@ func TestSigning_UsesDefaultKeyAndAdvancesCheckout(t *testing.T) {
 	b.command("git", "-C", b.fleet, "add", "notes.txt")
 	require.NoError(t, os.WriteFile(edited, []byte("# not committed\n"), 0o600))
 	code, out, stderr := b.run("node", "reboot", "w-1", "--yes", "--allowed-signers", b.sig)
-	require.Equal(t, exitOK, code, stderr)
+	require.Equal(t, cli.ExitOK, code, stderr)
 	require.NotContains(t, out, "git pull")
 	kept, err := os.ReadFile(edited)
 	require.NoError(t, err)
@@ -55,7 +58,7 @@ func TestSigning_UsesDefaultKeyAndAdvancesCheckout(t *testing.T) {
 	name := strings.Fields(out)[0]
 	for _, args := range [][]string{{"operation", "list"}, {"operation", "get", name}} {
 		code, out, stderr = b.run(args...)
-		require.Equal(t, exitOK, code, stderr)
+		require.Equal(t, cli.ExitOK, code, stderr)
 		require.Contains(t, out, name)
 	}
 
@@ -73,8 +76,8 @@ func TestFleetFlag_SelectsTheCheckoutOfAnOperation(t *testing.T) {
 		"restore --live --fleet /typed":            "/typed",
 	} {
 		cmd := parsed(t, line)
-		a := &app{terminal: &terminal{err: io.Discard}, getenv: func(name string) string { return environment[name] }}
-		require.NoError(t, a.fillFlags(cmd))
+		a := &cli.App{Terminal: &cli.Terminal{Err: io.Discard}, Getenv: func(name string) string { return environment[name] }}
+		require.NoError(t, a.FillFlags(cmd))
 		require.Equal(t, want, cmd.Flag("repo").Value.String(), line)
 	}
 }
@@ -82,5 +85,5 @@ func TestFleetFlag_SelectsTheCheckoutOfAnOperation(t *testing.T) {
 // The config file can set these flags, but --recover-cluster rejects them on the command line.
 func TestRetryCommand_OmitsLiveFlags(t *testing.T) {
 	cmd := parsed(t, "restore --recover-cluster --cluster prod --key id --allowed-signers signers")
-	require.Equal(t, "ichor restore --recover-cluster --cluster prod", commandLine(cmd))
+	require.Equal(t, "ichor restore --recover-cluster --cluster prod", restorecmd.CommandLine(cmd))
 }

@@ -13,6 +13,9 @@ import (
 	"github.com/stretchr/testify/require"
 	"k8s.io/utils/clock"
 
+	"ichor.maesh.dev/cmd/ichor/internal/command/cli"
+	"ichor.maesh.dev/cmd/ichor/internal/command/root"
+	"ichor.maesh.dev/cmd/ichor/internal/command/statuscmd"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/reconcile/setup"
 	"ichor.maesh.dev/statefile"
@@ -79,12 +82,12 @@ func (b *stateBench) run(args ...string) (code int, out, errText string) {
 	if in == nil {
 		in = strings.NewReader("")
 	}
-	a := &app{
-		verbose:  true,
-		terminal: &terminal{in: in, out: &stdout, err: &stderr, interactive: b.interactive},
-		clock:    clock.RealClock{}, getenv: func(string) string { return "" },
+	a := &cli.App{
+		Verbose:  true,
+		Terminal: &cli.Terminal{In: in, Out: &stdout, Err: &stderr, Interactive: b.interactive},
+		Clock:    clock.RealClock{}, Getenv: func(string) string { return "" },
 	}
-	code = a.execute(b.t.Context(), args)
+	code = root.Execute(b.t.Context(), a, args)
 	return code, stdout.String(), stderr.String()
 }
 
@@ -122,11 +125,11 @@ func TestStateAcceptGoesOnFromARolledBackState(t *testing.T) {
 	agent := b.rolledBack()
 
 	code, out, errText := b.run(b.on("state", "accept", "prod", "--cache", b.cache)...)
-	require.Equal(t, exitCannot, code)
+	require.Equal(t, cli.ExitCannot, code)
 	require.Empty(t, out)
 	require.Contains(t, errText, "--confirm prod")
 	code, _, errText = b.run(b.on("state", "accept", "prod", "--cache", b.cache, "--confirm", "Prod")...)
-	require.Equal(t, exitCannot, code)
+	require.Equal(t, cli.ExitCannot, code)
 	require.Contains(t, errText, "nothing was changed")
 	_, err := agent.Load(t.Context())
 	require.Error(t, err)
@@ -160,22 +163,22 @@ func TestStateAcceptAsksForTheNameOnATerminal(t *testing.T) {
 func TestStateAcceptRefusesWhatItCanNotSealOrFind(t *testing.T) {
 	b := newStateBench(t)
 	code, _, errText := b.run(b.on("state", "accept", "prod", "--confirm", "prod")...)
-	require.Equal(t, exitNo, code)
+	require.Equal(t, cli.ExitNo, code)
 	require.Contains(t, errText, "prod has no state")
 	b.rolledBack()
 	code, _, errText = b.run("state", "accept", "prod", "--confirm", "prod", "--state", "file://"+b.state, "--fleet", b.fleet)
-	require.Equal(t, exitCannot, code)
+	require.Equal(t, cli.ExitCannot, code)
 	require.Contains(t, errText, "--age-identity")
 	require.NoError(t, os.WriteFile(filepath.Join(b.state, "prod", "state.json"), []byte("{}"), 0o600))
 	code, _, errText = b.run(b.on("state", "accept", "prod", "--confirm", "prod")...)
-	require.Equal(t, exitCannot, code)
+	require.Equal(t, cli.ExitCannot, code)
 	require.Contains(t, errText, "without this cluster's secrets bundle")
 }
 
 func TestAuditVerifySaysWhatIsMissing(t *testing.T) {
 	b := newStateBench(t)
 	code, _, errText := b.run(b.on("audit", "verify")...)
-	require.Equal(t, exitNo, code)
+	require.Equal(t, cli.ExitNo, code)
 	require.Contains(t, errText, "contains no cluster")
 	agent := b.agent()
 	require.NoError(t, agent.Create(t.Context(), &clusterstate.State{}))
@@ -185,21 +188,21 @@ func TestAuditVerifySaysWhatIsMissing(t *testing.T) {
 	require.NoError(t, os.Remove(filepath.Join(b.state, "prod", "audit", "0000000002.json")))
 
 	code, out, _ := b.run(b.on("audit", "verify", "prod")...)
-	require.Equal(t, exitNo, code)
+	require.Equal(t, cli.ExitNo, code)
 	require.Contains(t, out, "prod: 3 events, NOT intact; authenticity checked\n  prod/audit/0000000002.json is missing\n")
 	code, out, _ = b.run(b.on("audit", "verify", "-o", "json")...)
-	require.Equal(t, exitNo, code)
-	var answer auditAnswer
+	require.Equal(t, cli.ExitNo, code)
+	var answer statuscmd.AuditAnswer
 	require.NoError(t, json.Unmarshal([]byte(out), &answer))
-	require.Equal(t, []clusterAudit{{Name: "prod", Events: 3, Seal: "checked", Problems: []string{"prod/audit/0000000002.json is missing"}}}, answer.Clusters)
+	require.Equal(t, []statuscmd.ClusterAudit{{Name: "prod", Events: 3, Seal: "checked", Problems: []string{"prod/audit/0000000002.json is missing"}}}, answer.Clusters)
 
 	code, _, errText = b.run("audit", "verify", "--state", "file://"+b.state, "--fleet", b.fleet)
-	require.Equal(t, exitCannot, code)
+	require.Equal(t, cli.ExitCannot, code)
 	require.Contains(t, errText, "--without-seals")
 	code, out, _ = b.run("audit", "verify", "--state", "file://"+b.state, "--without-seals")
-	require.Equal(t, exitNo, code)
+	require.Equal(t, cli.ExitNo, code)
 	require.Contains(t, out, "authenticity not checked")
 	code, _, errText = b.run(b.on("audit", "verify", "-o", "xml")...)
-	require.Equal(t, exitCannot, code)
+	require.Equal(t, cli.ExitCannot, code)
 	require.Contains(t, errText, "text, json or yaml")
 }

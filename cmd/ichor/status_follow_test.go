@@ -12,6 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"k8s.io/utils/clock"
 
+	"ichor.maesh.dev/cmd/ichor/internal/command/cli"
+	"ichor.maesh.dev/cmd/ichor/internal/command/root"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/objectstore"
 )
@@ -46,12 +48,12 @@ func TestStatus_FollowPrintsEachStepOnce(t *testing.T) {
 
 	var out, stderr bytes.Buffer
 	manual := manualTicks{ticks: make(chan time.Time)}
-	a := &app{verbose: true, terminal: &terminal{in: strings.NewReader(""), out: &out, err: &stderr}, clock: manual, getenv: func(string) string { return "" }}
+	a := &cli.App{Verbose: true, Terminal: &cli.Terminal{In: strings.NewReader(""), Out: &out, Err: &stderr}, Clock: manual, Getenv: func(string) string { return "" }}
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	exited := make(chan int, 1)
 	go func() {
-		exited <- a.execute(ctx, []string{"status", "--follow", "--max-age", "24h", "--state", "file://" + b.state})
+		exited <- root.Execute(ctx, a, []string{"status", "--follow", "--max-age", "24h", "--state", "file://" + b.state})
 	}()
 	// A tick is received only between reads, so three of them enclose two whole reads.
 	readTwice := func() {
@@ -68,7 +70,7 @@ func TestStatus_FollowPrintsEachStepOnce(t *testing.T) {
 	readTwice()
 	stop()
 
-	require.Equal(t, exitOK, <-exited)
+	require.Equal(t, cli.ExitOK, <-exited)
 	require.Equal(t, steps, regexp.MustCompile(`Talos: .* w-\d`).FindAllString(out.String(), -1), out.String())
 }
 
@@ -79,7 +81,7 @@ func TestStatus_WaitReportsStoppedAgentAndInterruption(t *testing.T) {
 
 	var out, stderr bytes.Buffer
 	manual := manualTicks{ticks: make(chan time.Time)}
-	a := &app{verbose: true, terminal: &terminal{in: strings.NewReader(""), out: &out, err: &stderr}, clock: manual, getenv: func(string) string { return "" }}
+	a := &cli.App{Verbose: true, Terminal: &cli.Terminal{In: strings.NewReader(""), Out: &out, Err: &stderr}, Clock: manual, Getenv: func(string) string { return "" }}
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	go func() {
@@ -91,7 +93,7 @@ func TestStatus_WaitReportsStoppedAgentAndInterruption(t *testing.T) {
 			}
 		}
 	}()
-	require.Equal(t, exitCannot, a.execute(ctx, []string{"status", "--wait", "1h", "--state", "file://" + b.state}))
+	require.Equal(t, cli.ExitCannot, root.Execute(ctx, a, []string{"status", "--wait", "1h", "--state", "file://" + b.state}))
 	require.Equal(t, 1, strings.Count(stderr.String(), "no agent is active for prod"), stderr.String())
 	require.Contains(t, stderr.String(), "ichor: stopped waiting; the work continues\n")
 }
@@ -105,19 +107,13 @@ func TestStatus_WaitSaysHowToEndAPause(t *testing.T) {
 	b.heartbeat(time.Now())
 
 	var out, stderr bytes.Buffer
-	a := &app{terminal: &terminal{in: strings.NewReader(""), out: &out, err: &stderr}, clock: clock.RealClock{}, getenv: func(string) string { return "" }}
-	require.Equal(t, exitWaiting, a.execute(t.Context(), []string{"status", "--wait", "1000h", "--state", "file://" + b.state}))
+	a := &cli.App{Terminal: &cli.Terminal{In: strings.NewReader(""), Out: &out, Err: &stderr}, Clock: clock.RealClock{}, Getenv: func(string) string { return "" }}
+	require.Equal(t, cli.ExitWaiting, root.Execute(t.Context(), a, []string{"status", "--wait", "1000h", "--state", "file://" + b.state}))
 	require.Contains(t, stderr.String(), "remove the annotation ichor.maesh.dev/paused")
 
 	// A commit that the agent has yet to see may already end the pause.
 	stderr.Reset()
-	a = &app{terminal: a.terminal, clock: a.clock, getenv: a.getenv}
-	require.Equal(t, exitWaiting, a.execute(t.Context(), []string{"status", "--wait", "1s", "--commit", strings.Repeat("a", 40), "--state", "file://" + b.state}))
+	a = &cli.App{Terminal: a.Terminal, Clock: a.Clock, Getenv: a.Getenv}
+	require.Equal(t, cli.ExitWaiting, root.Execute(t.Context(), a, []string{"status", "--wait", "1s", "--commit", strings.Repeat("a", 40), "--state", "file://" + b.state}))
 	require.Contains(t, stderr.String(), "if the agent has not seen the commit")
-}
-
-func TestWaitProgress_NoLimitHasNoDeadline(t *testing.T) {
-	a := &app{verbose: true, clock: clock.RealClock{}}
-	require.Zero(t, a.startWaitProgress(noLimit, nil).givesUp)
-	require.NotZero(t, a.startWaitProgress(time.Hour, nil).givesUp)
 }

@@ -13,6 +13,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"k8s.io/utils/clock"
 
+	"ichor.maesh.dev/cmd/ichor/internal/command/cli"
+	"ichor.maesh.dev/cmd/ichor/internal/command/root"
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/reconcile/setup"
@@ -31,7 +33,7 @@ func TestStatus_Text(t *testing.T) {
 	b.heartbeat(time.Now().Add(-2 * time.Hour))
 
 	code, out, _ := b.run("status", "--state", "file://"+b.state)
-	require.Equal(t, exitNo, code, out)
+	require.Equal(t, cli.ExitNo, code, out)
 	require.Contains(t, out, "cluster prod: fault\n  health: Unknown: ")
 	require.Contains(t, out, "\n  sync: unknown (last reported as pending) for commit ")
 	require.Regexp(t, `\n  w-1 +unknown +Unknown\n`, out)
@@ -39,7 +41,7 @@ func TestStatus_Text(t *testing.T) {
 	require.Regexp(t, `confirmed 2h\w+ ago; the agent's last heartbeat was at `, out)
 
 	code, out, _ = b.run("status", "--state", "file://"+b.state, "--max-age", "3h")
-	require.Equal(t, exitWaiting, code, out)
+	require.Equal(t, cli.ExitWaiting, code, out)
 	require.Contains(t, out, "\n\n  MACHINE")
 	require.Contains(t, out, "\n  Waiting (w-1, w-10): w-1 goes first\n  UpgradePending (w-1, w-10): w-1 runs v1.13.5 (likewise for the others)\n\n  BACKUP")
 }
@@ -51,15 +53,15 @@ func TestStateCredentials_AreReloaded(t *testing.T) {
 		fmt.Fprint(w, r.Header.Get("Authorization"))
 	}))
 	defer server.Close()
-	f := &stateFlags{url: "s3://state/prod", endpoint: server.URL, credentials: filepath.Join(t.TempDir(), "keys")}
-	require.NoError(t, os.WriteFile(f.credentials, []byte("{accessKeyID: first, secretAccessKey: old-secret}"), 0o600))
+	f := &cli.StateFlags{URL: "s3://state/prod", Endpoint: server.URL, Credentials: filepath.Join(t.TempDir(), "keys")}
+	require.NoError(t, os.WriteFile(f.Credentials, []byte("{accessKeyID: first, secretAccessKey: old-secret}"), 0o600))
 	scrubber := scrub.New()
-	store, err := f.backend().Open(t.Context(), scrubber, setup.ForAgent)
+	store, err := f.Backend().Open(t.Context(), scrubber, setup.ForAgent)
 	require.NoError(t, err)
 	defer store.Close()
 
 	for _, content := range []string{"{accessKeyID: second, secretAccessKey: new-secret}", "{accessKeyID: half-writ"} {
-		require.NoError(t, os.WriteFile(f.credentials, []byte(content), 0o600))
+		require.NoError(t, os.WriteFile(f.Credentials, []byte(content), 0o600))
 		object, err := store.Get(t.Context(), "a", "")
 		require.NoError(t, err)
 		require.Contains(t, string(object.Data), "Credential=second/")
@@ -72,8 +74,8 @@ func TestStatus_RetiredClusterCountsOnlyIfNamed(t *testing.T) {
 	retired := &clusterstate.State{Cluster: clusterstate.ClusterIdentity{Name: "prod"}, Ready: clusterstate.Condition{Reason: "NoCluster"}}
 	require.NoError(t, b.agent().Create(t.Context(), retired))
 	status := func(args ...string) int {
-		a := &app{terminal: &terminal{out: io.Discard, err: io.Discard}, clock: clock.RealClock{}, getenv: func(string) string { return "" }}
-		return a.execute(t.Context(), append([]string{"status", "--state", "file://" + b.state}, args...))
+		a := &cli.App{Terminal: &cli.Terminal{Out: io.Discard, Err: io.Discard}, Clock: clock.RealClock{}, Getenv: func(string) string { return "" }}
+		return root.Execute(t.Context(), a, append([]string{"status", "--state", "file://" + b.state}, args...))
 	}
 	require.Equal(t, 0, status())
 	require.Equal(t, 1, status("prod"))

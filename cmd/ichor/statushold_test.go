@@ -9,6 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"k8s.io/utils/clock"
 
+	"ichor.maesh.dev/cmd/ichor/internal/command/cli"
+	"ichor.maesh.dev/cmd/ichor/internal/command/statuscmd"
 	"ichor.maesh.dev/cmd/ichor/internal/screen"
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile"
@@ -33,8 +35,8 @@ func holdScreen(protected, verbose bool, others ...string) string {
 	c.ProtectedBranch = protected
 	c.Assess()
 	var out bytes.Buffer
-	a := &app{terminal: &terminal{out: &out}, clock: clock.RealClock{}, verbose: verbose}
-	a.printCluster(c)
+	a := &cli.App{Terminal: &cli.Terminal{Out: &out}, Clock: clock.RealClock{}, Verbose: verbose}
+	statuscmd.PrintCluster(a, c)
 	var rows []string
 	for line := range strings.Lines(out.String()) {
 		rows = append(rows, screen.Wrap(strings.TrimSuffix(line, "\n"), 100))

@@ -15,6 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/cmd/ichor/internal/command/cli"
 	"ichor.maesh.dev/reconcile/report/status"
 )
 
@@ -28,7 +29,7 @@ func TestStatus_ShowsTheMachinesWhileTheBucketIsDown(t *testing.T) {
 	current := slices.Concat(blind, []string{"--age-identity", b.keys})
 
 	code, out, errText := b.run(current...)
-	require.Equal(t, exitCannot, code)
+	require.Equal(t, cli.ExitCannot, code)
 	require.Contains(t, out, "is in maintenance mode", errText)
 
 	b.agent(func() bool {
@@ -39,7 +40,7 @@ func TestStatus_ShowsTheMachinesWhileTheBucketIsDown(t *testing.T) {
 	code, out, errText = b.run(current...)
 	t.Log(out, errText)
 	require.Less(t, time.Since(start), time.Minute)
-	require.Equal(t, exitCannot, code)
+	require.Equal(t, cli.ExitCannot, code)
 	require.Contains(t, out, "health: Unknown: the state cannot be read; 1 of 1 machines are healthy\n  sync: unknown: ")
 	require.Regexp(t, `cp-1 +controlplane +127\.0\.62\.1\S* +v1\.13\.6 +v1\S+ +true +Unknown`, out)
 	require.Contains(t, out, "restore access to the bucket")
@@ -58,12 +59,12 @@ func TestStatus_ShowsTheMachinesWhileTheBucketIsDown(t *testing.T) {
 	require.Contains(t, c.Problems[0].Cause, "the store is unreachable")
 
 	code, out, errText = b.run(blind...)
-	require.Equal(t, exitCannot, code)
+	require.Equal(t, cli.ExitCannot, code)
 	require.Empty(t, out)
 	require.Contains(t, errText, "cannot observe the machines instead: --age-identity is not set")
 
 	code, out, _ = b.run(append(current, "--commit", "HEAD")...)
-	require.Equal(t, exitCannot, code, "only the state has the outcome of a commit")
+	require.Equal(t, cli.ExitCannot, code, "only the state has the outcome of a commit")
 	require.Empty(t, out)
 
 	b.farm.Close()

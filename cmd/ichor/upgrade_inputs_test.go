@@ -15,6 +15,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"k8s.io/utils/clock"
 
+	"ichor.maesh.dev/cmd/ichor/internal/command/cli"
+	"ichor.maesh.dev/cmd/ichor/internal/command/root"
 	"ichor.maesh.dev/test/support/fleettest"
 	"ichor.maesh.dev/test/support/tier"
 )
@@ -56,8 +58,8 @@ func runOnChange(t *testing.T, before, after oneNode, args ...string) string {
 	}
 	after.write(t, dir)
 	var out bytes.Buffer
-	a := &app{terminal: &terminal{out: &out, err: &out}, getenv: func(string) string { return "" }, clock: clock.RealClock{}}
-	a.execute(t.Context(), append(args, dir, "--base", "HEAD"))
+	a := &cli.App{Terminal: &cli.Terminal{Out: &out, Err: &out}, Getenv: func(string) string { return "" }, Clock: clock.RealClock{}}
+	root.Execute(t.Context(), a, append(args, dir, "--base", "HEAD"))
 	return out.String()
 }
 

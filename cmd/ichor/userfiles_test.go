@@ -24,6 +24,8 @@ import (
 	"k8s.io/utils/clock"
 
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/userconfig"
+	"ichor.maesh.dev/cmd/ichor/internal/command/agentcmd"
+	"ichor.maesh.dev/cmd/ichor/internal/command/cli"
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/internal/secret/sealed"
@@ -228,7 +230,7 @@ func userFiles(t *testing.T) map[string]userFile {
 			return got, nil
 		}, []string{"true true false"}},
 		"forge token": {token + "\n", "", "", func(_ *testing.T, file string, _ []byte) (string, error) {
-			got, err := (&forgeFlags{tokenFile: file}).readToken(scrub.New())
+			got, err := (&cli.ForgeFlags{TokenFile: file}).ReadToken(scrub.New())
 			return "<" + got + ">", err
 		}, []string{"<" + token + ">"}},
 		"Git token": {token + "\n", "", "", func(t *testing.T, file string, _ []byte) (string, error) {
@@ -251,7 +253,7 @@ func userFiles(t *testing.T) map[string]userFile {
 		}, []string{"<" + token + ">"}},
 		"notification URLs": {"generic+http://127.0.0.1:1/ops\n", "generic+http://127.0.0.1:1/dev\n", "", func(_ *testing.T, file string, _ []byte) (string, error) {
 			scrubber := scrub.New()
-			receivers, err := (&reportFlags{urlFile: file}).readReceivers(scrubber)
+			receivers, err := (&agentcmd.ReportFlags{URLFile: file}).ReadReceivers(scrubber)
 			// The scrubber hides exactly the URLs that were read.
 			return fmt.Sprint(len(receivers), strings.Contains(scrubber.Text("generic+http://127.0.0.1:1/ops generic+http://127.0.0.1:1/dev"), "generic")), err
 		}, []string{"2 false"}},

@@ -14,8 +14,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// grouped are the internal directories whose packages are in groups.
-var grouped = []string{"internal", "cmd/ichor/internal", "reconcile/internal"}
+// grouped are the directories that have groups of packages.
+var grouped = []string{"internal", "cmd/ichor/internal", "reconcile"}
 
 // maxEntries keeps each of those directories short enough to read.
 const maxEntries = 16
@@ -31,14 +31,14 @@ func TestGroups(t *testing.T) {
 	for _, parent := range grouped {
 		entries, err := os.ReadDir(filepath.Join("../../..", parent))
 		require.NoError(t, err)
+		entries = slices.DeleteFunc(entries, func(entry os.DirEntry) bool {
+			return !entry.IsDir() || entry.Name() == "internal" || entry.Name() == "testdata"
+		})
 		require.LessOrEqual(t, len(entries), maxEntries, "put the new package of %s into a group", parent)
 		for _, entry := range entries {
 			group := path.Join(parent, entry.Name())
 			sources, err := filepath.Glob(filepath.Join("../../..", group, "*.go"))
 			require.NoError(t, err)
-			if within(group, development...) {
-				continue
-			}
 			text, err := os.ReadFile(filepath.Join("../../..", group, "README.md"))
 			if len(sources) > 0 {
 				require.False(t, importRule.Match(text), "%s is a group, so put its Go files into a package", group)
@@ -75,7 +75,7 @@ func groupViolations(mayImport map[string][]string, from string, imports []strin
 			continue
 		}
 		for _, to := range imports {
-			if within(to, path.Dir(group)) && !slices.ContainsFunc(allowed, func(other string) bool { return within(to, other) }) {
+			if within(to, path.Dir(group)) && !within(to, allowed...) {
 				problems = append(problems, fmt.Sprintf("%s imports %s, which %s/README.md does not allow", from, to, group))
 			}
 		}
@@ -88,5 +88,5 @@ func TestGroupViolations(t *testing.T) {
 	imports := []string{"fmt", "schema", "internal/file/ignore", "internal/text/plural", "internal/secret/scrub"}
 	require.Equal(t, []string{"internal/file/userfile imports internal/secret/scrub, which internal/file/README.md does not allow"},
 		groupViolations(mayImport, "internal/file/userfile", imports))
-	require.Empty(t, groupViolations(mayImport, "web/ui", imports))
+	require.Empty(t, groupViolations(mayImport, "web", imports))
 }

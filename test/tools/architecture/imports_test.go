@@ -11,24 +11,11 @@ import (
 
 const module = "ichor.maesh.dev/"
 
-// allowed lists the top-level packages that each one may depend on, directly or through internal packages.
-var allowed = map[string][]string{
-	"schema":    {},
-	"gitsource": {"schema"},
-	"operation": {"schema"},
-	"talos":     {"schema"},
-	"kube":      {"schema"},
-	"statefile": {"schema"},
-	"validate":  {"schema", "talos", "operation", "statefile"},
-	"backup":    {"schema", "statefile"},
-	"recovery":  {"schema", "talos", "kube", "backup", "statefile"},
-	"reconcile": {"schema", "validate", "gitsource", "operation", "talos", "kube", "backup", "statefile", "recovery"},
-	"web":       {"schema", "validate", "gitsource", "operation", "talos", "kube", "backup", "statefile", "recovery", "reconcile"},
-	"examples":  {"schema", "validate"},
-}
+// folders are in the order of docs/dev/architecture.md. Each may import only those before it.
+var folders = strings.Fields("internal schema problem gitsource operation statefile talos kube backup validate recovery reconcile web cmd examples")
 
 // development lists the directories that must stay out of the ichor binary.
-var development = []string{"test/support", "test/tools", "cmd/talossim", "test", "test/support/decidetest"}
+var development = []string{"cmd/talossim", "test"}
 
 func TestImports(t *testing.T) {
 	out, err := exec.Command("go", "list", "-e", "-f", `{{.ImportPath}} {{join .Deps " "}}`, module+"...").Output()
@@ -63,25 +50,21 @@ func TestImports_AvoidEveryKubernetesGroup(t *testing.T) {
 
 // forbidden returns the reason why from may not depend on to, or "".
 func forbidden(from, to string) string {
-	top, _, _ := strings.Cut(from, "/")
-	below, known := allowed[top]
+	position := func(path string) int {
+		top, _, _ := strings.Cut(path, "/")
+		return slices.Index(folders, top)
+	}
 	switch {
 	case within(from, development...):
 		return ""
 	case within(to, development...):
 		return "product code may not use test or development packages"
-	case top == "internal" && within(to, "web"):
-		return "internal packages may not use a user interface"
-	case top == "internal" && within(to, "reconcile", "recovery") && !within(from, "web/ui"):
-		return "shared libraries may not use the agent"
-	case top == "internal", top == "cmd":
-		return ""
-	case !known:
-		return "add the new top-level package to this test"
-	case within(to, top, "internal"), within(to, below...):
-		return ""
+	case position(from) < 0:
+		return "add the new top-level folder to this test"
+	case position(to) > position(from):
+		return "it is not in a lower layer"
 	}
-	return "it is not in a lower layer"
+	return ""
 }
 
 func within(path string, roots ...string) bool {
@@ -98,9 +81,8 @@ func TestForbidden(t *testing.T) {
 		{"statefile", "reconcile", false},
 		{"talos", "internal/secret/scrub", true},
 		{"cmd/ichor/internal/operate/submit", "reconcile/runop", true},
-		{"internal/secret/scrub", "reconcile/runop", false},
+		{"internal/secret/scrub", "schema", false},
 		{"web/ui", "reconcile", true},
-		{"web/ui", "web", false},
 		{"internal/secret/scrub", "test/talossim", false},
 		{"cmd/ichor", "test/support/s3gateway", false},
 		{"test/tools/demo", "test/support/s3gateway", true},

@@ -24,7 +24,7 @@ func TestLayers(t *testing.T) {
 	}
 	require.Contains(t, layers, "decide")
 
-	const parent = module + "reconcile/internal"
+	const parent = module + "reconcile"
 	out, err := exec.Command("go", "list", "-e", "-f", `{{.ImportPath}} {{join .Imports " "}}`, parent+"/...").Output()
 	require.NoError(t, err)
 	var found []string

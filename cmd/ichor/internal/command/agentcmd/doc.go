@@ -1,0 +1,2 @@
+// Package agentcmd has the commands agent and check.
+package agentcmd

@@ -1,0 +1,2 @@
+// Package backupcmd has the commands under backup that read or write snapshots.
+package backupcmd

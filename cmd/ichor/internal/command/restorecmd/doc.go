@@ -1,0 +1,2 @@
+// Package restorecmd has the command restore.
+package restorecmd

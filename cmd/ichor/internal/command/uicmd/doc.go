@@ -1,0 +1,2 @@
+// Package uicmd has the command ui.
+package uicmd
