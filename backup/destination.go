@@ -37,8 +37,8 @@ const (
 	metadataKubernetes = "kubernetes-version"
 )
 
-// Objects provides the objects under a destination's prefix. [*statefile.Bucket] and
-// [*statefile.Directory] implement it.
+// Objects provides the objects under a destination's prefix. [*objectstore.Bucket] and
+// [*objectstore.Directory] implement it.
 type Objects interface {
 	objectstore.Store
 	Stat(ctx context.Context, key string) (objectstore.Stat, error)

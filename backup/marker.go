@@ -92,7 +92,7 @@ func (m *Marker) encode(key string, generation uint64, content json.RawMessage) 
 
 // Swap replaces the version last seen by [Marker.Read] or Swap, creating the marker if there was
 // none. A nil error means that the store holds, or held, content. It returns
-// [statefile.ErrConflict] after a concurrent write, [statefile.ErrUnacknowledged] if the write may
+// [objectstore.ErrConflict] after a concurrent write, [objectstore.ErrUnacknowledged] if the write may
 // have been or may yet be applied, or another store error. After any error, call Read before the
 // next Swap.
 func (m *Marker) Swap(ctx context.Context, content json.RawMessage) error {

@@ -144,7 +144,7 @@ func (m *Marker) compactLog(ctx context.Context) {
 	})
 }
 
-// conditionProber is a store that may lack conditional writes, such as a *statefile.Bucket.
+// conditionProber is a store that may lack conditional writes, such as a *objectstore.Bucket.
 type conditionProber interface {
 	ProbeConditions(ctx context.Context, key string) error
 }

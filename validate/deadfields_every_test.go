@@ -106,7 +106,7 @@ var outsideConfig = []string{
 }
 
 // TestDeadField_EveryField finds the fields by reflection. The other kinds are no input of
-// talos.Render. The oracle compares only the lines of rendered configs.
+// render.Render. The oracle compares only the lines of rendered configs.
 func TestDeadField_EveryField(t *testing.T) {
 	leaves := map[string][]int{}
 	for _, kind := range []reflect.Type{reflect.TypeFor[schema.TalosCluster](), reflect.TypeFor[schema.TalosMachine]()} {

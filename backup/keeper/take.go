@@ -21,7 +21,7 @@ const reasonSurvivorUnusable = "SurvivorUnusable"
 type result struct {
 	*backup.Taken
 	entry backup.Snapshot
-	// unread is as in [statefile.BackupRequest].
+	// unread is as in [clusterstate.BackupRequest].
 	unread string
 }
 

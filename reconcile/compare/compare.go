@@ -425,7 +425,7 @@ func pendingUpgrade(wanted *render.Rendered, on render.Installation) string {
 	return strings.Join(pending, "; ")
 }
 
-// digest is talos.Digest, remembered by the config's bytes; empty when there is no config.
+// digest is canonical.Digest, remembered by the config's bytes; empty when there is no config.
 func (c *Comparer) digest(provider config.Provider) string {
 	if provider == nil {
 		return ""

@@ -2,6 +2,6 @@
 // resolves a request against a fleet, drafts and plans the operation, follows its progress, and
 // lists operations from Git and the state.
 //
-// It does not sign or submit anything; see cmd/ichor/internal/operate/submit. Plans use [ops.DescribeOperation]
+// It does not sign or submit anything; see cmd/ichor/internal/operate/submit. Plans use [opplan.DescribeOperation]
 // and package validate, so they agree with the agent and `ichor validate`.
 package runop

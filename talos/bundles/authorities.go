@@ -5,7 +5,7 @@ import (
 	"ichor.maesh.dev/talos/secretbundle"
 )
 
-// Authorities returns the bundle's CAs, by the names of [talos.Bundle.CAs].
+// Authorities returns the bundle's CAs, by the names of [secretbundle.Bundle.CAs].
 func Authorities(b *secretbundle.Bundle) clusterstate.Authorities {
 	fingerprints, all := b.CAs(), clusterstate.Authorities{}
 	for name, certificate := range b.CACertificates() {

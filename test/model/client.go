@@ -177,10 +177,10 @@ func (n Nodes[S]) DialMaintenance(ctx context.Context, target talos.Target, fing
 	return any(s).(S), nil
 }
 
-// Close implements reconcile.Nodes.
+// Close implements gate.Nodes.
 func (c Client) Close() error { return nil }
 
-// Member implements reconcile.Nodes.
+// Member implements gate.Nodes.
 func (c Client) Member(target talos.Target) backup.Node { return member{c, target} }
 
 // member is the source of a backup.

@@ -19,10 +19,10 @@ type prefixed struct {
 	prefix string
 }
 
-// Location implements statefile.Store.
+// Location implements objectstore.Store.
 func (s prefixed) Location() string { return "memory://backups/" + s.prefix }
 
-// Get implements statefile.Store.
+// Get implements objectstore.Store.
 func (s prefixed) Get(ctx context.Context, key, known string) (*objectstore.Object, error) {
 	object, err := s.Store.Get(ctx, s.prefix+"/"+key, known)
 	if object != nil {
@@ -31,17 +31,17 @@ func (s prefixed) Get(ctx context.Context, key, known string) (*objectstore.Obje
 	return object, err
 }
 
-// Put implements statefile.Store.
+// Put implements objectstore.Store.
 func (s prefixed) Put(ctx context.Context, key string, data []byte, cond objectstore.If) (string, error) {
 	return s.Store.Put(ctx, s.prefix+"/"+key, data, cond)
 }
 
-// Delete implements statefile.Store.
+// Delete implements objectstore.Store.
 func (s prefixed) Delete(ctx context.Context, key string) error {
 	return s.Store.Delete(ctx, s.prefix+"/"+key)
 }
 
-// List implements statefile.Store.
+// List implements objectstore.Store.
 func (s prefixed) List(ctx context.Context, prefix, after string, fn func(objectstore.ObjectInfo) error) error {
 	start := s.prefix + "/"
 	if after != "" {
@@ -60,7 +60,7 @@ type watchedBucket struct {
 	c *cluster
 }
 
-// Put implements statefile.Store.
+// Put implements objectstore.Store.
 func (s watchedBucket) Put(ctx context.Context, key string, data []byte, cond objectstore.If) (string, error) {
 	w := s.p.w
 	w.mu.Lock()
@@ -73,12 +73,12 @@ func (s watchedBucket) Put(ctx context.Context, key string, data []byte, cond ob
 	return etag, err
 }
 
-// Get implements statefile.Store.
+// Get implements objectstore.Store.
 func (s watchedBucket) Get(ctx context.Context, key, known string) (*objectstore.Object, error) {
 	return s.Store.Get(context.WithoutCancel(ctx), key, known)
 }
 
-// Delete implements statefile.Store.
+// Delete implements objectstore.Store.
 func (s watchedBucket) Delete(ctx context.Context, key string) error {
 	w := s.p.w
 	w.mu.Lock()
@@ -99,7 +99,7 @@ type agentBucket struct {
 	c *cluster
 }
 
-// Location implements statefile.Store.
+// Location implements objectstore.Store.
 func (b *agentBucket) Location() string { return b.c.objects(b.p.w).Location() }
 
 // Open implements keeper.Opener.

@@ -155,7 +155,7 @@ func (r route) accepted(call model.Call, effect func()) {
 	}
 }
 
-// hostNodes implements reconcile.Nodes and recovery.Nodes.
+// hostNodes implements gate.Nodes and recovery.Nodes.
 type hostNodes[S any] struct {
 	model.Nodes[S]
 	route route

@@ -32,7 +32,7 @@ func (b spoiledBucket) Remove(ctx context.Context, key string) error {
 	return b.agentBucket.Remove(ctx, key)
 }
 
-// Put implements statefile.Store.
+// Put implements objectstore.Store.
 func (b spoiledBucket) Put(ctx context.Context, key string, data []byte, cond objectstore.If) (string, error) {
 	etag, err := b.agentBucket.Put(ctx, key, data, cond)
 	if err == nil && b.puts != nil {

@@ -24,7 +24,7 @@ type spoiledState struct {
 	spoil func(*clusterstate.State)
 }
 
-// Swap implements reconcile.StateStore.
+// Swap implements gate.StateStore.
 func (s spoiledState) Swap(ctx context.Context, change func(*clusterstate.State) error, events ...statefile.Event) error {
 	return s.StateStore.Swap(ctx, func(next *clusterstate.State) error {
 		if err := change(next); err != nil {
@@ -66,7 +66,7 @@ func writerOf(name func(*process) string, through func(objectstore.Store) object
 // unconditional is a store that knows no conditions.
 type unconditional struct{ objectstore.Store }
 
-// Put implements statefile.Store.
+// Put implements objectstore.Store.
 func (s unconditional) Put(ctx context.Context, key string, data []byte, _ objectstore.If) (string, error) {
 	return s.Store.Put(ctx, key, data, objectstore.If{})
 }
@@ -105,7 +105,7 @@ func (g *frozenGit) Poll(ctx context.Context) (*gitsource.Revision, error) {
 // cordoning never uncordons.
 type cordoning struct{ gate.Kubernetes }
 
-// Uncordon implements reconcile.Kubernetes.
+// Uncordon implements gate.Kubernetes.
 func (cordoning) Uncordon(context.Context, kube.Node, string) (bool, error) { return true, nil }
 
 func brokenStates() []faulty {

@@ -67,7 +67,7 @@ func (s *agentStore) pass(ctx context.Context, what, key string) error {
 	}
 }
 
-// Get implements statefile.Store.
+// Get implements objectstore.Store.
 func (s *agentStore) Get(ctx context.Context, key, known string) (*objectstore.Object, error) {
 	if err := s.pass(ctx, "get", key); err != nil {
 		return nil, err
@@ -75,7 +75,7 @@ func (s *agentStore) Get(ctx context.Context, key, known string) (*objectstore.O
 	return s.Store.Get(ctx, key, known)
 }
 
-// Put implements statefile.Store.
+// Put implements objectstore.Store.
 func (s *agentStore) Put(ctx context.Context, key string, data []byte, cond objectstore.If) (string, error) {
 	if err := s.pass(ctx, "put", key); err != nil {
 		return "", err
@@ -90,7 +90,7 @@ func (s *agentStore) Put(ctx context.Context, key string, data []byte, cond obje
 	return etag, err
 }
 
-// Delete implements statefile.Store.
+// Delete implements objectstore.Store.
 func (s *agentStore) Delete(ctx context.Context, key string) error {
 	if err := s.pass(ctx, "delete", key); err != nil {
 		return err
@@ -98,7 +98,7 @@ func (s *agentStore) Delete(ctx context.Context, key string) error {
 	return s.Store.Delete(ctx, key)
 }
 
-// List implements statefile.Store.
+// List implements objectstore.Store.
 func (s *agentStore) List(ctx context.Context, prefix, after string, fn func(objectstore.ObjectInfo) error) error {
 	if err := s.pass(ctx, "list", prefix); err != nil {
 		return err
@@ -112,7 +112,7 @@ type watchedStore struct {
 	p *process
 }
 
-// Put implements statefile.Store.
+// Put implements objectstore.Store.
 func (s *watchedStore) Put(ctx context.Context, key string, data []byte, cond objectstore.If) (string, error) {
 	name, isState := strings.CutSuffix(key, "/state.json")
 	ctx = context.WithoutCancel(ctx) // what reaches the bucket is done, whoever still waits for the answer
@@ -141,7 +141,7 @@ func (s *watchedStore) Put(ctx context.Context, key string, data []byte, cond ob
 	return etag, err
 }
 
-// Get implements statefile.Store.
+// Get implements objectstore.Store.
 func (s *watchedStore) Get(ctx context.Context, key, known string) (*objectstore.Object, error) {
 	return s.Memory.Get(context.WithoutCancel(ctx), key, known)
 }

@@ -17,7 +17,7 @@ type BackupOrder struct {
 	// Digest identifies the operation.
 	Digest string
 	At     time.Time
-	// Survivors is as in [statefile.BackupRequest].
+	// Survivors is as in [clusterstate.BackupRequest].
 	Survivors string
 }
 

@@ -29,7 +29,7 @@ const (
 	imageHeld
 )
 
-// imageHold is an entry of [statefile.MachineState.HeldImages].
+// imageHold is an entry of [clusterstate.MachineState.HeldImages].
 type imageHold struct {
 	phase holdPhase
 	// tag is the tag in Git that is not rolled out. Only imageHeld has one.

@@ -12,7 +12,7 @@ import (
 	"ichor.maesh.dev/statefile/clusterstate"
 )
 
-// Values of statefile.Upgrade.Stage.
+// Values of clusterstate.Upgrade.Stage.
 const (
 	stageTalos      = "Talos"
 	stageKubernetes = "Kubernetes"

@@ -21,7 +21,7 @@ import (
 	"ichor.maesh.dev/talos/render"
 )
 
-// The bounds of statefile.ChangedSettings and statefile.Changes.
+// The bounds of statefile.ChangedSettings and clusterstate.Changes.
 const (
 	maxChangedSettings = 20
 	maxSettingLength   = 300

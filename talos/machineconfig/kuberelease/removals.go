@@ -14,7 +14,7 @@ import (
 	"golang.org/x/mod/semver"
 )
 
-// The components, named like the values of talos.Component.
+// The components, named like the values of render.Component.
 const (
 	apiServer         = "kube-apiserver"
 	controllerManager = "kube-controller-manager"

@@ -37,7 +37,7 @@ func (b Bucket) Stat(ctx context.Context, key string) (objectstore.Stat, error) 
 	return stat, err
 }
 
-// Upload also succeeds if the object already has this content, as statefile.Bucket's does.
+// Upload also succeeds if the object already has this content, as objectstore.Bucket's does.
 func (b Bucket) Upload(ctx context.Context, key string, content *io.SectionReader, metadata map[string]string) (objectstore.Stat, error) {
 	data, err := io.ReadAll(io.NewSectionReader(content, 0, content.Size()))
 	if err != nil {

@@ -14,7 +14,7 @@ func (s Unconditional) Put(ctx context.Context, key string, data []byte, _ objec
 	return s.Store.Put(ctx, key, data, objectstore.If{})
 }
 
-// ProbeConditions answers as [statefile.Bucket.ProbeConditions] would.
+// ProbeConditions answers as [objectstore.Bucket.ProbeConditions] would.
 func (Unconditional) ProbeConditions(context.Context, string) error {
 	return objectstore.ErrNoConditions
 }

@@ -1,3 +1,3 @@
-// Package storetest provides an in-memory [statefile.Store], a fault-injecting wrapper and a
+// Package storetest provides an in-memory [objectstore.Store], a fault-injecting wrapper and a
 // conformance suite for Store implementations.
 package storetest

@@ -170,7 +170,7 @@ func (f *Faulty) crash() {
 	f.crashed = true
 }
 
-// Get implements statefile.Store.
+// Get implements objectstore.Store.
 func (f *Faulty) Get(ctx context.Context, key, known string) (*objectstore.Object, error) {
 	_, fault, err := f.begin(Get, key)
 	if err != nil {
@@ -188,7 +188,7 @@ func (f *Faulty) Get(ctx context.Context, key, known string) (*objectstore.Objec
 	return f.Store.Get(ctx, key, known)
 }
 
-// Put implements statefile.Store.
+// Put implements objectstore.Store.
 func (f *Faulty) Put(ctx context.Context, key string, data []byte, cond objectstore.If) (string, error) {
 	n, fault, err := f.begin(Put, key)
 	if err != nil {
@@ -218,7 +218,7 @@ func (f *Faulty) Put(ctx context.Context, key string, data []byte, cond objectst
 	return f.put(ctx, key, data, cond)
 }
 
-// Delete implements statefile.Store.
+// Delete implements objectstore.Store.
 func (f *Faulty) Delete(ctx context.Context, key string) error {
 	_, fault, err := f.begin(Delete, key)
 	if err != nil {
@@ -238,7 +238,7 @@ func (f *Faulty) Delete(ctx context.Context, key string) error {
 	return f.Store.Delete(ctx, key)
 }
 
-// List implements statefile.Store.
+// List implements objectstore.Store.
 func (f *Faulty) List(ctx context.Context, prefix, after string, fn func(objectstore.ObjectInfo) error) error {
 	_, fault, err := f.begin(List, prefix)
 	if err != nil {

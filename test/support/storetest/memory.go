@@ -35,10 +35,10 @@ type memoryObject struct {
 // NewMemory returns an empty store.
 func NewMemory() *Memory { return &Memory{objects: map[string]memoryObject{}} }
 
-// Location implements statefile.Store.
+// Location implements objectstore.Store.
 func (m *Memory) Location() string { return fmt.Sprintf("memory://%p", m) }
 
-// Close implements statefile.Store.
+// Close implements objectstore.Store.
 func (m *Memory) Close() error { return nil }
 
 // Counts returns the number of reads (Get, List) and attempted writes (Put, Delete), including
@@ -49,7 +49,7 @@ func (m *Memory) Counts() (reads, writes int) {
 	return m.reads, m.writes
 }
 
-// Get implements statefile.Store.
+// Get implements objectstore.Store.
 func (m *Memory) Get(ctx context.Context, key, known string) (*objectstore.Object, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -68,7 +68,7 @@ func (m *Memory) Get(ctx context.Context, key, known string) (*objectstore.Objec
 	return &objectstore.Object{Key: key, Data: bytes.Clone(object.data), ETag: etag, Modified: object.modified}, nil
 }
 
-// Put implements statefile.Store.
+// Put implements objectstore.Store.
 func (m *Memory) Put(ctx context.Context, key string, data []byte, cond objectstore.If) (string, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -90,7 +90,7 @@ func (m *Memory) Put(ctx context.Context, key string, data []byte, cond objectst
 	return etag, nil
 }
 
-// Delete implements statefile.Store.
+// Delete implements objectstore.Store.
 func (m *Memory) Delete(ctx context.Context, key string) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -102,7 +102,7 @@ func (m *Memory) Delete(ctx context.Context, key string) error {
 	return nil
 }
 
-// List implements statefile.Store.
+// List implements objectstore.Store.
 func (m *Memory) List(ctx context.Context, prefix, after string, fn func(objectstore.ObjectInfo) error) error {
 	m.mu.Lock()
 	m.reads++

@@ -143,7 +143,7 @@ func checkClusterNames(ctx context.Context, store objectstore.Store, names []str
 	return failure.New(unknownClusterError{names[n], known}, "check the name and --state; a new cluster appears after 'ichor apply', or once an agent has read it")
 }
 
-// unknownClusterError is a [statefile.ErrNotFound] that lists the clusters of the state.
+// unknownClusterError is a [objectstore.ErrNotFound] that lists the clusters of the state.
 type unknownClusterError struct {
 	name  string
 	known []string

@@ -44,7 +44,7 @@ func (n *Node) PrepareCapture(ctx context.Context, r talos.CaptureRequest) (talo
 }
 
 // Capture writes packets to w until the duration has passed or ctx is cancelled. The node must be
-// connected with [talos.RoleOperator].
+// connected with [secretbundle.RoleOperator].
 func (n *Node) Capture(ctx context.Context, r talos.CaptureRequest, duration time.Duration, w io.Writer) (packets int, err error) {
 	ctx, cancel := context.WithTimeout(ctx, duration)
 	defer cancel()

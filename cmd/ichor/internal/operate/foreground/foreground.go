@@ -45,7 +45,7 @@ type Host interface {
 	PrepareState() error
 	// OpenState opens the state backend for reading, and adds its keys to the scrubber.
 	OpenState(context.Context, *scrub.Scrubber) (objectstore.Store, error)
-	// Status returns a cluster's stored status and its queued operations, or [statefile.ErrNotFound].
+	// Status returns a cluster's stored status and its queued operations, or [objectstore.ErrNotFound].
 	Status(ctx context.Context, cluster string) (status.ClusterStatus, error)
 	// Plan returns the live plan of one cluster. It changes nothing.
 	Plan(context.Context, PlanRequest) (*plan.Report, error)
