@@ -58,14 +58,14 @@ func unshared(imports map[string][]string) map[string][]string {
 }
 
 func TestUnshared(t *testing.T) {
-	require.Equal(t, map[string][]string{"kube/drain": {"reconcile"}, "internal/unused": nil}, unshared(map[string][]string{
+	require.Equal(t, map[string][]string{"internal/helper/drain": {"reconcile"}, "internal/unused": nil}, unshared(map[string][]string{
 		"cmd/ichor":               {"internal/secret/scrub", "reconcile"},
-		"reconcile":               {"internal/secret/scrub", "kube/drain"},
-		"reconcile/engine/steps":  {"kube/drain"},
-		"test/model":              {"kube/drain"},
+		"reconcile":               {"internal/secret/scrub", "internal/helper/drain"},
+		"reconcile/engine/steps":  {"internal/helper/drain"},
+		"test/model":              {"internal/helper/drain"},
 		"internal/secret/scrub":   {"internal/text/printable"},
 		"internal/text/printable": nil,
-		"kube/drain":              nil,
+		"internal/helper/drain":   nil,
 		"internal/unused":         nil,
 	}))
 }

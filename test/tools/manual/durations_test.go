@@ -29,7 +29,7 @@ type durationRow struct {
 func durationRows(t *testing.T) []durationRow {
 	at := func(place string) time.Duration { return durationAt(t, place) }
 	return []durationRow{
-		{"The agent polls Git every", at("cmd/ichor/agent.go:--interval"), "--interval"},
+		{"The agent polls Git every", at("cmd/ichor/internal/command/agentcmd/agent.go:--interval"), "--interval"},
 		{"The agent observes an idle cluster every", at(engineTiming + "Steady"), ""},
 		{"A standby agent takes over after", at("statefile/lease.go:LeaseTTL"), ""},
 		{"A stored status becomes `Unknown` after", at("reconcile/report/status/age.go:DefaultMaxAge"), "--max-age"},
@@ -62,7 +62,7 @@ func durationRows(t *testing.T) []durationRow {
 
 		{"An outage is announced after", at("reconcile/report/announce/incidents.go:grace"), ""},
 		{"The agent sends a heartbeat every", at("cmd/ichor/internal/agent/reporter/heartbeat.go:heartbeatInterval"), ""},
-		{"A kubeconfig is valid for", at("cmd/ichor/kubeconfig.go:--ttl"), "--ttl"},
+		{"A kubeconfig is valid for", at("cmd/ichor/internal/command/accesscmd/kubeconfig.go:--ttl"), "--ttl"},
 		{"A web session lasts", at("web/internal/login/login.go:sessionLife"), ""},
 	}
 }

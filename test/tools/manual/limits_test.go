@@ -19,11 +19,11 @@ import (
 // limitConstants has the constants, as FILE:NAME, that enforce each row of "Other input" in dev/sizes.md.
 var limitConstants = map[string][]string{
 	"The agent's token, URL and web secret files; an `.ichorignore`; a prompt's answer; a UI form": {
-		"web/secretfile.go:largestSecrets", "schema/limits.go:maxIgnoreSize", "cmd/ichor/state.go:maxPromptAnswer",
+		"web/secretfile.go:largestSecrets", "schema/limits.go:maxIgnoreSize", "cmd/ichor/internal/command/cli/prompt.go:maxPromptAnswer",
 		"cmd/ichor/internal/operate/operator/access.go:maxBody"},
 	"A schematic": {"schema/schematic/schematic.go:MaxSize"},
 	"An age identity, Git credential, SSH key or signature; Ichor's config; an OIDC reply": {
-		"internal/secret/sealed/identities.go:maxIdentity", "gitsource/credentials.go:maxCredential", "cmd/ichor/op.go:maxOperation",
+		"internal/secret/sealed/identities.go:maxIdentity", "gitsource/credentials.go:maxCredential", "cmd/ichor/internal/command/cli/files.go:MaxOperation",
 		"cmd/ichor/internal/checkout/userconfig/userconfig.go:maxSize", "web/internal/login/provider.go:maxReply"},
 	"A schematic from the Image Factory": {"cmd/ichor/internal/author/factory/factory.go:maxReply"},
 	"A file to seal; a keyring or list of signers; the factory's extension list; an S3 listing": {
@@ -31,8 +31,8 @@ var limitConstants = map[string][]string{
 		"cmd/ichor/internal/author/factory/extensions.go:maxList", "statefile/internal/s3http/answers.go:maxAnswer"},
 	"A decrypted input of `ichor import`; a Talos API message": {"internal/yaml/yamllimit/yamllimit.go:MaxSize", "talos/connection/dial.go:maxReply"},
 	"A CA, TLS key, list of recipients, encrypted import, CI event or state object": {
-		"internal/file/boundedfile/boundedfile.go:MaxSize", "cmd/ichor/import.go:maxImportFile", "cmd/ichor/internal/checkout/change/ci.go:limit",
-		"statefile/store.go:MaxObject"},
+		"internal/file/boundedfile/boundedfile.go:MaxSize", "cmd/ichor/internal/command/setupcmd/import.go:maxImportFile", "cmd/ichor/internal/checkout/change/ci.go:limit",
+		"statefile/objectstore/store.go:MaxObject"},
 	"A webhook's request":                                   {"web/hook.go:largestHook"},
 	"A forge's reply; the agent's status":                   {"cmd/ichor/internal/agent/forge/client.go:maxResponse", "cmd/ichor/internal/operate/foreground/look.go:maxAnswer"},
 	"A Kubernetes API reply; the output of `git` or `sops`": {"kube/transport.go:maxReply", "internal/limit/boundedexec/boundedexec.go:MaxOutput"},
