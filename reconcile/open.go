@@ -23,6 +23,9 @@ import (
 type Options struct {
 	// Repository is the URL or the directory of the fleet's Git repository.
 	Repository string
+	// Branch defaults to the server's default branch. For a checkout, it defaults to the branch that was
+	// current when Cache was first used for it.
+	Branch string
 	// State is s3://BUCKET/PREFIX or file:///PATH. The AWS_* variables have the keys of a bucket.
 	State string
 	// Identities are the age identity or SSH key files that decrypt the secrets. A changed file is read again.
@@ -48,6 +51,7 @@ const takesAtOnce = 8
 func Open(ctx context.Context, options Options) (*Agent, error) {
 	settings := options.Setup
 	settings.Git.URL = options.Repository
+	settings.Git.Branch = options.Branch
 	settings.Git.Cache = options.Cache
 	settings.Backend.URL = options.State
 	settings.Backend.Identities = options.Identities
@@ -80,6 +84,7 @@ func (c *Config) useRepository(source Source, settings setup.Settings) {
 	if c.OtherCommits != nil {
 		c.Source = withCommits(source, c.OtherCommits)
 	}
+	c.WatchesCheckout = setup.Checkout(settings.Git.URL) != nil
 	c.Paths = settings.Git.Paths
 	c.AllowRewind = settings.Git.AllowRewind
 	c.Identities = settings.Backend.IdentityLoader()

@@ -3,6 +3,7 @@ package reconcile
 import (
 	"log/slog"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -62,4 +63,35 @@ func TestOpen_HidesTheKeysAndHoldsTheStateUntilClose(t *testing.T) {
 	next, err := Open(t.Context(), options)
 	require.NoError(t, err)
 	require.NoError(t, next.Close())
+}
+
+func TestOpen_StaysOnOneBranchOfACheckout(t *testing.T) {
+	dir, checkout := t.TempDir(), t.TempDir()
+	git := func(args ...string) {
+		command := exec.Command("git", append([]string{"-C", checkout, "-c", "user.name=a", "-c", "user.email=a@example.com"}, args...)...)
+		command.Env = []string{"PATH=" + os.Getenv("PATH")}
+		out, err := command.CombinedOutput()
+		require.NoError(t, err, string(out))
+	}
+	options := Options{Repository: checkout, State: fileurl.Native.URL(filepath.Join(dir, "state")), Cache: filepath.Join(dir, "cache"),
+		Log: slog.New(slog.DiscardHandler)}
+	watched := func() string {
+		agent, err := Open(t.Context(), options)
+		require.NoError(t, err)
+		defer func() { require.NoError(t, agent.Close()) }()
+		agent.pollOnce(t.Context())
+		branch := agent.branch.described.Load()
+		require.True(t, branch.Checkout, "remedies must not ask for a push")
+		return branch.Commits[0].Subject
+	}
+	git("init", "--initial-branch=main")
+	git("commit", "--allow-empty", "-m", "reviewed")
+	require.Equal(t, "reviewed", watched())
+
+	git("switch", "--create", "draft")
+	git("commit", "--allow-empty", "-m", "unfinished")
+	require.Equal(t, "reviewed", watched())
+
+	options.Branch = "draft"
+	require.Equal(t, "unfinished", watched())
 }

@@ -27,6 +27,8 @@ type Settings struct {
 	Git     gitsource.Config
 	Clone   string
 	Backend Backend
+	// FollowsHEAD reads whichever branch of a checkout is current, as a foreground run does. An agent stays on one.
+	FollowsHEAD bool
 	// Shards defaults to 1. Served are those whose leases the agent may take; empty means all.
 	Shards      int
 	Served      []int
@@ -46,7 +48,7 @@ type Hooks struct {
 	BeforeWaiting func(ctx context.Context) error
 	// Waiting receives each failure after which a step is repeated.
 	Waiting func(err error)
-	// BeforeSource may choose the branch.
+	// BeforeSource chooses the branch. The default is [PinBranch] with the current branch.
 	BeforeSource func(ctx context.Context, store objectstore.Store, git *gitsource.Config) error
 	// AfterSource may refuse to start, before the number of shards is recorded.
 	AfterSource func(ctx context.Context, store objectstore.Store, source *gitsource.Source) error

@@ -122,10 +122,13 @@ func (s *startup) probeStore(ctx context.Context) error {
 }
 
 func (s *startup) chooseBranch(ctx context.Context) error {
+	if s.settings.FollowsHEAD {
+		return nil
+	}
 	if hook := s.settings.Hooks.BeforeSource; hook != nil {
 		return hook(ctx, s.Store, &s.settings.Git)
 	}
-	return nil
+	return PinBranch(&s.settings.Git, s.log, func(checkout *gitsource.Checkout) (string, error) { return currentBranch(ctx, checkout) })
 }
 
 func (s *startup) openSource(context.Context) (err error) {

@@ -8,32 +8,17 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
 	"path/filepath"
-	"strings"
 
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/access"
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/localpath"
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/userconfig"
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/worktree"
 	"ichor.maesh.dev/gitsource"
-	"ichor.maesh.dev/internal/file/boundedfile"
-	"ichor.maesh.dev/internal/file/fileurl"
-	"ichor.maesh.dev/internal/file/wholefile"
-	"ichor.maesh.dev/internal/helper/failure"
+	"ichor.maesh.dev/reconcile/setup"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/objectstore"
 )
-
-// Checkout returns the checkout that a repository URL names, or nil for a server or a bare repository.
-func Checkout(url string) *gitsource.Checkout {
-	dir := cmp.Or(fileurl.Native.Parse(url), url)
-	if _, err := os.Stat(filepath.Join(dir, ".git")); err != nil || url == "" {
-		return nil
-	}
-	checkout, _ := gitsource.OpenCheckout(dir) // The source reports a broken one.
-	return checkout
-}
 
 // UnfollowedRemote returns a warning and its remedy if an agent watches a checkout that has a remote.
 func UnfollowedRemote(checkout *gitsource.Checkout) (problem, fix string) {
@@ -47,39 +32,15 @@ func UnfollowedRemote(checkout *gitsource.Checkout) (problem, fix string) {
 		"run 'ichor config set agent.repo URL' with the remote's URL, and restart the agent"
 }
 
-// PinBranch keeps an agent that watches a checkout on one branch. A checkout's default branch is
-// whichever one its user has switched to. It sets git.Branch if that is empty. repoIsSaved means that
-// git.URL is from the config file.
+// PinBranch is [setup.PinBranch] with the first branch that the user most likely means. repoIsSaved means
+// that git.URL is from the config file.
 func PinBranch(ctx context.Context, git *gitsource.Config, repoIsSaved bool, store objectstore.Store, log *slog.Logger) error {
-	checkout := Checkout(git.URL)
-	if problem, fix := UnfollowedRemote(checkout); problem != "" {
+	if problem, fix := UnfollowedRemote(setup.Checkout(git.URL)); problem != "" {
 		log.Warn(problem + "; " + fix)
 	}
-	if checkout == nil {
-		return nil
-	}
-	file := filepath.Join(git.Cache, "branch")
-	pinned, _ := boundedfile.Read(file) // Without one, the branch is chosen now.
-	if branch, dir, _ := strings.Cut(string(pinned), "\n"); git.Branch == "" && dir == checkout.Dir {
-		git.Branch = branch
-	}
-	if git.Branch == "" {
-		branch, err := firstBranch(ctx, checkout, repoIsSaved, store)
-		if err != nil {
-			return err
-		}
-		if branch == "" {
-			return nil // A detached HEAD, as in a CI job, has no branch to stay on.
-		}
-		git.Branch = branch
-	}
-	if pin := git.Branch + "\n" + checkout.Dir; pin != string(pinned) { // A restart must not need free space.
-		if err := cmp.Or(os.MkdirAll(git.Cache, 0o700), wholefile.Write(file, []byte(pin))); err != nil {
-			return failure.New(fmt.Errorf("cannot record the watched branch: %w", err), "set --cache to a writable directory")
-		}
-	}
-	log.Info("watching one branch of the checkout; set --branch to select another", "branch", git.Branch)
-	return nil
+	return setup.PinBranch(git, log, func(checkout *gitsource.Checkout) (string, error) {
+		return firstBranch(ctx, checkout, repoIsSaved, store)
+	})
 }
 
 // firstBranch returns the branch that the previous agent watched, or main for saved settings that
@@ -109,7 +70,7 @@ func SavedCheckout(config *userconfig.File) string {
 	if dir := cmp.Or(config.Get("checkout")...); dir != "" {
 		return dir
 	}
-	if checkout := Checkout(cmp.Or(config.Get("agent.repo")...)); checkout != nil {
+	if checkout := setup.Checkout(cmp.Or(config.Get("agent.repo")...)); checkout != nil {
 		return checkout.Dir
 	}
 	return ""
@@ -121,7 +82,7 @@ func AgentWatches(getenv func(string) string, dir string) bool {
 	if err != nil {
 		return false
 	}
-	checkout := Checkout(cmp.Or(config.Get("agent.repo")...))
+	checkout := setup.Checkout(cmp.Or(config.Get("agent.repo")...))
 	abs, err := filepath.Abs(dir)
 	return checkout != nil && err == nil && localpath.Within(checkout.Dir, abs)
 }

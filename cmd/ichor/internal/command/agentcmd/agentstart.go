@@ -44,7 +44,7 @@ func (s *agentStart) options(trusted []netip.Prefix) (reconcile.Options, error) 
 	config := reconcile.Config{
 		Validator: engine, PollInterval: f.interval, TrustedNetworks: trusted, RunExisting: f.Existing, NodeName: f.node,
 		Timing: core.DefaultTiming().Scaled(f.TimeScale), RecoveryTiming: recovery.DefaultTiming().Scaled(f.TimeScale), RecoverFlags: f.recoverFlags(),
-		Clock: s.app.Clock, Scrubber: s.scrubber, WatchesCheckout: watched.Checkout(f.Git.URL) != nil,
+		Clock: s.app.Clock, Scrubber: s.scrubber,
 	}
 	if f.Signers.Allowed != "" {
 		config.Signers = f.Signers.Loader().Load
@@ -55,18 +55,16 @@ func (s *agentStart) options(trusted []netip.Prefix) (reconcile.Options, error) 
 	if f.Checkout != nil {
 		config.OtherCommits = f.Checkout.Revision
 	}
-	return reconcile.Options{Repository: f.Git.URL, State: f.State.URL, Identities: f.State.Identities, Cache: f.Git.Cache, BackupRoot: f.BackupRoot,
-		Log: s.log, Setup: s.settings(), Config: config}, nil
+	return reconcile.Options{Repository: f.Git.URL, Branch: f.Git.Branch, State: f.State.URL, Identities: f.State.Identities, Cache: f.Git.Cache,
+		BackupRoot: f.BackupRoot, Log: s.log, Setup: s.settings(), Config: config}, nil
 }
 
 func (s *agentStart) settings() setup.Settings {
 	f := s.flags
 	settings := setup.Settings{Git: f.Git, Clone: f.Clone, Backend: f.State.Backend(), Shards: f.shards, Served: f.served, SingleAgent: f.single,
-		Spool: f.Spool, BackupDestinations: f.backups, Hooks: setup.Hooks{AfterSource: s.check}}
+		Spool: f.Spool, BackupDestinations: f.backups, Hooks: setup.Hooks{BeforeSource: s.pinBranch, AfterSource: s.check}}
 	settings.Git.AllowRewind = f.AllowRewind
-	if f.Checkout == nil {
-		settings.Hooks.BeforeSource = s.pinBranch
-	}
+	settings.FollowsHEAD = f.Checkout != nil
 	if f.Once {
 		return settings
 	}

@@ -116,7 +116,7 @@ func runCheck(ctx context.Context, a *cli.App, f *checkFlags) error {
 			fmt.Fprintf(a.Out, "%-4s  %-8s  %s\n", strings.ToUpper(string(r.Status)), r.Check, a.Clean(r.Message))
 		}
 	}
-	problem, fix := watched.UnfollowedRemote(watched.Checkout(git.URL))
+	problem, fix := watched.UnfollowedRemote(setup.Checkout(git.URL))
 	preflight.Run(ctx, env, emit)
 	if problem != "" {
 		emit(preflight.Result{Check: "git", Status: preflight.Warn, Message: problem, Fix: fix})
