@@ -48,6 +48,7 @@ type Options struct {
 const takesAtOnce = 8
 
 // Open returns an agent that has not started. Call [Agent.Run] or [Agent.Once], and then [Agent.Close].
+// With only the stable options it has no allowed signers, so it refuses signed operations.
 func Open(ctx context.Context, options Options) (*Agent, error) {
 	settings := options.Setup
 	settings.Git.URL = options.Repository

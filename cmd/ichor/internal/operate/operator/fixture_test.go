@@ -154,6 +154,9 @@ func (f *fixture) createState() {
 	}))
 	lease, err := statefile.NewLease(folder, statefile.LeaseOptions{Holder: "agent", Clocks: leaseClocks{f.clock}})
 	require.NoError(f.t, err)
+	lease.PublishProgress(func() statefile.ShardProgress {
+		return statefile.ShardProgress{Clusters: map[string]statefile.Progress{"prod": {Current: true}}}
+	})
 	_, err = lease.Tick(f.t.Context())
 	require.NoError(f.t, err)
 }
