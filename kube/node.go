@@ -1,6 +1,7 @@
 package kube
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -108,9 +109,7 @@ const maxPages = 400
 func pages[Page metav1.ListInterface, T any](ctx context.Context, c *Client,
 	list func(context.Context, metav1.ListOptions) (Page, error), options metav1.ListOptions, itemsOf func(Page) []T,
 ) ([]T, error) {
-	if options.Limit == 0 {
-		options.Limit = pageSize
-	}
+	options.Limit = cmp.Or(options.Limit, pageSize)
 	var all []T
 	for range maxPages * pageSize / options.Limit {
 		call, cancel := c.call(ctx)

@@ -3,6 +3,7 @@ package schema
 import (
 	"io/fs"
 	"path"
+	"slices"
 
 	"ichor.maesh.dev/internal/helper/xslices"
 )
@@ -57,12 +58,12 @@ type Problem struct {
 
 // Cluster returns the cluster with the given name, or nil.
 func (f *Fleet) Cluster(name string) *TalosCluster {
-	for _, c := range f.Clusters {
-		if c.Metadata.Name == name {
-			return c
-		}
-	}
-	return nil
+	return xslices.First(f.Clusters, func(c *TalosCluster) bool { return c.Metadata.Name == name })
+}
+
+// ClusterNames returns the names of the clusters.
+func (f *Fleet) ClusterNames() []string {
+	return xslices.Map(f.Clusters, func(c *TalosCluster) string { return c.Metadata.Name })
 }
 
 // MachinesOf returns a cluster's machines in file order.
@@ -103,10 +104,8 @@ func (f *Fleet) seatsByFolder() map[string][]string {
 // hasSeat says whether a TalosCluster of that name stands somewhere, readable or not.
 func (f *Fleet) hasSeat(name string) bool {
 	for _, names := range f.seatsByFolder() {
-		for _, n := range names {
-			if n == name {
-				return true
-			}
+		if slices.Contains(names, name) {
+			return true
 		}
 	}
 	return false

@@ -192,9 +192,7 @@ func (l *loading) ours(doc documentRead) {
 	}
 	if id.kind == KindCluster && isDNSName(id.name) {
 		folder := path.Dir(doc.at.File)
-		if !slices.Contains(l.fleet.seats[folder], id.name) {
-			l.fleet.seats[folder] = append(l.fleet.seats[folder], id.name)
-		}
+		l.fleet.seats[folder] = xslices.AppendNew(l.fleet.seats[folder], id.name)
 	}
 }
 

@@ -1,6 +1,10 @@
 package schema
 
-import "slices"
+import (
+	"slices"
+
+	"ichor.maesh.dev/internal/helper/xslices"
+)
 
 // TargetType is a type of object that an operation names.
 type TargetType string
@@ -247,9 +251,7 @@ func (t OperationType) accepts(field string) bool {
 
 func operationKinds() (kinds []string) {
 	for _, t := range operationTypes {
-		if !slices.Contains(kinds, string(t.Kind)) {
-			kinds = append(kinds, string(t.Kind))
-		}
+		kinds = xslices.AppendNew(kinds, string(t.Kind))
 	}
 	return kinds
 }

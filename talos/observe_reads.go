@@ -213,12 +213,9 @@ func (s *Session) readAddresses(ctx context.Context) (func(*Observation), error)
 		}
 	}
 	current, routed := byID[network.NodeAddressCurrentID], byID[network.NodeAddressRoutedID]
-	var external []string
-	for _, address := range current {
-		if len(routed) > 0 && !slices.Contains(routed, address) {
-			external = append(external, address)
-		}
-	}
+	external := xslices.Filter(current, func(address string) bool {
+		return len(routed) > 0 && !slices.Contains(routed, address)
+	})
 	onLinks, err := s.readAddressLinks(ctx, current)
 	if err != nil {
 		return nil, err

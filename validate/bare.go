@@ -49,8 +49,7 @@ func bareUUID(name string) string {
 // filled lays what is given over what an object must say. An operation without a kind is a reboot of the machine of that name.
 func filled(given map[string]any, cluster string) map[string]any {
 	kind, _ := given["kind"].(string)
-	name := textIn(given, "metadata", "name")
-	name = cmp.Or(name, exampleName)
+	name := cmp.Or(textIn(given, "metadata", "name"), exampleName)
 	if named := textIn(given, "spec", "clusterRef", "name"); named != "" {
 		cluster = named
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/google/cel-go/common/operators"
 	"github.com/google/cel-go/common/types"
 
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/limit/celbound"
 	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/schema"
@@ -318,10 +319,7 @@ func (c *compiler) names(scope string) []string {
 
 // asError gives faults as one error about a rule, nil when there is none.
 func asError(r schema.Rule, faults []fault) error {
-	var all []error
-	for _, f := range faults {
-		all = append(all, fmt.Errorf("rule %s: %s", r.Name, f.text))
-	}
+	all := xslices.Map(faults, func(f fault) error { return fmt.Errorf("rule %s: %s", r.Name, f.text) })
 	return errors.Join(all...)
 }
 

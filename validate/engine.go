@@ -150,9 +150,7 @@ func (e *Engine) RulesEvaluated(f *schema.Fleet, hasBase bool, opts ...Option) i
 func (e *Engine) Rules() []string {
 	var names []string
 	for _, r := range e.rules {
-		if !slices.Contains(names, r.Name) {
-			names = append(names, r.Name)
-		}
+		names = xslices.AppendNew(names, r.Name)
 	}
 	for _, r := range rulesInWords {
 		names = append(names, r.name)

@@ -2,11 +2,11 @@ package validate
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 
 	"sigs.k8s.io/yaml"
 
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/schema"
 )
 
@@ -41,9 +41,7 @@ func PolicyRules(f *schema.Fleet) []string {
 	var names []string
 	for _, p := range f.Policies {
 		for _, r := range p.Spec.Rules {
-			if !slices.Contains(names, r.Name) {
-				names = append(names, r.Name)
-			}
+			names = xslices.AppendNew(names, r.Name)
 		}
 	}
 	return names

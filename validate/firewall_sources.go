@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos/machineconfig/addressing"
 	"ichor.maesh.dev/talos/machineconfig/ingress"
@@ -22,12 +23,9 @@ const (
 )
 
 // sourcesOf returns the machines with these indexes, which are those of one cluster.
-func (c *configs) sourcesOf(members []int) (sources []ingress.Machine) {
+func (c *configs) sourcesOf(members []int) []ingress.Machine {
 	trust := c.trustEndpoints(members)
-	for _, n := range members {
-		sources = append(sources, sourceOf(c.fleet.Machines[n], &c.tries[n], trust))
-	}
-	return sources
+	return xslices.Map(members, func(n int) ingress.Machine { return sourceOf(c.fleet.Machines[n], &c.tries[n], trust) })
 }
 
 func (c *configs) trustEndpoints(members []int) endpointTrust {

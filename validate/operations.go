@@ -115,8 +115,7 @@ func (c *operationCheck) signature(op *schema.TalosOperation, override bool) {
 }
 
 func (c *operationCheck) add(op *schema.TalosOperation, rule string, at schema.Position, refusal *operation.Refusal) {
-	cluster := c.proposed.ClusterFor(op.Source.File, op.Spec.ClusterRef.Name)
-	cluster = cmp.Or(cluster, op.Spec.ClusterRef.Name)
+	cluster := cmp.Or(c.proposed.ClusterFor(op.Source.File, op.Spec.ClusterRef.Name), op.Spec.ClusterRef.Name)
 	if refusal.Reason == operation.KeyUnknown {
 		c.result.UnknownKeys = append(c.result.UnknownKeys, len(c.result.Findings))
 	}

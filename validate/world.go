@@ -1,6 +1,7 @@
 package validate
 
 import (
+	"cmp"
 	"sync"
 
 	"github.com/google/cel-go/common/types"
@@ -66,9 +67,7 @@ func (w *world) outcome(r *rule) *outcome {
 
 func newWorld(set *typeSet, old, proposed *schema.Fleet, problems []schema.Problem) *world {
 	hasBase := old != nil
-	if old == nil {
-		old = &schema.Fleet{}
-	}
+	old = cmp.Or(old, &schema.Fleet{})
 	w := &world{hasBase: hasBase, old: newSide(set, old), new: newSide(set, proposed), outcomes: map[*rule]*outcome{}}
 	w.fleet = newFleet(w.old, w.new, problems)
 	w.references = findReferences(set, proposed)

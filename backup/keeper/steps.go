@@ -1,6 +1,7 @@
 package keeper
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -211,9 +212,7 @@ func (t *tender) succeed(ctx context.Context, snapshot backup.Snapshot, took str
 	t.seen.Looked, t.prunedFor = time.Time{}, nil // what is there now is looked at next
 	return t.write(ctx, func(s *clusterstate.State, m *clusterstate.BackupState) {
 		succeeded(m, snapshot, t.now(s))
-		if took != "" {
-			m.LastDuration = took
-		}
+		m.LastDuration = cmp.Or(took, m.LastDuration)
 	}, statefile.Event{Action: "BackupStored", Message: t.name + ": " + snapshot.Name, Details: map[string]string{"backup": t.name, "snapshot": snapshot.Name,
 		"sha256": snapshot.SHA256, "revision": fmt.Sprint(snapshot.Revision)}})
 }

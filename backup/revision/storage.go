@@ -12,6 +12,7 @@ import (
 	"go.etcd.io/etcd/server/v3/storage/mvcc"
 	"go.etcd.io/etcd/server/v3/storage/schema"
 
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/kube/storage"
 )
 
@@ -62,10 +63,5 @@ func addObjects(keys *bbolt.Bucket, inv *storage.Inventory) error {
 }
 
 func kindOf(head []byte) *storage.Kind {
-	for n := range storage.Kinds {
-		if bytes.Contains(head, []byte(storage.Kinds[n].KeyPrefix)) {
-			return &storage.Kinds[n]
-		}
-	}
-	return nil
+	return xslices.Find(storage.Kinds, func(k storage.Kind) bool { return bytes.Contains(head, []byte(k.KeyPrefix)) })
 }

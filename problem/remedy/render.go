@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/problem/spelling"
 	"ichor.maesh.dev/schema"
 )
@@ -75,10 +76,7 @@ func (c Renderer) remoteBase() string {
 
 // Text returns remedies as part of a sentence. It leaves out how a commit reaches the cluster.
 func (c Renderer) Text(remedies ...Remedy) string {
-	named := make([]Remedy, len(remedies))
-	for n, r := range remedies {
-		named[n] = c.name(r)
-	}
+	named := xslices.Map(remedies, c.name)
 	return Sentence(named)
 }
 

@@ -1,6 +1,10 @@
 package remedy
 
-import "strings"
+import (
+	"strings"
+
+	"ichor.maesh.dev/internal/helper/xslices"
+)
 
 // plainCharacters mean nothing to a POSIX shell.
 const plainCharacters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_=+./:,@%"
@@ -15,10 +19,7 @@ func Quote(word string) string {
 
 // Line returns the command, quoted for the shell.
 func (s Step) Line() string {
-	words := make([]string, len(s.Command))
-	for n, word := range s.Command {
-		words[n] = Quote(word)
-	}
+	words := xslices.Map(s.Command, Quote)
 	return strings.Join(words, " ")
 }
 

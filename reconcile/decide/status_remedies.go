@@ -149,12 +149,7 @@ func (d remedyCheck) otherMemberDown(name string) string {
 	if other := d.Etcd.Unavailable(name); other != "" || !d.Etcd.Known {
 		return other
 	}
-	for _, other := range d.Wanted {
-		if other != name && !d.Etcd.Joined[other] {
-			return other
-		}
-	}
-	return ""
+	return xslices.First(d.Wanted, func(other string) bool { return other != name && !d.Etcd.Joined[other] })
 }
 
 func (d remedyCheck) mayRemove(m *schema.TalosMachine) bool {

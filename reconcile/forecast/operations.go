@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/ops"
 	"ichor.maesh.dev/schema"
@@ -38,9 +39,7 @@ func (f *forecaster) followOperations(plan *core.Plan) (advanced bool) {
 		if op.Phase != clusterstate.OperationRunning || ops.AwaitsCancel(plan.Next, op) {
 			continue
 		}
-		if !slices.Contains(f.result.Started, op.Digest) {
-			f.result.Started = append(f.result.Started, op.Digest)
-		}
+		f.result.Started = xslices.AppendNew(f.result.Started, op.Digest)
 		if ops.Modelled(op) {
 			continue
 		}

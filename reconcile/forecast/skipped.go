@@ -24,8 +24,7 @@ func SkippedKinds(backups bool) []string {
 func SkippedDocuments(fleet *schema.Fleet, backups bool) []validate.Finding {
 	var findings []validate.Finding
 	add := func(kind, name string, ref schema.ClusterRef, at schema.Position, what string) {
-		cluster := fleet.ClusterFor(at.File, ref.Name)
-		cluster = cmp.Or(cluster, ref.Name)
+		cluster := cmp.Or(fleet.ClusterFor(at.File, ref.Name), ref.Name)
 		findings = append(findings, validate.Finding{Rule: validate.RuleNotYet, Severity: validate.Error, Position: at,
 			Kind: kind, Name: name, Cluster: cluster,
 			Message: fmt.Sprintf("%s %s is ignored, because this version %s; remove it, or use a version that supports it", kind, name, what)})

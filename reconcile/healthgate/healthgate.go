@@ -44,9 +44,7 @@ type Gate struct {
 
 // Of returns the gates of a cluster.
 func Of(spec schema.RolloutSpec) (gates []Gate) {
-	for _, g := range spec.Gates {
-		gates = append(gates, Gate{g.Name, g.Hold(), g.Limit()})
-	}
+	gates = xslices.Map(spec.Gates, func(g schema.HealthGate) Gate { return Gate{g.Name, g.Hold(), g.Limit()} })
 	if s := spec.Storage; s != nil && s.Longhorn != nil {
 		gates = append(gates, Gate{Longhorn, min(longhornHold, s.Limit()/2), s.Limit()})
 	}

@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/network/nodeproxy"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile/engine/core"
@@ -66,9 +67,7 @@ func refusedPods(ctx context.Context, api drainPreviewer, drained map[string]kub
 
 func describeRefusals(machine string, refused kube.Drain) (lines []string) {
 	prefix := "the drain of " + machine + " would be blocked: "
-	for _, problem := range refused.Blocked {
-		lines = append(lines, prefix+problem)
-	}
+	lines = xslices.Map(refused.Blocked, func(problem string) string { return prefix + problem })
 	for _, pod := range refused.Left {
 		line := prefix + pod.Namespace + "/" + pod.Name + " " + pod.Why
 		if pod.Advice != "" {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/reconcile/engine/converge"
 	"ichor.maesh.dev/reconcile/engine/core"
@@ -342,12 +343,9 @@ func (c *clusterPlan) overCap() {
 	if !c.hasBase {
 		return
 	}
-	approved := 0
-	for _, m := range c.before.cluster.Machines {
-		if m.Spec.Approved && m.Spec.Role == schema.RoleControlPlane {
-			approved++
-		}
-	}
+	approved := xslices.Count(c.before.cluster.Machines, func(m *schema.TalosMachine) bool {
+		return m.Spec.Approved && m.Spec.Role == schema.RoleControlPlane
+	})
 	if count := c.before.cluster.Object.Spec.ControlPlane.Count; approved > count+1 {
 		c.note("%d control planes are approved at the base and count is %d; this plan assumes that all are etcd members and none is held; use --live to check",
 			approved, count)

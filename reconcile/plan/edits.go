@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/reconcile/plan/internal/fleetdiff"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
@@ -82,13 +83,10 @@ func (c *Cluster) markDescribed(forecastsOperations bool, state *clusterstate.St
 
 // countOwnEffects counts the edits that have an effect which no other part of the plan describes. A
 // patch has none if it leaves every config as it is.
-func countOwnEffects(edits []Edit) (count int) {
-	for _, e := range edits {
-		if !e.configSource && !e.sameContent && !e.overridden && !e.described {
-			count++
-		}
-	}
-	return count
+func countOwnEffects(edits []Edit) int {
+	return xslices.Count(edits, func(e Edit) bool {
+		return !e.configSource && !e.sameContent && !e.overridden && !e.described
+	})
 }
 
 // nouns name the kinds as the commands do.
@@ -124,15 +122,9 @@ func merge(single []statement) (merged []statement) {
 	return merged
 }
 
-func warningLines(warnings []Warning) (lines []string) {
-	var single []statement
-	for _, w := range warnings {
-		single = append(single, statement{w.Kind, w.Sentence, []string{w.Name}})
-	}
-	for _, s := range merge(single) {
-		lines = append(lines, s.subject()+": "+s.sentence)
-	}
-	return lines
+func warningLines(warnings []Warning) []string {
+	single := xslices.Map(warnings, func(w Warning) statement { return statement{w.Kind, w.Sentence, []string{w.Name}} })
+	return xslices.Map(merge(single), func(s statement) string { return s.subject() + ": " + s.sentence })
 }
 
 // editGroup is a heading and the edits of its documents. It has none if they are added or removed.

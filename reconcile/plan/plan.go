@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/network/nodeproxy"
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/internal/secret/sealed"
@@ -422,9 +423,7 @@ func (c *clusterPlan) side(fleet *schema.Fleet, commit string, bundle *secretbun
 // note adds a sentence to the cluster once.
 func (c *clusterPlan) note(format string, args ...any) {
 	text := c.options.Scrubber.Text(fmt.Sprintf(format, args...))
-	if !slices.Contains(c.out.Notes, text) {
-		c.out.Notes = append(c.out.Notes, text)
-	}
+	c.out.Notes = xslices.AppendNew(c.out.Notes, text)
 }
 
 // bundles opens the secrets bundle of both sides. Where it can't be opened, secrets that are made up stand for it on both sides, so

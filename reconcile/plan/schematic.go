@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/internal/helper/fact"
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/report/settingtext"
@@ -27,8 +28,8 @@ func (c *clusterPlan) schematicChanges(seen core.Seen) (lines []string) {
 			"], and its kernel arguments [" + c.clean(strings.Join(after.KernelArgs, ", ")) + "]"}
 	}
 	lines = []string{
-		printable.Text(settingtext.ItemChanges("extensions", settingtext.Without(after.Extensions, before.Extensions), settingtext.Without(before.Extensions, after.Extensions))),
-		c.clean(settingtext.ItemChanges("kernel arguments", settingtext.Without(after.KernelArgs, before.KernelArgs), settingtext.Without(before.KernelArgs, after.KernelArgs))),
+		printable.Text(settingtext.ItemChanges("extensions", xslices.Without(after.Extensions, before.Extensions), xslices.Without(before.Extensions, after.Extensions))),
+		c.clean(settingtext.ItemChanges("kernel arguments", xslices.Without(after.KernelArgs, before.KernelArgs), xslices.Without(before.KernelArgs, after.KernelArgs))),
 	}
 	if lines = slices.DeleteFunc(lines, func(line string) bool { return line == "" }); known && before.Rest != after.Rest {
 		return append(lines, "image: other settings of the schematic change")

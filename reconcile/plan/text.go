@@ -8,9 +8,9 @@ import (
 	"slices"
 	"strings"
 
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/internal/text/printable"
-
 	"ichor.maesh.dev/validate"
 )
 
@@ -124,9 +124,7 @@ func (c *Cluster) refusals(r *Report) []string {
 		if slices.Contains(r.Rules(), rule) {
 			refused = "by " + rule
 		}
-		if !slices.Contains(lines, refused) {
-			lines = append(lines, refused)
-		}
+		lines = xslices.AppendNew(lines, refused)
 	}
 	return lines
 }
@@ -247,13 +245,7 @@ func (m Machine) isLeftOut() bool {
 }
 
 func (c *Cluster) dryRuns() int {
-	n := 0
-	for _, m := range c.Machines {
-		if m.Live != nil && m.Live.DryRun == "ok" {
-			n++
-		}
-	}
-	return n
+	return xslices.Count(c.Machines, func(m Machine) bool { return m.Live != nil && m.Live.DryRun == "ok" })
 }
 
 func dryRunText(l *Live) string {
@@ -279,11 +271,7 @@ func (c *Cluster) notInEffect() []string {
 		add(m.Name, "(UpgradePending): %s", m.AtUpgrade)
 		add(m.Name, "(NotInEffect): %s", m.Never)
 	}
-	var lines []string
-	for _, group := range shared.groups {
-		lines = append(lines, list(group.machines)+" "+group.String())
-	}
-	return lines
+	return xslices.Map(shared.groups, func(group *sharedText) string { return list(group.machines) + " " + group.String() })
 }
 
 // WriteJSON writes the plan as indented JSON.

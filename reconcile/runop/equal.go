@@ -1,6 +1,7 @@
 package runop
 
 import (
+	"cmp"
 	"reflect"
 	"slices"
 	"time"
@@ -37,9 +38,7 @@ func WaitingEquals(draft *Draft, state *clusterstate.State, queued []status.Queu
 }
 
 func waitingOperations(state *clusterstate.State, queued []status.QueuedOperation) (waiting []Waiting) {
-	if state == nil {
-		state = &clusterstate.State{}
-	}
+	state = cmp.Or(state, &clusterstate.State{})
 	for _, op := range state.Operations {
 		if op.Phase != clusterstate.OperationPending {
 			continue

@@ -138,7 +138,7 @@ func Find(fleet *schema.Fleet, commit string, request Request) (*Target, error) 
 }
 
 func findCluster(fleet *schema.Fleet, request Request) (*schema.TalosCluster, error) {
-	names := xslices.Map(fleet.Clusters, func(c *schema.TalosCluster) string { return c.Metadata.Name })
+	names := fleet.ClusterNames()
 	slices.Sort(names)
 	has := strings.Join(names, ", ")
 	if len(names) == 0 {

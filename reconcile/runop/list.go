@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/schema"
@@ -57,12 +58,9 @@ func fileOf(fleet *schema.Fleet, cluster, digest string) *schema.TalosOperation 
 	if fleet == nil {
 		return nil
 	}
-	for _, file := range fleet.Operations {
-		if file.Spec.ClusterRef.Name == cluster && operation.Digest(file.Raw) == digest {
-			return file
-		}
-	}
-	return nil
+	return xslices.First(fleet.Operations, func(file *schema.TalosOperation) bool {
+		return file.Spec.ClusterRef.Name == cluster && operation.Digest(file.Raw) == digest
+	})
 }
 
 func actionOf(spec schema.OperationSpec) string {

@@ -473,12 +473,7 @@ func (s *State) Hole() string {
 	if slices.Contains(s.GateWaits, nil) {
 		return "a gate wait"
 	}
-	for _, hole := range []string{emptyIn("the machine", s.Machines), emptyIn("the backup", s.Backups), emptyIn("the member", s.Joins)} {
-		if hole != "" {
-			return hole
-		}
-	}
-	return ""
+	return cmp.Or(emptyIn("the machine", s.Machines), emptyIn("the backup", s.Backups), emptyIn("the member", s.Joins))
 }
 
 func emptyIn[T any](what string, entries map[string]*T) string {

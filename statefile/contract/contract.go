@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+
+	"ichor.maesh.dev/internal/helper/xslices"
 )
 
 // Kind is a type of disruption.
@@ -115,9 +117,7 @@ func (c *Contract) Permit(call Call) error {
 	if c.covers(call) {
 		return nil
 	}
-	if !slices.Contains(c.refused, call.Disruption) {
-		c.refused = append(c.refused, call.Disruption)
-	}
+	c.refused = xslices.AppendNew(c.refused, call.Disruption)
 	return fmt.Errorf("the %s %w", call.Disruption, ErrUnlisted)
 }
 
@@ -148,12 +148,7 @@ func (c *Contract) covers(call Call) bool {
 
 // remains reports whether a disruption is listed more often than other boots have used it.
 func (c *Contract) remains(d Disruption, boot string) bool {
-	listed := 0
-	for _, other := range c.terms.Disruptions {
-		if other == d {
-			listed++
-		}
-	}
+	listed := xslices.Count(c.terms.Disruptions, func(other Disruption) bool { return other == d })
 	return len(c.boots[d]) < listed || slices.Contains(c.boots[d], boot)
 }
 

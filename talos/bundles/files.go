@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"ichor.maesh.dev/internal/helper/failure"
-	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
@@ -34,7 +33,7 @@ func OpenFiles(checkout string, roots []string, name string, identities *sealed.
 		cluster = fleet.Clusters[0]
 	}
 	if cluster == nil {
-		names := xslices.Map(fleet.Clusters, func(c *schema.TalosCluster) string { return c.Metadata.Name })
+		names := fleet.ClusterNames()
 		if len(names) == 0 {
 			return nil, failure.New(fmt.Errorf("%s has no readable TalosCluster", checkout), "set --fleet to a checkout; 'ichor validate' reports files that cannot be read")
 		}

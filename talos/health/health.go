@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/internal/helper/fact"
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/talos"
 )
@@ -64,10 +65,7 @@ func (ps Problems) Has(component string) bool {
 // String describes the first few problems.
 func (ps Problems) String() string {
 	const most = 3
-	var messages []string
-	for _, p := range ps[:min(len(ps), most)] {
-		messages = append(messages, p.Message)
-	}
+	messages := xslices.Map(ps[:min(len(ps), most)], func(p Problem) string { return p.Message })
 	return strings.Join(messages, "; ")
 }
 

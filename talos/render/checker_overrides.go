@@ -44,11 +44,8 @@ func (l PatchLine) of(m *schema.TalosMachine) PatchLine {
 
 // Overrides returns the lines of patches that give a field's setting another value in the machine's
 // config. It returns nil if the config has what the field declares.
-func (i Inspection) Overrides(field Field, m *schema.TalosMachine) (lines []PatchLine) {
-	for _, line := range i.overridden[field.setting] {
-		lines = append(lines, line.of(m))
-	}
-	return lines
+func (i Inspection) Overrides(field Field, m *schema.TalosMachine) []PatchLine {
+	return xslices.Map(i.overridden[field.setting], func(line PatchLine) PatchLine { return line.of(m) })
 }
 
 // unpatched is read before the patches are applied, because merging also changes the endpoint of its input.

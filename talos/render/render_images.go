@@ -9,6 +9,8 @@ import (
 	k8sconfig "github.com/siderolabs/talos/pkg/machinery/config/types/k8s"
 	runtimeconfig "github.com/siderolabs/talos/pkg/machinery/config/types/runtime"
 	"go.yaml.in/yaml/v4"
+
+	"ichor.maesh.dev/internal/helper/xslices"
 )
 
 // kubernetesComponents maps each component to its section of the v1alpha1 document and to the kind
@@ -23,7 +25,7 @@ var kubernetesComponents = map[Component]struct{ section, kind string }{
 
 // DefaultedImages returns the Kubernetes components that a config enables without naming an image.
 // Talos runs them at its own default version.
-func DefaultedImages(provider config.Provider) (defaulted []Component) {
+func DefaultedImages(provider config.Provider) []Component {
 	if provider == nil || provider.Machine() == nil {
 		return nil
 	}
@@ -33,12 +35,7 @@ func DefaultedImages(provider config.Provider) (defaulted []Component) {
 		enabled[ControllerManager], enabled[Scheduler] = provider.K8sControllerManagerConfig().Enabled(), provider.K8sSchedulerConfig().Enabled()
 	}
 	images := ImagesOf(provider)
-	for _, c := range components {
-		if enabled[c] && images.Of(c) == "" {
-			defaulted = append(defaulted, c)
-		}
-	}
-	return defaulted
+	return xslices.Filter(components, func(c Component) bool { return enabled[c] && images.Of(c) == "" })
 }
 
 // defaultedImages reports each of them, and the installer, at the patch that deletes its image.

@@ -1,6 +1,7 @@
 package render
 
 import (
+	"cmp"
 	"errors"
 
 	"github.com/siderolabs/talos/pkg/machinery/cel"
@@ -61,9 +62,7 @@ func (r *renderer) installSettings(install *v1alpha1.InstallConfig) error {
 	if own.Disk != "" && len(own.DiskSelector) > 0 {
 		return at(r.machine.Source, "spec.install", errors.New("disk and diskSelector are mutually exclusive; remove one"))
 	}
-	if own.Disk != "" {
-		install.InstallDisk = own.Disk
-	}
+	install.InstallDisk = cmp.Or(own.Disk, install.InstallDisk)
 	if len(own.DiskSelector) > 0 {
 		selector, err := diskSelector(own.DiskSelector)
 		if err != nil {

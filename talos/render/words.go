@@ -14,6 +14,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/types/v1alpha1"
 	"go.yaml.in/yaml/v4"
 
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/internal/yaml/yamlnode"
 	"ichor.maesh.dev/schema/schematic"
@@ -147,10 +148,7 @@ func unknownProblem(patch *loadedPatch) (spot, string) {
 		if len(found) == 0 {
 			continue
 		}
-		var names []string
-		for _, f := range found {
-			names = append(names, f.path+f.hint)
-		}
+		names := xslices.Map(found, func(f unknownField) string { return f.path + f.hint })
 		of := "the machine config"
 		if id := yamlID(root); id != "" {
 			of = id

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/validate"
 )
@@ -85,9 +86,7 @@ const sarifSchemaURI = "https://docs.oasis-open.org/sarif/sarif/v2.1.0/errata01/
 func (r Report) WriteSARIF(w io.Writer, version string, rules []string, explain func(rule string) (string, bool)) error {
 	rules = slices.Clone(rules)
 	for _, f := range r.Findings {
-		if !slices.Contains(rules, f.Rule) {
-			rules = append(rules, f.Rule)
-		}
+		rules = xslices.AppendNew(rules, f.Rule)
 	}
 	driver := sarifDriver{Name: "Ichor", Version: version, Rules: []sarifRule{}}
 	index := map[string]int{}

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
 )
@@ -40,12 +41,9 @@ func StillRemoved(record *clusterstate.MachineState, m *schema.TalosMachine) boo
 
 // RemovalSince returns a removal of m's name or UUID that is not older than an approval, or nil.
 func RemovalSince(operations []*schema.TalosOperation, m *schema.TalosMachine, approved time.Time) *schema.TalosOperation {
-	for _, op := range removalsOf(operations, m) {
-		if !op.Spec.CreatedAt.Before(approved) {
-			return op
-		}
-	}
-	return nil
+	return xslices.First(removalsOf(operations, m), func(op *schema.TalosOperation) bool {
+		return !op.Spec.CreatedAt.Before(approved)
+	})
 }
 
 // InstalledAfter reports whether a machine runs on an approval that is newer than an operation,

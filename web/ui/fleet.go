@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/reconcile/report/status"
 )
@@ -100,11 +101,7 @@ func (v *fleetView) tally(c *status.ClusterStatus, row clusterRow) {
 	for _, b := range c.Backups {
 		v.Backups.add(b.Ready)
 	}
-	for _, op := range c.Operations {
-		if !ended(op) {
-			v.Active++
-		}
-	}
+	v.Active += xslices.Count(c.Operations, func(op status.OperationStatus) bool { return !ended(op) })
 	v.Verdict = v.Verdict.Worse(c.Verdict.Status)
 	if c.NeedsAttention() {
 		v.Attention++

@@ -120,11 +120,8 @@ func byRelevance(operations []status.OperationStatus) []status.OperationStatus {
 	return append(active, past...)
 }
 
-func operationRows(c *status.ClusterStatus, operations []status.OperationStatus, now time.Time) (rows []operationRow) {
-	for _, op := range operations {
-		rows = append(rows, newOperationRow(c, op, now))
-	}
-	return rows
+func operationRows(c *status.ClusterStatus, operations []status.OperationStatus, now time.Time) []operationRow {
+	return xslices.Map(operations, func(op status.OperationStatus) operationRow { return newOperationRow(c, op, now) })
 }
 
 func newOperationRow(c *status.ClusterStatus, op status.OperationStatus, now time.Time) operationRow {

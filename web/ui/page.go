@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"time"
 
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile/clusterstate"
 )
@@ -121,11 +122,7 @@ func (p *page) enter(c *status.ClusterStatus) {
 		p.Cluster.Stale, p.Cluster.StaleBecause = f.Stale, f.Problem
 		p.Cluster.Stored, p.Cluster.NotObserved, p.ShowsStored = f.Stored(), f.NotObserved, f.Stored()
 	}
-	for _, op := range c.Operations {
-		if !ended(op) {
-			p.Cluster.Active++
-		}
-	}
+	p.Cluster.Active += xslices.Count(c.Operations, func(op status.OperationStatus) bool { return !ended(op) })
 	p.Crumbs = []Link{{c.Name, p.Cluster.URL}}
 }
 

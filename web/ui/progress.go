@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/reconcile/report/status"
 )
@@ -67,11 +68,7 @@ func rolloutProgress(c *status.ClusterStatus, now time.Time) progress {
 	// The status does not say which of the Ready machines this change has concerned.
 	p := progress{Title: "Config rollout", Detail: cmp.Or(plural.List(c.InFlight, 10), r.Machine), Waits: describeStep(c, r.Machine, now),
 		Total: countMachines(c).Total, Unit: "machines match Git"}
-	for _, m := range c.Machines {
-		if m.Ready && m.Name != r.Machine {
-			p.Done++
-		}
-	}
+	p.Done += xslices.Count(c.Machines, func(m status.MachineStatus) bool { return m.Ready && m.Name != r.Machine })
 	return p
 }
 

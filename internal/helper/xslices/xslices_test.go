@@ -25,3 +25,22 @@ func TestMap(t *testing.T) {
 	require.Equal(t, []bool{false, true}, Map([]int{1, 2}, even))
 	require.Nil(t, Map([]int{}, even))
 }
+
+func TestAppendNew(t *testing.T) {
+	require.Equal(t, []int{2, 1, 3}, AppendNew([]int{2, 1}, 1, 3, 3))
+	require.Nil(t, AppendNew[int](nil))
+}
+
+func TestCount(t *testing.T) {
+	require.Equal(t, 2, Count([]int{1, 2, 4}, even))
+}
+
+func TestFirst(t *testing.T) {
+	require.Equal(t, 2, First([]int{1, 2, 4}, even))
+	require.Zero(t, First([]int{1}, even))
+}
+
+func TestWithout(t *testing.T) {
+	require.Equal(t, []int{1, 1}, Without([]int{1, 2, 1}, []int{2, 3}))
+	require.Nil(t, Without([]int{1}, []int{1}))
+}

@@ -2,6 +2,7 @@
 package canary
 
 import (
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/statefile/clusterstate"
 )
@@ -43,12 +44,7 @@ func Other(c core.Cluster, s *clusterstate.State, name string) string {
 	if memory == nil {
 		return ""
 	}
-	for _, other := range ByRole(c, s)[memory.Role] {
-		if other != name {
-			return other
-		}
-	}
-	return ""
+	return xslices.First(ByRole(c, s)[memory.Role], func(other string) bool { return other != name })
 }
 
 // RunsUntested reports whether a canary has booted its untested config, and not only staged it.

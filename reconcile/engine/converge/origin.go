@@ -3,12 +3,13 @@ package converge
 import (
 	"fmt"
 	"slices"
-	"sort"
 	"strings"
 
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
+	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 )
@@ -61,11 +62,8 @@ func speaksOfPast(in *core.Input) (past bool, why string, need bool) {
 	if in.Backups == nil {
 		return false, "", true
 	}
-	names := make([]string, 0, len(in.Cluster.Backups))
-	for _, b := range in.Cluster.Backups {
-		names = append(names, b.Metadata.Name)
-	}
-	sort.Strings(names)
+	names := xslices.Map(in.Cluster.Backups, func(b *schema.TalosEtcdBackup) string { return b.Metadata.Name })
+	slices.Sort(names)
 	for _, name := range names {
 		if found := slices.Concat(in.Backups.Snapshots[name], in.Backups.Markers[name]); len(found) > 0 {
 			return true, fmt.Sprintf("the cluster has run before: the destination of backup %s has its objects (%d, including %s)",

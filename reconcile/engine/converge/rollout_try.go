@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile/engine/activity"
 	"ichor.maesh.dev/reconcile/engine/admit"
@@ -63,10 +64,7 @@ func BlameTry(s *clusterstate.State, machine string) {
 
 // problemKeys lists a machine's problems in the form of RolloutState.Failing.
 func problemKeys(seen core.Seen) string {
-	var keys []string
-	for _, problem := range core.Problems(seen) {
-		keys = append(keys, problem.Key())
-	}
+	keys := xslices.Map(core.Problems(seen), health.Problem.Key)
 	return strings.Join(keys, ",")
 }
 

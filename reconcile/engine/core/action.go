@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -202,10 +203,7 @@ type Exception string
 
 // Recipient returns the machine that receives the call.
 func Recipient(a Action) string {
-	if a.Via != "" {
-		return a.Via
-	}
-	return a.Machine
+	return cmp.Or(a.Via, a.Machine)
 }
 
 // String formats the action on one line.

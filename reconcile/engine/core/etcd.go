@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/internal/helper/fact"
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/talos"
@@ -51,11 +52,7 @@ func ViewEtcd(in *Input) EtcdView {
 		if !ok || seen.Etcd.Members == nil || SignedOut(in, name) {
 			continue
 		}
-		for _, alarm := range seen.Etcd.Alarms {
-			if !slices.Contains(v.Alarms, alarm) {
-				v.Alarms = append(v.Alarms, alarm)
-			}
-		}
+		v.Alarms = xslices.AppendNew(v.Alarms, seen.Etcd.Alarms...)
 		switch {
 		case !v.Known:
 			v.Known = true
@@ -259,12 +256,9 @@ func machineOf(in *Input, names []string, member talos.EtcdMember) string {
 			return name
 		}
 	}
-	for _, name := range names {
-		if member.Name != "" && strings.EqualFold(in.Hostname(name), member.Name) {
-			return name
-		}
-	}
-	return ""
+	return xslices.First(names, func(name string) bool {
+		return member.Name != "" && strings.EqualFold(in.Hostname(name), member.Name)
+	})
 }
 
 // ControlPlaneNames returns the sorted names of the control planes in Git or the state.

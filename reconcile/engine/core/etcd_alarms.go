@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/text/bytesize"
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/problem/remedy"
@@ -40,10 +41,7 @@ const defaultQuota = 2 << 30
 
 // AlarmKinds returns the sorted kinds of the alarms, such as "CORRUPT and NOSPACE", or "".
 func AlarmKinds(alarms []talos.EtcdAlarm) string {
-	var kinds []string
-	for _, alarm := range alarms {
-		kinds = append(kinds, alarm.Kind)
-	}
+	kinds := xslices.Map(alarms, func(alarm talos.EtcdAlarm) string { return alarm.Kind })
 	slices.Sort(kinds)
 	return strings.Join(slices.Compact(kinds), " and ")
 }

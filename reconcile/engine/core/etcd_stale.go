@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/internal/helper/fact"
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/statefile/clusterstate"
@@ -94,11 +95,6 @@ func (v EtcdView) SplitUndecided() bool { return v.Split != "" && len(v.Stale) =
 // the wipe of one machine. Otherwise that machine could join it again.
 func StaleSurplus(in *Input, v EtcdView, wiped string) []string {
 	others := slices.DeleteFunc(slices.Clone(v.Stale), func(name string) bool { return name == wiped })
-	voters := 0
-	for _, member := range in.Seen[wiped].Etcd.Members {
-		if !member.Learner {
-			voters++
-		}
-	}
+	voters := xslices.Count(in.Seen[wiped].Etcd.Members, func(member talos.EtcdMember) bool { return !member.Learner })
 	return others[min(voters/2, len(others)):]
 }

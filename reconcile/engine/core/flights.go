@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/statefile/clusterstate"
 )
 
@@ -163,11 +164,8 @@ func FlightOf(s *clusterstate.State, name string) (of clusterstate.Flight) {
 }
 
 // Wave returns the machines that are in flight together. It omits a machine that goes alone.
-func Wave(s *clusterstate.State) (names []string) {
-	for _, f := range s.Flights {
-		names = append(names, f.Machine())
-	}
-	return names
+func Wave(s *clusterstate.State) []string {
+	return xslices.Map(s.Flights, clusterstate.Flight.Machine)
 }
 
 // WaveWaits reports whether a call to a worker of the wave is pending.

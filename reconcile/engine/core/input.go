@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
@@ -349,10 +350,7 @@ func SortMachines(machines []*schema.TalosMachine) {
 
 // names returns the sorted names of the machines in Git or the state.
 func (in *Input) names() []string {
-	var names []string
-	for _, m := range in.Cluster.Machines {
-		names = append(names, m.Metadata.Name)
-	}
+	names := xslices.Map(in.Cluster.Machines, func(m *schema.TalosMachine) string { return m.Metadata.Name })
 	for name := range in.State.Machines {
 		if in.Cluster.Machine(name) == nil {
 			names = append(names, name)
@@ -401,9 +399,7 @@ func OwnMachine(in *Input) string {
 		if IsControlPlane(m) {
 			return name
 		}
-		if worker == "" {
-			worker = name
-		}
+		worker = cmp.Or(worker, name)
 	}
 	return worker
 }

@@ -50,12 +50,7 @@ func NodeLeftBoot(in *Input, name, boot string) bool {
 
 // MachineWithUUID returns the machine in Git or the state that has a UUID, or "".
 func (in *Input) MachineWithUUID(uuid string) string {
-	for _, name := range in.names() {
-		if uuid != "" && talos.SameUUID(in.UUID(name), uuid) {
-			return name
-		}
-	}
-	return ""
+	return xslices.First(in.names(), func(name string) bool { return uuid != "" && talos.SameUUID(in.UUID(name), uuid) })
 }
 
 // NodesOutsideGit returns the Nodes that belong to no machine, even under an earlier hostname. view may be nil.

@@ -13,6 +13,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 	"go.yaml.in/yaml/v4"
 
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/yaml/stableyaml"
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/problem/remedy"
@@ -109,12 +110,7 @@ var fields = []field{
 }
 
 func fieldNamed(name string) field {
-	for _, f := range fields {
-		if f.name == name {
-			return f
-		}
-	}
-	return field{}
+	return xslices.First(fields, func(f field) bool { return f.name == name })
 }
 
 // items returns the field's values in a comparable form.

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/problem/diag"
@@ -84,13 +85,8 @@ func neverAccepted(op *clusterstate.OperationState) bool {
 }
 
 // refusedOperations counts the files refused at admission.
-func refusedOperations(d *steps.Decision) (count int) {
-	for _, op := range d.Next.Operations {
-		if neverAccepted(op) {
-			count++
-		}
-	}
-	return count
+func refusedOperations(d *steps.Decision) int {
+	return xslices.Count(d.Next.Operations, neverAccepted)
 }
 
 // keptUntil returns when a finished operation is dropped.

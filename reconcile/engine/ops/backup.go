@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/engine/core"
@@ -17,12 +18,9 @@ import (
 const stepRequested = "snapshot"
 
 func (s Situation) backup() *schema.TalosEtcdBackup {
-	for _, b := range s.In.Cluster.Backups {
-		if b.Metadata.Name == s.Spec.EtcdBackup.BackupRef.Name {
-			return b
-		}
-	}
-	return nil
+	return xslices.First(s.In.Cluster.Backups, func(b *schema.TalosEtcdBackup) bool {
+		return b.Metadata.Name == s.Spec.EtcdBackup.BackupRef.Name
+	})
 }
 
 // RunBackups is [Run] for a paused cluster. Only signed backups and the return from a cluster shutdown

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/internal/helper/fact"
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/problem/remedy"
@@ -122,12 +123,7 @@ func (s Situation) mayLoseControlPlane(r removed) (refuse, wait diag.Message) {
 		return diag.New("cannot check etcd's quorum, because no control plane returns a member list").
 			With(remedy.Do("wait for etcd, or restore it")), diag.None
 	}
-	left := 0
-	for _, name := range s.Wanted {
-		if name != r.name {
-			left++
-		}
-	}
+	left := xslices.Count(s.Wanted, func(name string) bool { return name != r.name })
 	switch {
 	case left == 0:
 		return diag.Newf("%s is the last control plane and cannot be removed", r.name), diag.None

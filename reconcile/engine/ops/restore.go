@@ -122,11 +122,9 @@ func (s Situation) RefuseRestore() diag.Message {
 func (s Situation) livesAlone(name string) bool {
 	others := 0
 	if s.Etcd.Known {
-		for _, member := range s.Etcd.Members {
-			if !member.Learner && s.Etcd.Machine[member.ID] != name {
-				others++
-			}
-		}
+		others += xslices.Count(s.Etcd.Members, func(member talos.EtcdMember) bool {
+			return !member.Learner && s.Etcd.Machine[member.ID] != name
+		})
 		return others == 0
 	}
 	for other, memory := range s.Next.Machines {

@@ -3,6 +3,7 @@ package ops
 import (
 	"slices"
 
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/recovery"
 )
@@ -15,9 +16,6 @@ func KeepsPodData(seen map[string]core.Seen, names []string) bool {
 
 // erasesPodData considers all machines of a restore, because any of them may have to be wiped.
 func (s Situation) erasesPodData(machines []recovery.Machine) bool {
-	var names []string
-	for _, m := range machines {
-		names = append(names, m.Name)
-	}
+	names := xslices.Map(machines, func(m recovery.Machine) string { return m.Name })
 	return !KeepsPodData(s.In.Seen, names)
 }

@@ -65,9 +65,7 @@ func Contents(disk talos.Disk) (contents []Content) {
 	if disk.Layout == nil {
 		return nil
 	}
-	for _, p := range disk.Layout.Partitions {
-		contents = append(contents, Content{p, true})
-	}
+	contents = xslices.Map(disk.Layout.Partitions, func(p talos.BlockDevice) Content { return Content{p, true} })
 	if disk.Layout.Whole.Format != "" {
 		contents = append(contents, Content{disk.Layout.Whole, false})
 	}
@@ -260,10 +258,7 @@ func inUse(device talos.BlockDevice) error {
 
 // Names lists devices for messages and for the gate's comparison.
 func Names(devices []talos.DeviceWipe) string {
-	names := make([]string, len(devices))
-	for n, device := range devices {
-		names[n] = device.Name
-	}
+	names := xslices.Map(devices, func(device talos.DeviceWipe) string { return device.Name })
 	return cmp.Or(strings.Join(names, ","), "none")
 }
 

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/kube/workload"
 	"ichor.maesh.dev/statefile/clusterstate"
 )
@@ -43,12 +44,7 @@ func (s Scene) provenReady(b clusterstate.OwnerBaseline) int {
 	if b.Crashing == 0 {
 		return working
 	}
-	steady := 0
-	for _, since := range s.ReadySince[RefOf(b)] {
-		if s.Now.Sub(since) >= loopOver {
-			steady++
-		}
-	}
+	steady := xslices.Count(s.ReadySince[RefOf(b)], func(since time.Time) bool { return s.Now.Sub(since) >= loopOver })
 	return min(working, steady)
 }
 

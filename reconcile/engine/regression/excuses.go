@@ -1,6 +1,7 @@
 package regression
 
 import (
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/kube/workload"
 	"ichor.maesh.dev/statefile/clusterstate"
 )
@@ -33,12 +34,7 @@ var excuses = []excuse{
 
 // excuseFor returns nil for a pod that counts.
 func (s Scene) excuseFor(pod failingPod) *excuse {
-	for n := range excuses {
-		if excuses[n].applies(s, pod) {
-			return &excuses[n]
-		}
-	}
-	return nil
+	return xslices.Find(excuses, func(e excuse) bool { return e.applies(s, pod) })
 }
 
 func (s Scene) isOn(pod workload.Pod, standing Standing) bool {

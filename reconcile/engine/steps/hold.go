@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/internal/helper/fact"
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/engine/core"
@@ -55,10 +56,7 @@ func Hold(in *core.Input, etcd core.EtcdView) map[string]diag.Message {
 		return nil
 	}
 	held := map[string]diag.Message{}
-	var first []string
-	for _, c := range claims[:places] {
-		first = append(first, c.name)
-	}
+	first := xslices.Map(claims[:places], func(c claimant) string { return c.name })
 	for _, c := range claims[places:] {
 		held[c.name] = diag.Newf("%s is held: count is %d, so at most %d control planes can be approved, and %s take precedence",
 			c.name, places-1, places, strings.Join(first, ", ")).
@@ -99,9 +97,7 @@ func isMember(in *core.Input, etcd core.EtcdView, name string) bool {
 func UnknownMembers(in *core.Input, etcd core.EtcdView) []string {
 	var names []string
 	add := func(name string) {
-		if !slices.Contains(names, name) {
-			names = append(names, name)
-		}
+		names = xslices.AppendNew(names, name)
 	}
 	for _, m := range etcd.Members {
 		name := etcd.Machine[m.ID]

@@ -3,6 +3,7 @@ package steps
 import (
 	"cmp"
 
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
@@ -11,12 +12,7 @@ import (
 
 // ActiveBackup returns the backup that takes snapshots around risky changes, or nil.
 func ActiveBackup(c core.Cluster) *schema.TalosEtcdBackup {
-	for _, b := range c.Backups {
-		if !b.Spec.Suspend {
-			return b
-		}
-	}
-	return nil
+	return xslices.First(c.Backups, func(b *schema.TalosEtcdBackup) bool { return !b.Spec.Suspend })
 }
 
 // AwaitSnapshot requests a snapshot under a key, and is done once that is stored. After a failure it

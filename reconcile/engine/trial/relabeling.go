@@ -19,7 +19,7 @@ type relabeling struct {
 }
 
 func (r relabeling) applyTo(metadata []string) []string {
-	return append(without(metadata, r.loses), r.gains...)
+	return append(xslices.Without(metadata, r.loses), r.gains...)
 }
 
 // relabelingsOf returns what a machine's config changes, and what Ichor changes through Kubernetes.
@@ -34,7 +34,7 @@ func relabelingsOf(d *steps.Decision, m *schema.TalosMachine) []relabeling {
 	config.evicts = drains || slices.ContainsFunc(config.gains, isEvicting)
 
 	wanted := noderestriction.Forbidden(&m.Spec)
-	update := relabeling{gains: newEntries(d, name, wanted), loses: without(ownedMetadata(d.In.Record(name)), wanted)}
+	update := relabeling{gains: newEntries(d, name, wanted), loses: xslices.Without(ownedMetadata(d.In.Record(name)), wanted)}
 	update.evicts = drains || slices.ContainsFunc(update.gains, isEvicting)
 
 	return xslices.Filter([]relabeling{config, update}, func(r relabeling) bool { return len(r.gains)+len(r.loses) > 0 })
@@ -56,14 +56,10 @@ func anyRelabelingEvicts(d *steps.Decision) bool {
 // newEntries returns the labels and taints that a Node has never shown. Restoring one that someone has removed is no change.
 func newEntries(d *steps.Decision, name string, wanted []string) []string {
 	if record := d.In.Record(name).Node; record != nil && record.InSync {
-		wanted = without(wanted, record.Owned)
+		wanted = xslices.Without(wanted, record.Owned)
 	}
 	node, _ := core.NodeOf(d.In, name)
-	return without(wanted, node.Metadata)
+	return xslices.Without(wanted, node.Metadata)
 }
 
 func isEvicting(entry string) bool { return strings.HasSuffix(entry, ":NoExecute") }
-
-func without(entries, unwanted []string) []string {
-	return xslices.Filter(entries, func(entry string) bool { return !slices.Contains(unwanted, entry) })
-}

@@ -114,10 +114,7 @@ func hasFailed(f clusterstate.Finding) bool {
 
 // Describe names the first few findings.
 func Describe(findings []clusterstate.Finding) string {
-	var texts []string
-	for _, f := range findings[:min(len(findings), maxNamed)] {
-		texts = append(texts, f.Message)
-	}
+	texts := xslices.Map(findings[:min(len(findings), maxNamed)], func(f clusterstate.Finding) string { return f.Message })
 	if more := len(findings) - maxNamed; more > 0 {
 		texts = append(texts, fmt.Sprintf("%d more are worse", more))
 	}

@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/mod/semver"
 
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/engine/core"
@@ -127,12 +128,9 @@ func experimentalFlag(seen core.Seen) string {
 	if seen.Active == nil || seen.Active.Cluster() == nil {
 		return ""
 	}
-	for _, flag := range slices.Sorted(maps.Keys(seen.Active.Cluster().Etcd().ExtraArgs())) {
-		if strings.HasPrefix(flag, "experimental-") {
-			return flag
-		}
-	}
-	return ""
+	return xslices.First(slices.Sorted(maps.Keys(seen.Active.Cluster().Etcd().ExtraArgs())), func(flag string) bool {
+		return strings.HasPrefix(flag, "experimental-")
+	})
 }
 
 // IsPointOfNoReturn reports whether m is the last member to move to a newer etcd release. etcd then

@@ -5,18 +5,14 @@ import (
 	"net/url"
 	"slices"
 
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/talos/machineconfig/addressing"
 )
 
 // HeldBy returns a virtual IP that a machine holds, or "".
 func HeldBy(seen core.Seen) string {
-	for _, vip := range vipsOf(seen) {
-		if slices.Contains(seen.Addresses, vip) {
-			return vip
-		}
-	}
-	return ""
+	return xslices.First(vipsOf(seen), func(vip string) bool { return slices.Contains(seen.Addresses, vip) })
 }
 
 // MayHold reports whether a machine's active config makes it a candidate for a virtual IP.

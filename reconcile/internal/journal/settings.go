@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/reconcile/compare"
@@ -67,7 +68,7 @@ func (t *Tracer) settingsOfStep(step revisions.Step, afterUnchecked bool) (lines
 	base, commit := step.Base, step.Revision
 	change := t.changeBetween(base.Commit, commit.Commit)
 	for _, machine := range samples(t.Commits.Load(commit).Cluster(t.Cluster), change.Config) {
-		lines = append(lines, settingtext.Without(t.describeSettings(base, commit, machine), lines)...)
+		lines = append(lines, xslices.Without(t.describeSettings(base, commit, machine), lines)...)
 	}
 	for _, setting := range change.Management {
 		lines = append(lines, setting+" is changed")
@@ -129,10 +130,8 @@ func (t *Tracer) describeSettings(parent, newest *gitsource.Revision, machine st
 	})
 	// Values are shortened below, and the scrubber would not recognize the start of a secret.
 	shown := settingtext.ReadDiff(t.Scrubber.YAML(diff), func(key string) bool { return strings.Contains(whole(), key) })
-	for _, change := range meaning.AsWritten(before.Config, after.Config) {
-		lines = append(lines, shown.Describe(change))
-	}
-	onNode := settingtext.ItemChanges("labels and taints", settingtext.Without(has, had), settingtext.Without(had, has))
+	lines = xslices.Map(meaning.AsWritten(before.Config, after.Config), shown.Describe)
+	onNode := settingtext.ItemChanges("labels and taints", xslices.Without(has, had), xslices.Without(had, has))
 	if onNode != "" {
 		lines = append(lines, onNode)
 	}

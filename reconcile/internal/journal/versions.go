@@ -6,10 +6,10 @@ import (
 	"slices"
 	"strings"
 
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/reconcile/engine/core"
-	"ichor.maesh.dev/reconcile/report/settingtext"
 	"ichor.maesh.dev/reconcile/revisions"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/schema/schematic"
@@ -51,7 +51,7 @@ func (t *Tracer) describeUpgrade(before, after *revisions.Contents, change revis
 		}
 		described[[2]schema.InstallTarget{from, to}] = true
 		own := describeInstaller(from, to, extensionsOf(before, was, name), extensionsOf(after, is, name))
-		phrases = append(phrases, settingtext.Without(own, phrases)...)
+		phrases = append(phrases, xslices.Without(own, phrases)...)
 	}
 	if len(change.Kubernetes) > 0 {
 		phrases = append(phrases, "to Kubernetes "+is.Object.Spec.KubernetesVersion)
@@ -70,8 +70,8 @@ func describeInstaller(from, to schema.InstallTarget, had, has []string) (phrase
 			phrases = append(phrases, printable.Truncate(printable.Text("to "+verb+" the extension "+plural.List(extensions, 5)), maxSettingLength))
 		}
 	}
-	note("add", settingtext.Without(has, had))
-	note("remove", settingtext.Without(had, has))
+	note("add", xslices.Without(has, had))
+	note("remove", xslices.Without(had, has))
 	if len(phrases) == 0 {
 		return []string{"to another image of Talos " + to.Version}
 	}

@@ -76,12 +76,7 @@ func recoveryMessage(cluster string, resolved []clusterstate.TrackedProblem, end
 	m := notice.Message{Cluster: cluster, Title: "Resolved: " + about(cluster, cmp.Or(end.title, resolved[0].Title)), Lines: end.lines, Priority: notice.Normal}
 	was := xslices.Map(resolved, func(p clusterstate.TrackedProblem) string { return p.Title })
 	m.Lines = appendList(m.Lines, "Was", was)
-	open := 0
-	for _, p := range left {
-		if p.Incident != "" && p.Ended.IsZero() {
-			open++
-		}
-	}
+	open := xslices.Count(left, func(p clusterstate.TrackedProblem) bool { return p.Incident != "" && p.Ended.IsZero() })
 	if open > 0 && cluster != "" {
 		m.Lines = append(m.Lines, diag.Newf("Still open: %s", plural.Count(open, "problem")).With(remedy.Run("ichor status %s", cluster)).String())
 	}

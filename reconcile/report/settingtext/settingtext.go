@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/internal/text/printable"
@@ -164,7 +165,7 @@ func listChanges(was, is []string) (added, removed []string) {
 	if len(was) == 0 || len(is) == 0 || max(len(was), len(is)) == 1 {
 		return nil, nil
 	}
-	return Without(is, was), Without(was, is)
+	return xslices.Without(is, was), xslices.Without(was, is)
 }
 
 // describeValues shortens long values to the part that differs.
@@ -193,11 +194,6 @@ func fromDifference(a, b string) (string, string) {
 		return a, b
 	}
 	return "…" + string(left[same-context:]), "…" + string(right[same-context:])
-}
-
-// Without returns the items that are not among the others.
-func Without(items, others []string) []string {
-	return slices.DeleteFunc(slices.Clone(items), func(item string) bool { return slices.Contains(others, item) })
 }
 
 // ItemChanges describes a list by the items that it gains and loses, or returns "".

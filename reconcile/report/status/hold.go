@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/statefile/clusterstate"
@@ -42,11 +43,7 @@ func (c *ClusterStatus) heldChanges() (commits []string) {
 		if len(changes) == 0 {
 			return nil // A part of the revert would leave the hold in place.
 		}
-		for _, commit := range changes {
-			if !slices.Contains(commits, commit) {
-				commits = append(commits, commit)
-			}
-		}
+		commits = xslices.AppendNew(commits, changes...)
 	}
 	// A commit that is too old to have a position stays last.
 	slices.SortStableFunc(commits, func(a, b string) int { return cmp.Compare(uint(c.position(a)), uint(c.position(b))) })

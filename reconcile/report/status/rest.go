@@ -196,10 +196,8 @@ func heldByPerson(c ClusterStatus, s *clusterstate.State, op *clusterstate.Opera
 // preparing reports whether the next step waits for a background call, a health gate or the
 // workloads, within their deadlines.
 func preparing(s *clusterstate.State, waits core.Waits) bool {
-	for _, wait := range s.GateWaits {
-		if awaitsGates(wait) {
-			return true
-		}
+	if slices.ContainsFunc(s.GateWaits, awaitsGates) {
+		return true
 	}
 	return waits.Preparing || trial.Strands(s.Trial) || trial.AwaitsTimeout(s.Trial)
 }

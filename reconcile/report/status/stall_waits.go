@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/problem/remedy"
@@ -100,9 +101,7 @@ func sharedWait(machines []string, why string, message diag.Message, waits core.
 
 // awaitedMachines returns the machines whose call or change is under way, or else those that are next.
 func awaitedMachines(s *clusterstate.State, waits core.Waits) (names []string) {
-	for _, intent := range s.Intents() {
-		names = append(names, intent.Machine)
-	}
+	names = xslices.Map(s.Intents(), func(intent *clusterstate.Intent) string { return intent.Machine })
 	for _, f := range s.AllFlights() {
 		if unfinished(f) {
 			names = append(names, f.Machine())

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/problem/remedy"
@@ -235,13 +236,8 @@ type BackupStatus struct {
 }
 
 // Available counts the snapshots that the destination holds.
-func (b BackupStatus) Available() (n int) {
-	for _, s := range b.Snapshots {
-		if !s.Unavailable {
-			n++
-		}
-	}
-	return n
+func (b BackupStatus) Available() int {
+	return xslices.Count(b.Snapshots, func(s SnapshotStatus) bool { return !s.Unavailable })
 }
 
 // SnapshotStatus is a stored snapshot in a BackupStatus.

@@ -159,9 +159,7 @@ func (b BackupStatus) awaitsFirstSnapshot() bool {
 
 // Findings has a line for each problem and, unless all is well, for each machine and backup that is not Ready.
 func (c *ClusterStatus) Findings() (lines []string) {
-	for _, p := range c.Roots() {
-		lines = append(lines, fmt.Sprintf("%s: %s: %s", c.Name, p.Title, p.Cause))
-	}
+	lines = xslices.Map(c.Roots(), func(p Problem) string { return fmt.Sprintf("%s: %s: %s", c.Name, p.Title, p.Cause) })
 	switch {
 	case c.Verdict.Status == VerdictOK:
 		return lines

@@ -7,6 +7,8 @@ package addressing
 import (
 	"net/netip"
 	"slices"
+
+	"ichor.maesh.dev/internal/helper/xslices"
 )
 
 // Address is one of a machine's addresses, as far as it is known.
@@ -89,11 +91,8 @@ var (
 	privateBlocks = prefixes("10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "127.0.0.0/8", "fc00::/7")
 )
 
-func prefixes(texts ...string) (all []netip.Prefix) {
-	for _, text := range texts {
-		all = append(all, netip.MustParsePrefix(text))
-	}
-	return all
+func prefixes(texts ...string) []netip.Prefix {
+	return xslices.Map(texts, netip.MustParsePrefix)
 }
 
 func (a Address) scope() scope {
@@ -108,12 +107,9 @@ func (a Address) scope() scope {
 
 // PrivateBlock returns the reserved block that contains a subnet. It is not valid for a subnet with public addresses.
 func PrivateBlock(subnet netip.Prefix) netip.Prefix {
-	for _, block := range slices.Concat(meshBlocks, privateBlocks) {
-		if Covers(block, subnet) {
-			return block
-		}
-	}
-	return netip.Prefix{}
+	return xslices.First(slices.Concat(meshBlocks, privateBlocks), func(block netip.Prefix) bool {
+		return Covers(block, subnet)
+	})
 }
 
 // Covers reports whether outer contains all of inner.
@@ -125,18 +121,9 @@ func contains(subnets []netip.Prefix, ip netip.Addr) bool {
 	return slices.ContainsFunc(subnets, func(subnet netip.Prefix) bool { return subnet.Contains(ip) })
 }
 
-func filter(addresses []Address, keep func(Address) bool) (kept []Address) {
-	for _, a := range addresses {
-		if keep(a) {
-			kept = append(kept, a)
-		}
-	}
-	return kept
-}
-
-// prefer is filter, but keeps all addresses if none matches.
+// prefer returns the matching addresses, or all of them if none matches.
 func prefer(addresses []Address, match func(Address) bool) []Address {
-	if found := filter(addresses, match); len(found) > 0 {
+	if found := xslices.Filter(addresses, match); len(found) > 0 {
 		return found
 	}
 	return addresses

@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"ichor.maesh.dev/internal/helper/xslices"
 )
 
 // Flannel has the flags by which Flannel chooses a link. It sends from its address on that link.
@@ -34,16 +36,13 @@ func FlannelWith(args []string) (f Flannel) {
 }
 
 // Families returns an unknown address for each family of the pod networks. Flannel has a tunnel for each.
-func (s Settings) Families() (families []Address) {
-	for _, network := range s.pods {
-		families = append(families, unknownLike(network))
-	}
-	return families
+func (s Settings) Families() []Address {
+	return xslices.Map(s.pods, unknownLike)
 }
 
 // Sources returns the addresses that Flannel may use on a machine, in the family of the given one.
 func (f Flannel) Sources(addresses []Address, family Address) []Address {
-	candidates := filter(primary(addresses, family), func(a Address) bool { return !a.External })
+	candidates := xslices.Filter(primary(addresses, family), func(a Address) bool { return !a.External })
 	if chosen := f.chosen(addresses); len(chosen) > 0 {
 		return prefer(candidates, func(a Address) bool {
 			return slices.ContainsFunc(chosen, func(b Address) bool { return a == b || a.Link != "" && a.Link == b.Link })
@@ -58,7 +57,7 @@ func (f Flannel) Sources(addresses []Address, family Address) []Address {
 // chosen returns the addresses that the first matching flag selects.
 func (f Flannel) chosen(addresses []Address) []Address {
 	for _, link := range f.links {
-		if found := filter(addresses, func(a Address) bool { return a.Link == link || a.IP().String() == link }); len(found) > 0 {
+		if found := xslices.Filter(addresses, func(a Address) bool { return a.Link == link || a.IP().String() == link }); len(found) > 0 {
 			return found
 		}
 	}
@@ -68,7 +67,7 @@ func (f Flannel) chosen(addresses []Address) []Address {
 			continue
 		}
 		matches := func(a Address) bool { return pattern.MatchString(a.Link) || pattern.MatchString(a.IP().String()) }
-		if found := filter(addresses, matches); len(found) > 0 {
+		if found := xslices.Filter(addresses, matches); len(found) > 0 {
 			return found
 		}
 	}

@@ -5,11 +5,13 @@ import (
 	"slices"
 
 	"github.com/siderolabs/talos/pkg/machinery/resources/network"
+
+	"ichor.maesh.dev/internal/helper/xslices"
 )
 
 // Observed returns those of a running machine's addresses that its services can use, in the same order.
 func (s Settings) Observed(reported []Address) []Address {
-	usable := filter(reported, s.usable)
+	usable := xslices.Filter(reported, s.usable)
 	for n, a := range usable {
 		if i := slices.IndexFunc(s.static, func(static Address) bool { return static.Within == a.Within }); i >= 0 {
 			usable[n].reach = s.static[i].reach
@@ -40,7 +42,7 @@ type Endpoint struct {
 // Declared returns what the files show of a machine's addresses. The endpoint stands for the address
 // from DHCP only if nothing suggests a second network, because it may belong to a VPN or to NAT.
 func (s Settings) Declared(endpoint Endpoint) []Address {
-	found := filter(s.static, s.usable)
+	found := xslices.Filter(s.static, s.usable)
 	at := At(endpoint.IP)
 	unlisted := endpoint.IP.IsValid() && !slices.ContainsFunc(found, func(a Address) bool { return a.Within == at.Within })
 	isLease := unlisted && s.isLease(endpoint)

@@ -8,14 +8,13 @@ import (
 	talosnet "github.com/siderolabs/net"
 	"github.com/siderolabs/talos/pkg/machinery/config"
 	configs "github.com/siderolabs/talos/pkg/machinery/config/config"
+
+	"ichor.maesh.dev/internal/helper/xslices"
 )
 
 // readLinks reads the static addresses, from link documents and from machine.network.interfaces.
 func (s *Settings) readLinks(c config.Provider) {
-	var leasing []string
-	for _, dhcp := range c.NetworkDHCPConfigs() {
-		leasing = append(leasing, dhcp.Name())
-	}
+	leasing := xslices.Map(c.NetworkDHCPConfigs(), func(dhcp configs.NetworkDHCPConfig) string { return dhcp.Name() })
 	s.leased = len(leasing) > 0
 	for _, link := range c.NetworkCommonLinkConfigs() {
 		s.addLink(link, slices.Contains(leasing, link.Name()))

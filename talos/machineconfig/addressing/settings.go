@@ -7,6 +7,8 @@ import (
 
 	talosnet "github.com/siderolabs/net"
 	"github.com/siderolabs/talos/pkg/machinery/config"
+
+	"ichor.maesh.dev/internal/helper/xslices"
 )
 
 // Settings are the parts of a machine config that give it addresses, and select among them.
@@ -99,11 +101,8 @@ func VirtualIPs(c config.Provider) []string {
 func (s Settings) IsVirtual(ip netip.Addr) bool { return slices.Contains(s.virtual, ip) }
 
 // VirtualNetworks returns a generous guess at the network of each virtual IP.
-func (s Settings) VirtualNetworks() (networks []netip.Prefix) {
-	for _, ip := range s.virtual {
-		networks = append(networks, netip.PrefixFrom(ip, ip.BitLen()/2).Masked())
-	}
-	return networks
+func (s Settings) VirtualNetworks() []netip.Prefix {
+	return xslices.Map(s.virtual, func(ip netip.Addr) netip.Prefix { return netip.PrefixFrom(ip, ip.BitLen()/2).Masked() })
 }
 
 // Selects reports whether the config names a subnet with the address.
@@ -122,17 +121,11 @@ func (s Settings) InKubernetes(ip netip.Addr) bool {
 }
 
 // Filter returns the addresses that the subnets select, in Talos's order: by subnet, and then as they are given.
-func (s Selection) Filter(addresses []Address) (selected []Address) {
-	addresses = filter(addresses, func(a Address) bool { return s.External || !a.External })
-	var ips []netip.Addr
-	for _, a := range addresses {
-		ips = append(ips, a.IP())
-	}
+func (s Selection) Filter(addresses []Address) []Address {
+	addresses = xslices.Filter(addresses, func(a Address) bool { return s.External || !a.External })
+	ips := xslices.Map(addresses, Address.IP)
 	matching, _ := talosnet.FilterIPs(ips, s.Subnets) // Talos selects nothing if a subnet is malformed.
-	for _, ip := range matching {
-		selected = append(selected, addresses[slices.Index(ips, ip)])
-	}
-	return selected
+	return xslices.Map(matching, func(ip netip.Addr) Address { return addresses[slices.Index(ips, ip)] })
 }
 
 // Misses reports whether the subnets cannot select an address, whichever one it turns out to be.
@@ -194,7 +187,7 @@ func (s Selection) first(addresses []Address) Choice {
 	if len(found) == 0 {
 		return Choice{Addresses: addresses}
 	}
-	found = filter(found, found[0].sameFamily)
+	found = xslices.Filter(found, found[0].sameFamily)
 	if slices.ContainsFunc(found, func(a Address) bool { return !a.Known() }) {
 		return Choice{Addresses: found} // The unknown one may come first.
 	}

@@ -3,6 +3,8 @@ package addressing
 import (
 	"net/netip"
 	"slices"
+
+	"ichor.maesh.dev/internal/helper/xslices"
 )
 
 // Destination is what decides the source of a connection to an address. It is equal for the machines of one network.
@@ -36,14 +38,14 @@ func (d Destination) Sources(from []Address) []Address {
 	if d.unknown {
 		return candidates
 	}
-	if onLink := filter(candidates, d.sharesLink); len(onLink) > 0 {
+	if onLink := xslices.Filter(candidates, d.sharesLink); len(onLink) > 0 {
 		return onLink
 	}
-	if selected := filter(candidates, func(a Address) bool { return Covers(d.subnet, a.Within) }); len(selected) > 0 {
+	if selected := xslices.Filter(candidates, func(a Address) bool { return Covers(d.subnet, a.Within) }); len(selected) > 0 {
 		return selected
 	}
 	candidates = prefer(candidates, func(a Address) bool { return a.reach != reachLink })
-	if inScope := filter(candidates, d.sharesScope); len(inScope) > 0 {
+	if inScope := xslices.Filter(candidates, d.sharesScope); len(inScope) > 0 {
 		return inScope
 	}
 	candidates = prefer(candidates, func(a Address) bool { return a.scope() != mesh })
@@ -67,7 +69,7 @@ func (d Destination) sharesScope(a Address) bool {
 // primary returns the addresses of a family that the kernel uses as a source. It omits one without a subnet
 // inside the network of another, as load balancers add.
 func primary(addresses []Address, family Address) []Address {
-	return filter(addresses, func(a Address) bool {
+	return xslices.Filter(addresses, func(a Address) bool {
 		inNetwork := func(other Address) bool { return !other.Network.IsSingleIP() && other.Network.Contains(a.IP()) }
 		floating := a.Network.IsSingleIP() && a.IP().Is4() && slices.ContainsFunc(addresses, inNetwork)
 		return a.sameFamily(family) && !floating

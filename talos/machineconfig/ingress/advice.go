@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/talos/machineconfig/addressing"
 )
 
@@ -89,10 +90,7 @@ func subnetsFor(n need, machines []Machine) (subnets []netip.Prefix, known bool)
 
 // entries formats subnets for the ingress of a rule.
 func entries(subnets []netip.Prefix) string {
-	var texts []string
-	for _, subnet := range subnets {
-		texts = append(texts, fmt.Sprintf("{subnet: %q}", subnet))
-	}
+	texts := xslices.Map(subnets, func(subnet netip.Prefix) string { return fmt.Sprintf("{subnet: %q}", subnet) })
 	return strings.Join(texts, ", ")
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/siderolabs/talos/pkg/machinery/nethelpers"
 
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/text/plural"
 )
 
@@ -48,9 +49,7 @@ func (c *Closure) add(from Machine, port uint16, v verdict) {
 
 func (c *Closure) addPort(port uint16, proven bool) {
 	c.Proven = c.Proven || proven
-	if !slices.Contains(c.ports, port) {
-		c.ports = append(c.ports, port)
-	}
+	c.ports = xslices.AppendNew(c.ports, port)
 }
 
 // exclude records the closure for the sources that have no exclusion yet.
@@ -75,10 +74,7 @@ func (c Closure) String() string { return c.describe() + "; " + c.advice }
 
 // Describe joins the texts of closures.
 func Describe(closures []Closure) string {
-	var texts []string
-	for _, c := range closures {
-		texts = append(texts, c.String())
-	}
+	texts := xslices.Map(closures, Closure.String)
 	return strings.Join(texts, "; it also ")
 }
 
@@ -92,18 +88,12 @@ func (c Closure) describePorts() string {
 }
 
 func numbers(ports []uint16, separator string) string {
-	var texts []string
-	for _, port := range slices.Sorted(slices.Values(ports)) {
-		texts = append(texts, strconv.Itoa(int(port)))
-	}
+	texts := xslices.Map(slices.Sorted(slices.Values(ports)), func(port uint16) string { return strconv.Itoa(int(port)) })
 	return strings.Join(texts, separator)
 }
 
 func (c Closure) describe() string {
-	var names []string
-	for _, m := range c.Sources {
-		names = append(names, m.Name)
-	}
+	names := xslices.Map(c.Sources, func(m Machine) string { return m.Name })
 	var clients []string
 	if len(names) > 0 {
 		clients = append(clients, "to "+plural.List(names, mostListed))

@@ -7,6 +7,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 	"github.com/siderolabs/talos/pkg/machinery/nethelpers"
 
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/talos/machineconfig/addressing"
 )
 
@@ -119,9 +120,7 @@ func (l listener) routeTo(choice addressing.Choice) route {
 	r := route{alternatives: choice.Alternatives}
 	for _, a := range choice.Addresses {
 		t := target{Destination: l.Addressing.Destination(a, l.cluster.links), tunneled: l.tunnels(a)}
-		if !slices.Contains(r.targets, t) {
-			r.targets = append(r.targets, t)
-		}
+		r.targets = xslices.AppendNew(r.targets, t)
 	}
 	return r
 }

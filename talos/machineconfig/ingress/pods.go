@@ -4,6 +4,8 @@ import (
 	"net/netip"
 
 	"github.com/siderolabs/talos/pkg/machinery/config"
+
+	"ichor.maesh.dev/internal/helper/xslices"
 )
 
 const dnsPort = 53
@@ -42,10 +44,7 @@ func (h Host) admitsPods(n need) access {
 	if len(n.pods) == 0 {
 		return open
 	}
-	var ways []access
-	for _, network := range n.pods {
-		ways = append(ways, h.admits(network, n.protocol, n.ports[0]))
-	}
+	ways := xslices.Map(n.pods, func(network netip.Prefix) access { return h.admits(network, n.protocol, n.ports[0]) })
 	return oneOf(ways)
 }
 

@@ -2,14 +2,15 @@ package meaning
 
 import (
 	"errors"
+	"maps"
 	"reflect"
 	"slices"
-	"strings"
 
 	"github.com/siderolabs/talos/pkg/machinery/config"
 	"github.com/siderolabs/talos/pkg/machinery/config/encoder"
 	"go.yaml.in/yaml/v4"
 
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/yaml/yamlnode"
 )
 
@@ -73,19 +74,9 @@ func FieldsOf(provider config.Provider) (map[string]any, error) {
 
 // changed lists the keys whose values differ, but for those in live.
 func changed(before, after map[string]any, live []string) []string {
-	keys := map[string]bool{}
-	for key := range before {
-		keys[key] = true
-	}
-	for key := range after {
-		keys[key] = true
-	}
-	var found []string
-	for key := range keys {
-		if !slices.Contains(live, key) && !reflect.DeepEqual(before[key], after[key]) {
-			found = append(found, key)
-		}
-	}
-	slices.SortFunc(found, strings.Compare)
-	return found
+	keys := slices.AppendSeq(slices.Collect(maps.Keys(before)), maps.Keys(after))
+	slices.Sort(keys)
+	return xslices.Filter(slices.Compact(keys), func(key string) bool {
+		return !slices.Contains(live, key) && !reflect.DeepEqual(before[key], after[key])
+	})
 }

@@ -8,6 +8,8 @@ import (
 
 	"github.com/siderolabs/talos/pkg/machinery/config/config"
 	"golang.org/x/mod/semver"
+
+	"ichor.maesh.dev/internal/helper/xslices"
 )
 
 // Field is a field that is newer than its document's kind.
@@ -43,13 +45,10 @@ var newerFields = func() map[string][]*Field {
 }()
 
 // NewerFields returns the fields that a document sets and that some supported version lacks.
-func NewerFields(document config.Document) (found []*Field) {
-	for _, f := range newerFields[document.Kind()] {
-		if isSet(reflect.ValueOf(document), f.Path) {
-			found = append(found, f)
-		}
-	}
-	return found
+func NewerFields(document config.Document) []*Field {
+	return xslices.Filter(newerFields[document.Kind()], func(f *Field) bool {
+		return isSet(reflect.ValueOf(document), f.Path)
+	})
 }
 
 // Release returns the oldest release that has the field.

@@ -92,5 +92,5 @@ func (l *recipientList) warnings() []string {
 }
 
 func keysOnlyIn(recipients, others []sealed.Recipient) []string {
-	return onlyIn(xslices.Map(recipients, sealed.Recipient.Key), xslices.Map(others, sealed.Recipient.Key))
+	return xslices.Without(xslices.Map(recipients, sealed.Recipient.Key), xslices.Map(others, sealed.Recipient.Key))
 }

@@ -68,7 +68,7 @@ func (w *warnings) workloads(was, is *schema.WorkloadsSpec) {
 	w.when(is.Accept != "" && is.Accept != was.Accept,
 		"if commit %.12s is held, it continues to the remaining machines, although it has made workloads worse", is.Accept)
 	w.when(was.On() && !is.On(), "the workload check is off, so a change that breaks workloads continues to every machine, and so does a held commit")
-	ignored := onlyIn(is.Ignore, was.Ignore)
+	ignored := xslices.Without(is.Ignore, was.Ignore)
 	w.when(is.On() && len(ignored) > 0, "a change that breaks %s is not held, and a hold for that alone ends", strings.Join(ignored, ", "))
 	timing := core.DefaultTiming()
 	before, after := trial.SettlingTime(was, timing), trial.SettlingTime(is, timing)
@@ -91,20 +91,20 @@ func (w *warnings) annotations(was, is map[string]string) {
 		w.when(is[p.annotation] != "" && is[p.annotation] != was[p.annotation], "%s", p.allows)
 	}
 	names := func(list string) []string { return strings.Fields(strings.ReplaceAll(list, ",", " ")) }
-	allowed := onlyIn(names(is[schema.AnnotationAllowChange]), names(was[schema.AnnotationAllowChange]))
+	allowed := xslices.Without(names(is[schema.AnnotationAllowChange]), names(was[schema.AnnotationAllowChange]))
 	w.when(len(allowed) > 0, "these dangerous changes are no longer refused: %s", strings.Join(allowed, ", "))
 }
 
 func (w *warnings) gates(was, is schema.RolloutSpec) {
 	name := func(g schema.HealthGate) string { return g.Name }
-	for _, gate := range onlyIn(xslices.Map(was.Gates, name), xslices.Map(is.Gates, name)) {
+	for _, gate := range xslices.Without(xslices.Map(was.Gates, name), xslices.Map(is.Gates, name)) {
 		w.add("machines are disrupted without waiting for gate %s", gate)
 	}
 	before, after := cmp.Or(was.Storage, &schema.StorageSpec{}), cmp.Or(is.Storage, &schema.StorageSpec{})
 	w.when(before.Longhorn != nil && after.Longhorn == nil, "machines wait for Longhorn only if Ichor detects it, and the cluster has no annotation ungated-storage")
 	w.when(before.RookCeph != nil && after.RookCeph == nil, "machines wait for Ceph only if Ichor detects it, and the cluster has no annotation ungated-storage")
 	if after.RookCeph != nil {
-		ignored := onlyIn(after.RookCeph.Ignore, cmp.Or(before.RookCeph, &schema.RookCephSpec{}).Ignore)
+		ignored := xslices.Without(after.RookCeph.Ignore, cmp.Or(before.RookCeph, &schema.RookCephSpec{}).Ignore)
 		w.when(len(ignored) > 0, "machines are disrupted although Ceph reports %s", strings.Join(ignored, ", "))
 	}
 }
@@ -170,8 +170,4 @@ func (w *warnings) rules(was, is []schema.Rule) {
 			w.add("rule %s changes, so it may pass a commit that it did not pass before", old.Name)
 		}
 	}
-}
-
-func onlyIn(items, others []string) []string {
-	return xslices.Filter(items, func(item string) bool { return !slices.Contains(others, item) })
 }

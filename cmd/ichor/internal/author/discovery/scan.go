@@ -11,6 +11,7 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/author/addresses"
 	"ichor.maesh.dev/internal/helper/failure"
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/text/plural"
 )
 
@@ -45,12 +46,7 @@ func (s Scan) AskTwice(ctx context.Context, list []addresses.Address, ask func(a
 	}
 	silent := func(i int) bool { return answers[i].Port == PortTimedOut && !list[i].Named }
 	due := slices.DeleteFunc(slices.Clone(all), func(i int) bool { return !shouldRetry(answers[i]) })
-	count := 0
-	for _, i := range due {
-		if silent(i) {
-			count++
-		}
-	}
+	count := xslices.Count(due, silent)
 	if once = s.Duration(count) > againAtMost; once {
 		due = slices.DeleteFunc(due, silent)
 	}

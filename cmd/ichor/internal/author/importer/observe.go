@@ -12,6 +12,7 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/author/configdiff"
 	"ichor.maesh.dev/internal/helper/failure"
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 	"ichor.maesh.dev/talos/render"
@@ -24,10 +25,7 @@ type Observer interface {
 
 // Identify adds the UUIDs and running versions to a source that was read from files.
 func (s *Source) Identify(ctx context.Context, nodes Observer) error {
-	var candidates [][]string
-	for _, node := range s.Nodes {
-		candidates = append(candidates, []string{node.Endpoint})
-	}
+	candidates := xslices.Map(s.Nodes, func(node *Node) []string { return []string{node.Endpoint} })
 	for i, found := range observeAll(ctx, nodes, candidates) {
 		if err := s.identify(s.Nodes[i], found.Observation); err != nil {
 			return failure.New(fmt.Errorf("%s: %s", s.Nodes[i].Origin, s.Secrets.Redact(err.Error())), "use --offline to import without contacting the nodes")

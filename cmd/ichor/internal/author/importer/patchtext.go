@@ -7,6 +7,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"ichor.maesh.dev/cmd/ichor/internal/author/configdiff"
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/yaml/yamllimit"
 	"ichor.maesh.dev/internal/yaml/yamlnode"
 )
@@ -120,12 +121,9 @@ func (t *patchText) removeDeclared(users []*machine) (removed []string) {
 // needed reports whether a patch must keep a declared setting, because a user's fields do not render
 // it. An image stays only if all users need it: it would pin the version of the others.
 func needed(field configdiff.Change, users []*machine) bool {
-	count := 0
-	for _, m := range users {
-		if slices.ContainsFunc(m.changes, func(c change) bool { return c.Overlaps(field) }) {
-			count++
-		}
-	}
+	count := xslices.Count(users, func(m *machine) bool {
+		return slices.ContainsFunc(m.changes, func(c change) bool { return c.Overlaps(field) })
+	})
 	if strings.HasSuffix(field.Field(), ".image") {
 		return count == len(users)
 	}

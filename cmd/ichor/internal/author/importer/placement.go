@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/cmd/ichor/internal/author/configdiff"
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos/render"
 )
@@ -31,9 +32,7 @@ type placement struct {
 }
 
 func (p *placement) noteOnce(note string) {
-	if !slices.Contains(p.notes, note) {
-		p.notes = append(p.notes, note)
-	}
+	p.notes = xslices.AppendNew(p.notes, note)
 }
 
 func (p *placement) place(layer *layered) {

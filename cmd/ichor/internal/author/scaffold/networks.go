@@ -5,6 +5,8 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+
+	"ichor.maesh.dev/internal/helper/xslices"
 )
 
 // The first IPv4 candidates are the defaults, and the first IPv6 ones are those that Talos suggests.
@@ -56,10 +58,7 @@ func ChooseNetworks(hosts []string) (Networks, error) {
 
 // freeNetwork returns the first candidate that contains none of the addresses, or "".
 func freeNetwork(candidates []string, addresses []netip.Addr) string {
-	for _, candidate := range candidates {
-		if !slices.ContainsFunc(addresses, netip.MustParsePrefix(candidate).Contains) {
-			return candidate
-		}
-	}
-	return ""
+	return xslices.First(candidates, func(candidate string) bool {
+		return !slices.ContainsFunc(addresses, netip.MustParsePrefix(candidate).Contains)
+	})
 }

@@ -9,9 +9,7 @@ import (
 
 // CheckProxy fails if --node-proxy names a cluster that is neither in the fleet nor among others.
 func CheckProxy(ctx context.Context, fleet *schema.Fleet, others ...string) error {
-	for _, cluster := range fleet.Clusters {
-		others = append(others, cluster.Metadata.Name)
-	}
+	others = append(others, fleet.ClusterNames()...)
 	for _, m := range fleet.Machines { // They name a cluster whose own document is invalid.
 		others = append(others, m.Spec.ClusterRef.Name)
 	}

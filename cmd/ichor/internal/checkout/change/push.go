@@ -25,10 +25,7 @@ func (r *Repository) CheckPush(engine *validate.Engine, unpushed int, files map[
 		return loadedCommit{revision.Commit, earlier.Fleet, earlier.Problems}
 	}
 	base := load(pushed)
-	var commits []loadedCommit
-	for _, revision := range revisions {
-		commits = append(commits, load(revision))
-	}
+	commits := xslices.Map(revisions, load)
 	_, last := r.readCommit(files)
 	commits = append(commits, last)
 

@@ -75,11 +75,7 @@ func OpenRepository(path string, saved ...string) (*Repository, error) {
 		repo.Roots = append(repo.Roots, filepath.ToSlash(filepath.Join(below, root)))
 	}
 	for _, root := range repo.Roots {
-		for _, dir := range plaintext.Around(tree, root) {
-			if !slices.Contains(repo.Around, dir) {
-				repo.Around = append(repo.Around, dir)
-			}
-		}
+		repo.Around = xslices.AppendNew(repo.Around, plaintext.Around(tree, root)...)
 	}
 	return repo, nil
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/reconcile/forecast"
 	"ichor.maesh.dev/reconcile/plan"
 	"ichor.maesh.dev/schema"
@@ -58,12 +59,9 @@ func (c *Change) CheckRules(engine *validate.Engine, options []validate.Option) 
 // replaceRefusals replaces the findings that stop a cluster with those of its last step.
 func replaceRefusals(findings []validate.Finding, cluster string, last []validate.Finding) []validate.Finding {
 	outdated := forecast.StoppedBy(findings).Of(cluster)
-	var kept []validate.Finding
-	for _, f := range findings {
-		if f.Cluster != cluster || !slices.Contains(outdated, f) {
-			kept = append(kept, f)
-		}
-	}
+	kept := xslices.Filter(findings, func(f validate.Finding) bool {
+		return f.Cluster != cluster || !slices.Contains(outdated, f)
+	})
 	for _, f := range forecast.StoppedBy(last).Of(cluster) {
 		if f.Cluster == cluster {
 			kept = append(kept, f)

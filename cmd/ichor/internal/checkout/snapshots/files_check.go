@@ -10,6 +10,7 @@ import (
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/backup/clustercopy"
 	"ichor.maesh.dev/internal/helper/failure"
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/objectstore"
@@ -114,10 +115,7 @@ func (s *Source) selectedBackup() *schema.TalosEtcdBackup {
 		return nil
 	}
 	cluster, _ := s.FindCluster() // Load has found it.
-	for _, b := range s.Fleet.Backups {
-		if b.Metadata.Name == s.Backup && b.Spec.ClusterRef.Name == cluster.Metadata.Name {
-			return b
-		}
-	}
-	return nil
+	return xslices.First(s.Fleet.Backups, func(b *schema.TalosEtcdBackup) bool {
+		return b.Metadata.Name == s.Backup && b.Spec.ClusterRef.Name == cluster.Metadata.Name
+	})
 }

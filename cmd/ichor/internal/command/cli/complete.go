@@ -100,11 +100,7 @@ func (a *App) CompleteClusters(cmd *cobra.Command) {
 		return
 	}
 	names := a.complete(&WorkspaceFlags{}, func(fleet *schema.Fleet, _ string) []string {
-		var words []string
-		for _, c := range fleet.Clusters {
-			words = append(words, c.Metadata.Name)
-		}
-		return words
+		return fleet.ClusterNames()
 	})
 	if cmd.Flags().Lookup("cluster") != nil {
 		// This fails only if the flag already has a completion.

@@ -141,7 +141,7 @@ func (l *opLook) readState(ctx context.Context, f *opLookFlags, wanted inboxFilt
 		return failure.New(l.scrubber.Error(err), "")
 	}
 	if fleet := l.fleet(); fleet != nil && f.cluster == "" { // A cluster can have an inbox before it has a state.
-		names = append(names, xslices.Map(fleet.Clusters, func(c *schema.TalosCluster) string { return c.Metadata.Name })...)
+		names = append(names, fleet.ClusterNames()...)
 	}
 	slices.Sort(names)
 	if err := l.readInboxes(ctx, slices.Compact(names), wanted); err != nil {

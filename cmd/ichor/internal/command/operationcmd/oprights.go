@@ -66,9 +66,7 @@ func opRights(a *cli.App, f *opRightsFlags) error {
 	}
 	if len(clusters) == 0 {
 		fleet, _ := cli.LoadTree(f.fleet, a.Paths...)
-		for _, cluster := range fleet.Clusters {
-			clusters = append(clusters, cluster.Metadata.Name)
-		}
+		clusters = append(clusters, fleet.ClusterNames()...)
 		slices.Sort(clusters)
 	}
 	if len(clusters) == 0 {

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -136,11 +135,7 @@ func prepareRecovery(ctx context.Context, a *cli.App, f initFlags, dir string, f
 		return &f, nil
 	}
 	all := saved.Get("age-identity")
-	for _, file := range identities {
-		if !slices.Contains(all, file) {
-			all = append(all, file)
-		}
-	}
+	all = xslices.AppendNew(all, identities...)
 	return &f, f.setup.config.Set("age-identity", all...)
 }
 

@@ -195,9 +195,7 @@ func (f *initFlags) workflows() ([]scaffold.CI, error) {
 		if !slices.Contains(scaffold.CIs(), system) {
 			return nil, failure.New(fmt.Errorf("unknown --ci %q", name), "use github, gitlab, both (github,gitlab) or none")
 		}
-		if !slices.Contains(systems, system) {
-			systems = append(systems, system)
-		}
+		systems = xslices.AppendNew(systems, system)
 	}
 	return systems, nil
 }

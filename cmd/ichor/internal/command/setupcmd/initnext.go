@@ -3,6 +3,7 @@ package setupcmd
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"path/filepath"
 	"strings"
 
@@ -56,11 +57,7 @@ const serviceDir = "/etc/ichor"
 func printService(a *cli.App, config *userconfig.File) {
 	// The agent needs these files even if the user has none. It must not get the user's own SSH key.
 	own := map[string]string{"age-identity": "age.key", "allowed-signers": "allowed_signers", "state-credentials": "s3.yaml"}
-	for key := range own {
-		if config.Get(key) != nil {
-			delete(own, key)
-		}
-	}
+	maps.DeleteFunc(own, func(key, _ string) bool { return config.Get(key) != nil })
 	if key := cmp.Or(config.Get("agent.ssh-key")...); key != "" && key == a.DefaultSSHKey() {
 		own["agent.ssh-key"] = "deploy.key"
 	}

@@ -62,12 +62,9 @@ func observeWithoutState(ctx context.Context, a *cli.App, source *statusSource, 
 	return status, nil
 }
 
-func declaredClusters(a *cli.App, dir string) (names []string) {
+func declaredClusters(a *cli.App, dir string) []string {
 	fleet, _ := cli.LoadTree(dir, a.Paths...) // A file that does not decode hides no other cluster.
-	for _, c := range fleet.Clusters {
-		names = append(names, c.Metadata.Name)
-	}
-	return names
+	return fleet.ClusterNames()
 }
 
 // truthText formats a fact that may not be known.

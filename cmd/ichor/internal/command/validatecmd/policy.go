@@ -13,6 +13,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/change"
 	"ichor.maesh.dev/cmd/ichor/internal/command/cli"
 	"ichor.maesh.dev/internal/helper/failure"
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/schema"
@@ -121,12 +122,8 @@ func runPolicyTests(a *cli.App, r *policyReport, engine *validate.Engine, at str
 }
 
 func printPolicyReport(a *cli.App, f *policyTestFlags, r *policyReport) error {
-	failed, errorCount, warnings := 0, 0, 0
-	for _, c := range r.Cases {
-		if !c.OK {
-			failed++
-		}
-	}
+	failed := xslices.Count(r.Cases, func(c validate.CaseResult) bool { return !c.OK })
+	errorCount, warnings := 0, 0
 	for i := range r.Findings {
 		if f.strict {
 			r.Findings[i].Severity = validate.Error

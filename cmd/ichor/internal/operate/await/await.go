@@ -51,12 +51,9 @@ func NewGoal(checkout *access.Checkout, revision string, all bool) (*Goal, error
 	return g, nil
 }
 
-func (g *Goal) clustersIn(revision *gitsource.Revision) (names []string) {
+func (g *Goal) clustersIn(revision *gitsource.Revision) []string {
 	fleet, _ := g.checkout.FleetAt(revision, "")
-	for _, c := range fleet.Clusters {
-		names = append(names, c.Metadata.Name)
-	}
-	return names
+	return fleet.ClusterNames()
 }
 
 // outcome returns the commit that counts for a cluster, and its outcome.

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/cmd/ichor/internal/screen"
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/text/bytesize"
 )
 
@@ -71,10 +72,7 @@ func section[T any](out io.Writer, title, header string, rows []T, cells func(T)
 		fmt.Fprintln(table, "  "+strings.ReplaceAll(header, " ", "\t"))
 	}
 	for _, row := range rows {
-		var texts []string
-		for _, cell := range cells(row) {
-			texts = append(texts, cmp.Or(cellText(cell), "-"))
-		}
+		texts := xslices.Map(cells(row), func(cell any) string { return cmp.Or(cellText(cell), "-") })
 		fmt.Fprintln(table, "  "+strings.Join(texts, "\t"))
 	}
 	table.Flush()

@@ -13,6 +13,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/snapshots"
 	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/helper/sleep"
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/kube/storage"
 	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/recovery"
@@ -187,11 +188,7 @@ func (r *Recovery) adjust(m *recovery.Marker) error {
 			m.Machines[at].Endpoint = given.Endpoint
 		}
 	}
-	for _, name := range r.Wipe {
-		if !slices.Contains(m.Wipe, name) {
-			m.Wipe = append(m.Wipe, name)
-		}
-	}
+	m.Wipe = xslices.AppendNew(m.Wipe, r.Wipe...)
 	return nil
 }
 

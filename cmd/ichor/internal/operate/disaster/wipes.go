@@ -3,6 +3,7 @@ package disaster
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"time"
 
@@ -32,10 +33,7 @@ func (r *Recovery) loss(ctx context.Context, machines []recovery.Machine, names 
 
 // wipes describes the machines that are wiped, and those whose data is lost already.
 func (r *Recovery) wipes(seen map[string]recovery.Seen, names []string) (wipes []storage.Wipe) {
-	all := slices.Concat(r.Without, names)
-	for name := range seen {
-		all = append(all, name)
-	}
+	all := slices.Concat(r.Without, names, slices.Collect(maps.Keys(seen)))
 	slices.Sort(all)
 	for _, name := range slices.Compact(all) {
 		o := seen[name].Observation

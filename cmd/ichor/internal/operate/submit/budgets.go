@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/reconcile/plan"
 	"ichor.maesh.dev/schema"
@@ -26,10 +27,7 @@ func (p *preparer) budgetWarnings(ctx context.Context, machine string) []string 
 	if err != nil {
 		p.warnf("the disruption budgets were not checked: %s", err)
 	}
-	var warnings []string
-	for _, pod := range refused {
-		warnings = append(warnings, p.Scrubber.Text(pod))
-	}
+	warnings := xslices.Map(refused, p.Scrubber.Text)
 	if len(warnings) > 0 && p.request.Action != schema.ActionRemove {
 		warnings = append(warnings, "to proceed without a drain, use --skip-drain")
 	}

@@ -11,6 +11,7 @@ import (
 	"go.yaml.in/yaml/v3"
 	talosyaml "go.yaml.in/yaml/v4"
 
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/text/plural"
 )
 
@@ -100,7 +101,7 @@ func (r *reader) section(f field, known string) section {
 	return found
 }
 
-func (r *reader) list(f field) (items []field) {
+func (r *reader) list(f field) []field {
 	if f.empty() {
 		return nil
 	}
@@ -108,10 +109,7 @@ func (r *reader) list(f field) (items []field) {
 		r.failf(f.at(), "%s must be a list", f.name)
 		return nil
 	}
-	for _, item := range f.node.Content {
-		items = append(items, f.inner(f.name, item))
-	}
-	return items
+	return xslices.Map(f.node.Content, func(item *yaml.Node) field { return f.inner(f.name, item) })
 }
 
 var (

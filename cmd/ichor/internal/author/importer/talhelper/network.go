@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/siderolabs/talos/pkg/machinery/config/types/v1alpha1"
+
+	"ichor.maesh.dev/internal/helper/xslices"
 )
 
 // legacyNetwork returns machine.network, which is used before Talos 1.12.
@@ -36,10 +38,7 @@ func (n *node) network() {
 	if settings.NetworkHostname != "" {
 		n.emit(n.own["hostname"], "HostnameConfig", object{"auto": "off", "hostname": n.Hostname})
 	}
-	var servers []object
-	for _, address := range settings.NameServers {
-		servers = append(servers, object{"address": address})
-	}
+	servers := xslices.Map(settings.NameServers, func(address string) object { return object{"address": address} })
 	if disable := settings.NetworkDisableSearchDomain != nil; disable || servers != nil {
 		n.emit(n.get("nameservers"), "ResolverConfig", object{"nameservers": servers, "searchDomains": object{"disableDefault": disable}})
 	}

@@ -12,6 +12,7 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/author/importer"
 	"ichor.maesh.dev/cmd/ichor/internal/author/importer/gotemplate"
+	"ichor.maesh.dev/internal/helper/xslices"
 )
 
 // functions refuse the environment: it may hold secrets, and need not be the one that topf had.
@@ -150,20 +151,11 @@ func (f *patchFile) gapNote() string {
 		if gap.Line > 0 {
 			cause += fmt.Sprintf(" in line %d", gap.Line)
 		}
-		causes = appendNew(causes, cause)
+		causes = xslices.AppendNew(causes, cause)
 	}
 	settings := "the settings that depend on that"
 	if len(f.unknown) > 0 {
 		settings = strings.Join(f.unknown, ", ")
 	}
 	return fmt.Sprintf("%s: Ichor cannot evaluate %s; an encrypted patch takes %s from the configs", f.Origin, strings.Join(causes, ", "), settings)
-}
-
-func appendNew[T comparable](list []T, items ...T) []T {
-	for _, item := range items {
-		if !slices.Contains(list, item) {
-			list = append(list, item)
-		}
-	}
-	return list
 }

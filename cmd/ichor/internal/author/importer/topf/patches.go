@@ -14,6 +14,7 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/author/importer"
 	"ichor.maesh.dev/cmd/ichor/internal/author/importer/gotemplate"
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/yaml/yamllimit"
 	"ichor.maesh.dev/schema/schematic"
 )
@@ -142,10 +143,10 @@ func (r *reader) apply(f *patchFile, n *node) error {
 	if err != nil {
 		return err
 	}
-	r.order = appendNew(r.order, f)
-	f.gaps = appendNew(f.gaps, found.gaps...)
+	r.order = xslices.AppendNew(r.order, f)
+	f.gaps = xslices.AppendNew(f.gaps, found.gaps...)
 	if !found.secret {
-		f.unknown = appendNew(f.unknown, found.unknown...)
+		f.unknown = xslices.AppendNew(f.unknown, found.unknown...)
 	}
 	f.split = f.split || found.whole != nil
 	if found.text != nil {
