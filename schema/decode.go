@@ -11,6 +11,7 @@ import (
 	"ichor.maesh.dev/internal/file/userfile"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/internal/text/printable"
+	"ichor.maesh.dev/internal/yaml/yamlnode"
 )
 
 // decoder reads one document's nodes into a kind. It goes on after a problem, so that all of them are shown at once.
@@ -72,7 +73,7 @@ func (d *decoder) spend(n *yaml.Node, depth int) bool {
 	}
 	d.budget.document--
 	d.budget.file--
-	d.budget.text -= len(target(n).Value)
+	d.budget.text -= len(yamlnode.Resolve(n).Value)
 	message := ""
 	switch {
 	case depth > MaxDepth:
@@ -98,7 +99,7 @@ func (d *decoder) value(key, n *yaml.Node, into reflect.Value, form field, at st
 	if !d.spend(n, depth) {
 		return
 	}
-	n = target(n)
+	n = yamlnode.Resolve(n)
 	if n.Kind == yaml.ScalarNode {
 		d.fields[at] = d.position(n)
 	} else {
@@ -388,15 +389,7 @@ func cut(value string) string {
 	return printable.Truncate(printable.Text(value), maxShown)
 }
 
-// target follows an alias.
-func target(n *yaml.Node) *yaml.Node {
-	if n.Kind == yaml.AliasNode {
-		return n.Alias
-	}
-	return n
-}
-
 func isNull(n *yaml.Node) bool {
-	n = target(n)
+	n = yamlnode.Resolve(n)
 	return n.Kind == yaml.ScalarNode && n.ShortTag() == "!!null" && n.Style&yaml.TaggedStyle == 0
 }

@@ -9,6 +9,7 @@ import (
 
 	"ichor.maesh.dev/internal/file/userfile"
 	"ichor.maesh.dev/internal/yaml/yamllimit"
+	"ichor.maesh.dev/internal/yaml/yamlnode"
 	"ichor.maesh.dev/schema/schematic"
 )
 
@@ -64,13 +65,13 @@ func identify(doc document) identity {
 func textAt(doc document, path ...string) (string, Position) {
 	node := doc.root
 	for _, name := range path {
-		node = target(node)
+		node = yamlnode.Resolve(node)
 		if node.Kind != yaml.MappingNode {
 			return "", doc.at
 		}
 		var found *yaml.Node
 		for i := 0; i+1 < len(node.Content) && found == nil; i += 2 {
-			if key := target(node.Content[i]); key.Kind == yaml.ScalarNode && key.Value == name {
+			if key := yamlnode.Resolve(node.Content[i]); key.Kind == yaml.ScalarNode && key.Value == name {
 				found = node.Content[i+1]
 			}
 		}
@@ -79,7 +80,7 @@ func textAt(doc document, path ...string) (string, Position) {
 		}
 		node = found
 	}
-	if node = target(node); node.Kind != yaml.ScalarNode || isNull(node) {
+	if node = yamlnode.Resolve(node); node.Kind != yaml.ScalarNode || isNull(node) {
 		return "", doc.at
 	}
 	return node.Value, Position{File: doc.at.File, Line: node.Line, Column: node.Column}
@@ -95,19 +96,13 @@ func (id identity) isOurs() bool {
 	return isKind(id.kind) && (id.apiVersion == "" || !hasGroup)
 }
 
-func isKind(kind string) bool {
-	switch kind {
-	case KindCluster, KindMachine, KindBackup, KindOperation, KindPolicy, KindPolicyTest:
-		return true
-	}
-	return false
-}
+func isKind(kind string) bool { return slices.Contains(Kinds(), kind) }
 
 // wrongKind says what is wrong with a document's apiVersion or kind, and where; "" when nothing is.
 func (id identity) wrongKind(doc document) (string, Position) {
 	switch {
-	case target(doc.root).Kind != yaml.MappingNode:
-		return fmt.Sprintf("the document is %s, not one of Ichor's kinds; %s", described(target(doc.root)), foreignHint), doc.at
+	case yamlnode.Resolve(doc.root).Kind != yaml.MappingNode:
+		return fmt.Sprintf("the document is %s, not one of Ichor's kinds; %s", described(yamlnode.Resolve(doc.root)), foreignHint), doc.at
 	case id.apiVersion == APIVersion && isKind(id.kind):
 		return "", Position{}
 	case id.apiVersion == APIVersion && id.kind == "":
@@ -118,7 +113,7 @@ func (id identity) wrongKind(doc document) (string, Position) {
 		return fmt.Sprintf("apiVersion is missing; add apiVersion: %s", APIVersion), doc.at
 	case id.isOurs():
 		return fmt.Sprintf("apiVersion is %s; it must be %s", shown(id.apiVersion), APIVersion), id.apiVersionAt
-	case id.kind == "" && isSchematic(target(doc.root)):
+	case id.kind == "" && isSchematic(yamlnode.Resolve(doc.root)):
 		return "the file is an Image Factory schematic that nothing uses; " + schematic.Declare + ", or exclude it in " + IgnoreFile, doc.at
 	case id.apiVersion == "" && id.kind == "":
 		return "the document has neither apiVersion nor kind, so it is not one of Ichor's kinds; " + foreignHint, doc.at

@@ -6,6 +6,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"ichor.maesh.dev/internal/file/userfile"
+	"ichor.maesh.dev/internal/yaml/yamlnode"
 )
 
 // entry is a field of a mapping.
@@ -31,7 +32,7 @@ func (d *decoder) entries(n *yaml.Node, at string, depth int) ([]entry, bool) {
 	var keys userfile.Keys
 	for i := 0; i+1 < len(n.Content); i += 2 {
 		key, value := n.Content[i], n.Content[i+1]
-		name := target(key)
+		name := yamlnode.Resolve(key)
 		if !d.spend(name, depth) {
 			return nil, false
 		}
@@ -61,11 +62,11 @@ func (d *decoder) merge(own []entry, have map[string]*yaml.Node, merged *yaml.No
 		return own
 	}
 	const want = "the merge key << in %s must be a mapping or a list of mappings, not %s"
-	switch from := target(merged); from.Kind {
+	switch from := yamlnode.Resolve(merged); from.Kind {
 	case yaml.SequenceNode:
 		for _, each := range from.Content {
-			if target(each).Kind != yaml.MappingNode {
-				d.problem(d.position(each), want, orDocument(at), described(target(each)))
+			if yamlnode.Resolve(each).Kind != yaml.MappingNode {
+				d.problem(d.position(each), want, orDocument(at), described(yamlnode.Resolve(each)))
 				continue
 			}
 			own = d.merge(own, have, each, at, depth+1)

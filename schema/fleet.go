@@ -71,6 +71,13 @@ func (f *Fleet) MachinesOf(cluster string) []*TalosMachine {
 	return xslices.Filter(f.Machines, func(m *TalosMachine) bool { return m.Spec.ClusterRef.Name == cluster })
 }
 
+// FindOperation returns a cluster's operation with the given name, or nil.
+func FindOperation(operations []*TalosOperation, cluster, name string) *TalosOperation {
+	return xslices.First(operations, func(op *TalosOperation) bool {
+		return op.Spec.ClusterRef.Name == cluster && op.Metadata.Name == name
+	})
+}
+
 // ClusterFor returns the cluster that owns an object in file: clusterRef if that cluster exists, or
 // else the nearest TalosCluster up the directory tree. It returns "" if there is none or several
 // are equally near; problems in such an object block all clusters.

@@ -9,6 +9,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"ichor.maesh.dev/internal/file/userfile"
+	"ichor.maesh.dev/internal/yaml/yamlnode"
 )
 
 // Literal is an unquoted number or boolean in a free-form field that loses its spelling when it is
@@ -45,7 +46,7 @@ func (d *decoder) free(n *yaml.Node, at string, depth int) any {
 	if !d.spend(n, depth) {
 		return nil
 	}
-	n = target(n)
+	n = yamlnode.Resolve(n)
 	switch n.Kind {
 	case yaml.MappingNode:
 		entries, ok := d.entries(n, at, depth)

@@ -15,6 +15,7 @@ import (
 
 	"ichor.maesh.dev/internal/file/userfile"
 	"ichor.maesh.dev/internal/helper/xslices"
+	"ichor.maesh.dev/internal/yaml/yamlnode"
 )
 
 // maxReaders is how many files are read at once at most, and readAhead how many may wait until those before them were
@@ -216,7 +217,7 @@ func (r *fileReader) document(doc document, data []byte) documentRead {
 		d.problems = checkOperationFile(doc.at.File, data, doc.root)
 	}
 	if len(d.problems) == 0 { // the fields of a file that isn't read alike by everyone say nothing
-		d.structure(doc.root, target(doc.root), reflect.ValueOf(object).Elem(), "", 0)
+		d.structure(doc.root, yamlnode.Resolve(doc.root), reflect.ValueOf(object).Elem(), "", 0)
 		if !d.over {
 			d.check(object)
 			r.resolveSchematic(d, object)

@@ -7,6 +7,8 @@ import (
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 )
 
 // missingTag is a tag that no image has. Talos asks no registry for an image that it has already.
@@ -18,7 +20,7 @@ const missingTag = "ichor-connection-test"
 //
 // The problem names no host, which may come from an encrypted patch.
 func (s *Session) CheckRegistry(ctx context.Context, image string) (problem string, err error) {
-	_, err = s.pull(ctx, SystemImages.instance(), repositoryOf(image)+":"+missingTag)
+	_, err = s.pull(ctx, SystemImages.instance(), imagename.Repository(image)+":"+missingTag)
 	if status.Code(err) == codes.DeadlineExceeded || errors.Is(err, context.DeadlineExceeded) {
 		return "the registry of its kubelet's image does not answer, or the lookup of its name fails", nil
 	}
@@ -40,12 +42,3 @@ func (s *Session) CheckRegistry(ctx context.Context, image string) (problem stri
 
 // failedLookup recognizes the text of Go's net.DNSError.
 func failedLookup(text string) bool { return strings.Contains(text, "lookup ") }
-
-// repositoryOf returns an image's name without its tag and digest.
-func repositoryOf(image string) string {
-	name, _, _ := strings.Cut(image, "@")
-	if tag := strings.LastIndex(name, ":"); tag > strings.LastIndex(name, "/") {
-		return name[:tag]
-	}
-	return name
-}

@@ -10,6 +10,7 @@ import (
 	machineapi "github.com/siderolabs/talos/pkg/machinery/api/machine"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 	"ichor.maesh.dev/talos/machineconfig/talosrelease"
 )
 
@@ -47,7 +48,7 @@ func (s *Session) SandboxImage(ctx context.Context) (string, error) {
 
 // isPause also recognizes a copy, such as rancher/mirrored-pause.
 func isPause(image string) bool {
-	repository := repositoryOf(image)
+	repository := imagename.Repository(image)
 	return strings.HasSuffix(repository, "/pause") || strings.HasSuffix(repository, "/mirrored-pause")
 }
 

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 	"ichor.maesh.dev/talos/machineconfig/talosrelease"
 )
 
@@ -66,7 +67,7 @@ func (s *Session) RefreshImage(ctx context.Context, store ImageStore, image stri
 // It has the registry's host, and no tag beside a digest.
 func storedName(image string) string {
 	if name, digest, pinned := strings.Cut(image, "@"); pinned {
-		image = repositoryOf(name) + "@" + digest
+		image = imagename.Repository(name) + "@" + digest
 	}
 	switch host, _, found := strings.Cut(image, "/"); {
 	case !found:

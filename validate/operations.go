@@ -71,12 +71,12 @@ func (c *operationCheck) check(op *schema.TalosOperation) {
 
 // merged says whether the base has the operation with the same bytes.
 func (c *operationCheck) merged(op *schema.TalosOperation) bool {
-	before := find(c.old.Operations, op.Spec.ClusterRef.Name, op.Metadata.Name)
+	before := schema.FindOperation(c.old.Operations, op.Spec.ClusterRef.Name, op.Metadata.Name)
 	return before != nil && bytes.Equal(before.Raw, op.Raw)
 }
 
 func (c *operationCheck) sameSignature(op *schema.TalosOperation) bool {
-	before := find(c.old.Operations, op.Spec.ClusterRef.Name, op.Metadata.Name)
+	before := schema.FindOperation(c.old.Operations, op.Spec.ClusterRef.Name, op.Metadata.Name)
 	if before == nil {
 		return false
 	}
@@ -91,9 +91,9 @@ func (c *operationCheck) override(op *schema.TalosOperation) bool {
 	if name == "" {
 		return false
 	}
-	named := find(c.proposed.Operations, op.Spec.ClusterRef.Name, name)
+	named := schema.FindOperation(c.proposed.Operations, op.Spec.ClusterRef.Name, name)
 	if named == nil && c.old != nil {
-		named = find(c.old.Operations, op.Spec.ClusterRef.Name, name)
+		named = schema.FindOperation(c.old.Operations, op.Spec.ClusterRef.Name, name)
 	}
 	return named != nil && named.Spec.NeedsOverride()
 }
@@ -129,14 +129,4 @@ func signatureOf(fleet *schema.Fleet, op *schema.TalosOperation) (file string, a
 	file = op.Source.File + operation.SignatureSuffix
 	_, armoured, err = fleet.ReadRef(op.Source.File, schema.FileRef{File: path.Base(file)})
 	return file, armoured, err
-}
-
-// find gives the operation of that cluster and name, or nil.
-func find(operations []*schema.TalosOperation, cluster, name string) *schema.TalosOperation {
-	for _, op := range operations {
-		if op.Spec.ClusterRef.Name == cluster && op.Metadata.Name == name {
-			return op
-		}
-	}
-	return nil
 }

@@ -75,7 +75,7 @@ func removals(fleet *schema.Fleet) (unsigned, signed []*schema.TalosOperation) {
 func withoutOperations(fleet *schema.Fleet, operations []*schema.TalosOperation) *schema.Fleet {
 	less := *fleet
 	less.Operations = slices.DeleteFunc(slices.Clone(fleet.Operations), func(op *schema.TalosOperation) bool {
-		return find(operations, op.Spec.ClusterRef.Name, op.Metadata.Name) != nil
+		return schema.FindOperation(operations, op.Spec.ClusterRef.Name, op.Metadata.Name) != nil
 	})
 	return &less
 }

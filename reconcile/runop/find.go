@@ -132,7 +132,7 @@ func Find(fleet *schema.Fleet, commit string, request Request) (*Target, error) 
 			return nil, err
 		}
 	case schema.TargetOperation:
-		target.Named = findOperation(fleet, name, request.Target)
+		target.Named = schema.FindOperation(fleet.Operations, name, request.Target)
 	}
 	return target, nil
 }
@@ -222,15 +222,6 @@ func findBackup(cluster core.Cluster, name string) (*schema.TalosEtcdBackup, err
 		return nil, ambiguous("choose one of them", "%s has %d backups: %s", cluster.Name(), len(names), strings.Join(names, ", "))
 	}
 	return nil, usage("choose one of them", "%s has no TalosEtcdBackup %s; it has %s", cluster.Name(), printable.Text(name), strings.Join(names, ", "))
-}
-
-func findOperation(fleet *schema.Fleet, cluster, name string) *schema.TalosOperation {
-	for _, o := range fleet.Operations {
-		if o.Spec.ClusterRef.Name == cluster && o.Metadata.Name == name {
-			return o
-		}
-	}
-	return nil
 }
 
 // complete fills in what a resume or cancel must say and was not given: from the state, else from the file in Git.

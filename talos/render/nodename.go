@@ -12,7 +12,7 @@ func NodeName(provider config.Provider) string {
 	if provider == nil {
 		return ""
 	}
-	name := strings.ToLower(hostnameOf(provider))
+	name := strings.ToLower(StaticHostname(provider))
 	if node := provider.K8sNodeConfig(); node == nil || !node.RegisterWithFQDN() {
 		name, _, _ = strings.Cut(name, ".")
 	}

@@ -270,11 +270,12 @@ func (r *renderer) complete(patched config.Provider) (*Rendered, error) {
 	}
 	return &Rendered{
 		Config: finished, Pending: pending, Desired: desired,
-		Installer: installer, hidden: r.hidden, hostname: hostnameOf(patched), Host: r.machine.Spec.Host(),
+		Installer: installer, hidden: r.hidden, hostname: StaticHostname(patched), Host: r.machine.Spec.Host(),
 	}, nil
 }
 
-func hostnameOf(provider config.Provider) string {
+// StaticHostname returns the hostname that a config sets, or "".
+func StaticHostname(provider config.Provider) string {
 	if declared := provider.NetworkHostnameConfig(); declared != nil {
 		return declared.Hostname()
 	}

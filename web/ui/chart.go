@@ -33,10 +33,12 @@ func newChart(snapshots []status.SnapshotStatus) *chart {
 		return nil
 	}
 	snapshots = slices.Clone(snapshots)
-	slices.SortStableFunc(snapshots, func(a, b status.SnapshotStatus) int { return parseTime(a.Time).Compare(parseTime(b.Time)) })
+	slices.SortStableFunc(snapshots, func(a, b status.SnapshotStatus) int {
+		return status.ParseTime(a.Time).Compare(status.ParseTime(b.Time))
+	})
 	oldest, newest := snapshots[0], snapshots[len(snapshots)-1]
-	start := parseTime(oldest.Time)
-	span := parseTime(newest.Time).Sub(start)
+	start := status.ParseTime(oldest.Time)
+	span := status.ParseTime(newest.Time).Sub(start)
 	var largest int64
 	for _, s := range snapshots {
 		largest = max(largest, s.Size)
@@ -52,7 +54,7 @@ func newChart(snapshots []status.SnapshotStatus) *chart {
 	}
 	var line []string
 	for _, s := range snapshots {
-		at, x := parseTime(s.Time), 100.0
+		at, x := status.ParseTime(s.Time), 100.0
 		if span > 0 {
 			x = 100 * float64(at.Sub(start)) / float64(span)
 		}

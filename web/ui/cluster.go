@@ -138,7 +138,7 @@ func (s *Site) clusterPage(p *page, r *http.Request, c *status.ClusterStatus) {
 		v.Backups = append(v.Backups, backupSummary{b.Name, badgeOf(reason.Backup, b.Ready, b.Reason), parseInstant(b.LastSuccess, p.now)})
 	}
 	for _, ca := range c.CAs {
-		at := parseTime(ca.ExpiresAt)
+		at := status.ParseTime(ca.ExpiresAt)
 		name := cmp.Or(map[string]string{"os": "Talos", "etcd": "etcd"}[ca.Name], capitalize(ca.Name))
 		v.CAs = append(v.CAs, caRow{name, at.Format(time.DateOnly), instantOf(at, p.now), at.Sub(p.now) < 90*24*time.Hour})
 	}

@@ -157,7 +157,7 @@ func (v *dialogView) addSnapshots(c *status.ClusterStatus, wanted string, now ti
 			}
 		}
 	}
-	slices.SortStableFunc(v.Snapshots, func(a, b snapshotRow) int { return parseTime(b.Time).Compare(parseTime(a.Time)) })
+	slices.SortStableFunc(v.Snapshots, func(a, b snapshotRow) int { return status.ParseTime(b.Time).Compare(status.ParseTime(a.Time)) })
 	for _, suitable := range []func(snapshotRow) bool{
 		func(s snapshotRow) bool { return s.Value() == wanted },
 		func(s snapshotRow) bool { return !s.PreRestore },

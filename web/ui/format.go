@@ -9,6 +9,7 @@ import (
 	"unicode/utf8"
 
 	"ichor.maesh.dev/internal/text/duration"
+	"ichor.maesh.dev/reconcile/report/status"
 )
 
 // instant is a time formatted for display. The zero value means never.
@@ -22,13 +23,7 @@ func instantOf(at, now time.Time) instant {
 	return instant{RFC3339: at.Format(time.RFC3339), UTC: at.Format("2006-01-02 15:04:05 UTC"), Age: age(now.Sub(at))}
 }
 
-// parseTime parses a time in a status. It returns zero for an empty one.
-func parseTime(text string) time.Time {
-	at, _ := time.Parse(time.RFC3339, text)
-	return at
-}
-
-func parseInstant(text string, now time.Time) instant { return instantOf(parseTime(text), now) }
+func parseInstant(text string, now time.Time) instant { return instantOf(status.ParseTime(text), now) }
 
 func age(d time.Duration) string {
 	if d.Abs() < 5*time.Second {

@@ -141,7 +141,7 @@ func newOperationRow(c *status.ClusterStatus, op status.OperationStatus, now tim
 		row.Detail = cmp.Or(op.Message, op.FailureReason)
 	}
 	if op.StartedAt != "" && (op.FinishedAt != "" || unattended(c) == "") {
-		row.Duration = duration.Age(cmp.Or(parseTime(op.FinishedAt), now).Sub(parseTime(op.StartedAt)))
+		row.Duration = duration.Age(cmp.Or(status.ParseTime(op.FinishedAt), now).Sub(status.ParseTime(op.StartedAt)))
 	}
 	return row
 }

@@ -151,7 +151,7 @@ func TestPages_TextStaysText(t *testing.T) {
 	keep := []string{"edge", "w-1", "cp-3", "hourly", "reboot-2", "node", "reboot", "Paused", "NotApproved", "controlplane"}
 	data := Data{Clusters: []status.ClusterStatus{failing("edge"), failing("other")}, Problems: []string{"problem"}, Agent: &Agent{Commit: "c", Subject: "s", Author: "a"}}
 	cleanText(reflect.ValueOf(&data).Elem(), func(text string) string {
-		if slices.Contains(keep, text) || strings.HasPrefix(text, "etcd-2") || validDigest.MatchString(text) || !parseTime(text).IsZero() {
+		if slices.Contains(keep, text) || strings.HasPrefix(text, "etcd-2") || validDigest.MatchString(text) || !status.ParseTime(text).IsZero() {
 			return text
 		}
 		return hostile

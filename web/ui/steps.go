@@ -52,14 +52,14 @@ var preparations = []string{"prepare", "gates", "held up"}
 // nothing works on it.
 func stepRows(op status.OperationStatus, interrupted bool, now time.Time) (rows []stepRow) {
 	for n, step := range op.Steps {
-		at := parseTime(step.At)
+		at := status.ParseTime(step.At)
 		row := stepRow{Name: stepName(step.Name), At: instantOf(at, now)}
 		switch last := n == len(op.Steps)-1; {
 		case !last && pausedAt(op, n):
 			row.Tone = toneWarn
 			row.Message = "The operation paused before this step had finished, and was resumed."
 		case !last:
-			row.Duration = duration.Age(parseTime(op.Steps[n+1].At).Sub(at))
+			row.Duration = duration.Age(status.ParseTime(op.Steps[n+1].At).Sub(at))
 		case interrupted:
 			row.Tone = toneWarn
 			row.Message = "Interrupted during this step."
@@ -68,7 +68,7 @@ func stepRows(op status.OperationStatus, interrupted bool, now time.Time) (rows 
 			row.Message = "Paused during this step."
 		default:
 			row.Tone = phaseBadge(op.Phase).Tone
-			row.Duration = duration.Age(cmp.Or(parseTime(op.FinishedAt), now).Sub(at))
+			row.Duration = duration.Age(cmp.Or(status.ParseTime(op.FinishedAt), now).Sub(at))
 			if !ended(op) {
 				row.Message = op.Message
 			}

@@ -120,19 +120,17 @@ func (s Situation) RefuseRestore() diag.Message {
 
 // livesAlone reports whether a machine's etcd may have quorum on its own.
 func (s Situation) livesAlone(name string) bool {
-	others := 0
 	if s.Etcd.Known {
-		others += xslices.Count(s.Etcd.Members, func(member talos.EtcdMember) bool {
+		return !slices.ContainsFunc(s.Etcd.Members, func(member talos.EtcdMember) bool {
 			return !member.Learner && s.Etcd.Machine[member.ID] != name
 		})
-		return others == 0
 	}
 	for other, memory := range s.Next.Machines {
 		if other != name && memory.MemberID != "" {
-			others++
+			return false
 		}
 	}
-	return others == 0
+	return true
 }
 
 // restoresFrom returns why the backup cannot be used, or diag.None.

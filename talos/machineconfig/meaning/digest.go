@@ -6,6 +6,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 )
 
 // Digest returns 12 hex digits that identify the settings apart from what upgrades and CA rotations change.
@@ -26,7 +28,7 @@ func (s Settings) Digest() string {
 			continue
 		case "KubeletConfig.image", "KubeAPIServerConfig.image", "KubeControllerManagerConfig.image",
 			"KubeSchedulerConfig.image", "KubeProxyConfig.image":
-			value = repositoryOf(value)
+			value = imagename.Repository(value)
 		}
 		text = fmt.Appendf(text, "%d:%s%d:%s", len(name), name, len(value), value)
 	}
@@ -36,13 +38,4 @@ func (s Settings) Digest() string {
 func rotates(name string) bool {
 	prefixes := []string{"KubeAPIServerCAConfig.", "machine.security.issuingCA", "machine.security.acceptedCAs"}
 	return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
-}
-
-// repositoryOf returns an image's name without its tag and digest.
-func repositoryOf(image string) string {
-	name, _, _ := strings.Cut(image, "@")
-	if colon := strings.LastIndex(name, ":"); colon > strings.LastIndex(name, "/") {
-		return name[:colon]
-	}
-	return name
 }

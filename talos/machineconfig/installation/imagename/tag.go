@@ -54,6 +54,12 @@ func WithVersion(image, version string) string {
 	return repository + ":" + version
 }
 
+// Repository returns an image's name without its tag and digest.
+func Repository(image string) string {
+	repository, _ := Split(image)
+	return repository
+}
+
 // Split takes repository and version apart: the tag with its digest, or the digest with its @ alone.
 func Split(image string) (repository, version string) {
 	name, digest, hasDigest := strings.Cut(image, "@")

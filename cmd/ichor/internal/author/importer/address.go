@@ -11,18 +11,11 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config"
 
 	"ichor.maesh.dev/internal/helper/failure"
+	"ichor.maesh.dev/talos/render"
 )
 
 // talmNodes matches the first line of a file that talm has written.
 var talmNodes = regexp.MustCompile(`\A# talm: nodes=(\[[^\]]*\])`)
-
-// StaticHostname returns the hostname that a config sets, or "".
-func StaticHostname(provider config.Provider) string {
-	if declared := provider.NetworkHostnameConfig(); declared != nil {
-		return declared.Hostname()
-	}
-	return ""
-}
 
 // findAddresses returns the addresses of the machines that use a config. A config need not have
 // one, so a guess is reported.
@@ -40,7 +33,7 @@ func (s *Source) findAddresses(c Config) ([]string, error) {
 	if match := talmNodes.FindSubmatch(c.Text); match != nil && json.Unmarshal(match[1], &listed) == nil && len(listed) > 0 {
 		return listed, nil
 	}
-	switch static, hostname := StaticAddresses(c.Provider), StaticHostname(c.Provider); {
+	switch static, hostname := StaticAddresses(c.Provider), render.StaticHostname(c.Provider); {
 	case len(static) > 1:
 		s.Notes = append(s.Notes, fmt.Sprintf("%s: Ichor will connect to %s, the first of several addresses; choose another with %s", c.Path, static[0], flag))
 		fallthrough

@@ -198,7 +198,7 @@ func ReadConfigs(ctx context.Context, options ConfigsOptions) (*Source, error) {
 			}
 		}
 		for _, address := range addresses {
-			node := &Node{Origin: c.Path, Hostname: cmp.Or(StaticHostname(c.Provider), c.Name), Endpoint: address, Config: c.Provider}
+			node := &Node{Origin: c.Path, Hostname: cmp.Or(render.StaticHostname(c.Provider), c.Name), Endpoint: address, Config: c.Provider}
 			if err := node.SetVersion(options.TalosVersion, "--talos-version"); err != nil {
 				return nil, err
 			}

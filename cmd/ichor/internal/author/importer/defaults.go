@@ -91,7 +91,7 @@ func (d *Defaults) MarkUnexplained(n *Node, known Known) error {
 		}
 	}
 	changes, err := configdiff.Between(public, n.Config)
-	listed := known.Hostname != "" && known.Hostname == StaticHostname(n.Config)
+	listed := known.Hostname != "" && known.Hostname == render.StaticHostname(n.Config)
 	for _, c := range changes {
 		isHostname := c.Document.Kind == "HostnameConfig" || slices.Contains(hostnameFields, c.Field())
 		if !listed || !isHostname {

@@ -259,21 +259,13 @@ func initMachines(ctx context.Context, a *cli.App, f *initFlags) ([]initMachine,
 		}
 	}
 	if f.endpoint == "" && len(f.controlPlanes) == 1 && f.count == 1 {
-		f.endpoint = "https://" + net6(schema.MachineSpec{Endpoint: machines[0].endpoint}.Host()) + ":6443"
+		f.endpoint = "https://" + net.JoinHostPort(schema.MachineSpec{Endpoint: machines[0].endpoint}.Host(), "6443")
 	}
 	if f.endpoint == "" {
 		return nil, failure.New(errors.New("the Kubernetes API endpoint is required"),
 			"set --endpoint to a virtual IP, load balancer or DNS name for the control planes, as in https://10.0.0.10:6443")
 	}
 	return machines, nil
-}
-
-// net6 puts an IPv6 address into brackets.
-func net6(host string) string {
-	if strings.Contains(host, ":") {
-		return "[" + host + "]"
-	}
-	return host
 }
 
 // initKeys is to whom the secrets are sealed.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"ichor.maesh.dev/cmd/ichor/internal/author/importer"
+	"ichor.maesh.dev/talos/render"
 )
 
 var plainName = regexp.MustCompile(`^[a-z0-9]+(-[a-z0-9]+)*$`)
@@ -39,7 +39,7 @@ func (r *reader) field(names []string, users []*node) (operand, int) {
 		return map[string]operand{"": host, "String": host, "Is4": boolean(`!machine.host.contains(":")`),
 			"Is6": boolean(`machine.host.contains(":")`)}[strings.Join(names[2:], ".")], len(names)
 	case second == "Node.Host" && every(func(n *node) bool {
-		return strings.ToLower(n.settings.Host) == n.settings.Host && n.settings.Host == importer.StaticHostname(n.Config)
+		return strings.ToLower(n.settings.Host) == n.settings.Host && n.settings.Host == render.StaticHostname(n.Config)
 	}):
 		return each("machine.hostname", func(n *node) string { return n.settings.Host }), 2
 	case second == "Node.Host":
