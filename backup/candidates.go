@@ -12,9 +12,6 @@ type EtcdStatus struct {
 	Learner          bool
 	// Errors are reported by etcd, such as alarms or a missing leader.
 	Errors []string
-	DBSize int64
-	// RaftIndex and RaftApplied tell whether the member has caught up.
-	RaftIndex, RaftApplied uint64
 }
 
 // asked is a control plane with its answer about etcd, or why there is none.

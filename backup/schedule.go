@@ -32,7 +32,7 @@ func (s Schedule) Next(t time.Time) time.Time { return s.schedule.Next(t.UTC()) 
 
 // History records previous attempts. A zero time means never.
 type History struct {
-	LastAttempt, LastSuccess time.Time
+	LastAttempt time.Time
 	// Failed is set if the last attempt failed or its outcome is unknown.
 	Failed bool
 }

@@ -24,7 +24,7 @@ func TestAnAttemptIsDueOnce(t *testing.T) {
 		want     time.Time
 	}{
 		{"never attempted: now", "0 * * * *", History{}, time.Time{}},
-		{"after one at the hour: the next hour", "0 * * * *", History{LastAttempt: At("2026-11-29 10:00:03"), LastSuccess: At("2026-11-29 10:00:03")}, At("2026-11-29 11:00:00")},
+		{"after one at the hour: the next hour", "0 * * * *", History{LastAttempt: At("2026-11-29 10:00:03")}, At("2026-11-29 11:00:00")},
 		{"one exactly at the hour isn't repeated", "0 * * * *", History{LastAttempt: At("2026-11-29 10:00:00")}, At("2026-11-29 11:00:00")},
 		{"one on request in between counts from itself", "0 2 * * *", History{LastAttempt: At("2026-11-29 01:59:00")}, At("2026-11-29 02:00:00")},
 		{"after a gap of days: one, long since due", "0 * * * *", History{LastAttempt: At("2026-11-20 10:00:00")}, At("2026-11-20 11:00:00")},

@@ -57,12 +57,6 @@ func Read(file string, data []byte) (*schema.TalosOperation, *Refusal) {
 	return op, nil
 }
 
-// TargetOf returns the name of the machine, backup or operation that an operation acts on.
-func TargetOf(spec schema.OperationSpec) string { return spec.TargetName() }
-
-// Sentence describes everything that the signer approves: "reboots w-1 (4c4c...) of prod".
-func Sentence(spec schema.OperationSpec) string { return spec.Summary() }
-
 // Namespace returns the signature namespace for ordinary operations on a cluster.
 func Namespace(cluster string) string { return "ichor-operation@" + cluster }
 

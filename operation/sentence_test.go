@@ -41,7 +41,7 @@ func TestASentenceNamesEverythingThatItsSignerAnswersFor(t *testing.T) {
 				RevisionBump: &no, AcceptUnlisted: true}},
 	} {
 		spec.ClusterRef.Name = "prod"
-		require.Equal(t, want, Sentence(spec))
+		require.Equal(t, want, spec.Summary())
 	}
 }
 

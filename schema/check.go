@@ -52,7 +52,7 @@ func (d *decoder) checkMeta(meta ObjectMeta) {
 			d.problem(d.at(at), "%s is empty; set it to the reason for the pause", at)
 		case strings.HasPrefix(name, AnnotationDomain) && AnnotationKinds[name] == nil:
 			known := slices.Sorted(maps.Keys(AnnotationKinds))
-			hint := didYouMean(name, known)
+			hint := DidYouMean(name, known)
 			if hint == "" {
 				hint = "; the known annotations are " + strings.Join(known, ", ")
 			}

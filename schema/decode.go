@@ -183,9 +183,9 @@ func optionalUntilApproved(field string, spec reflect.Value) bool {
 func (d *decoder) unknown(e entry, at string, shape *layout) string {
 	where := orDocument(at)
 	name := shown(e.name)
-	if hint := didYouMean(e.name, shape.names); hint != "" {
+	if hint := DidYouMean(e.name, shape.names); hint != "" {
 		d.problem(d.position(e.key), "%s has no field %s%s", where, name, hint)
-		return nearest(e.name, shape.names)
+		return Nearest(e.name, shape.names)
 	}
 	if elsewhere := d.layouts.whereIs(d.root, e.name); elsewhere != "" {
 		d.problem(d.position(e.key), "%s has no field %s; it belongs in %s", where, name, parentPath(elsewhere))

@@ -90,7 +90,7 @@ func textAt(doc document, path ...string) (string, Position) {
 // group. Everything else is foreign, and a file that holds only foreign documents may be what a reference points to.
 func (id identity) isOurs() bool {
 	group, _, hasGroup := strings.Cut(id.apiVersion, "/")
-	if hasGroup && (group == "ichor.maesh.dev" || nearest(group, []string{"ichor.maesh.dev"}) != "") {
+	if hasGroup && (group == "ichor.maesh.dev" || Nearest(group, []string{"ichor.maesh.dev"}) != "") {
 		return true
 	}
 	return isKind(id.kind) && (id.apiVersion == "" || !hasGroup)
@@ -109,7 +109,7 @@ func (id identity) wrongKind(doc document) (string, Position) {
 		return fmt.Sprintf("kind is missing; it must be %s", either(Kinds())), doc.at
 	case id.apiVersion == APIVersion:
 		return fmt.Sprintf("unknown kind %s%s", shown(id.kind), suggestedKind(id.kind)), id.kindAt
-	case id.apiVersion == "" && (isKind(id.kind) || nearest(id.kind, Kinds()) != ""):
+	case id.apiVersion == "" && (isKind(id.kind) || Nearest(id.kind, Kinds()) != ""):
 		return fmt.Sprintf("apiVersion is missing; add apiVersion: %s", APIVersion), doc.at
 	case id.isOurs():
 		return fmt.Sprintf("apiVersion is %s; it must be %s", shown(id.apiVersion), APIVersion), id.apiVersionAt
@@ -135,7 +135,7 @@ func isSchematic(mapping *yaml.Node) bool {
 const foreignHint = "if it is a Talos patch, add its file to a list of patches; otherwise exclude it in " + IgnoreFile
 
 func suggestedKind(kind string) string {
-	if hint := didYouMean(kind, Kinds()); hint != "" {
+	if hint := DidYouMean(kind, Kinds()); hint != "" {
 		return hint
 	}
 	return "; the kinds are " + strings.Join(Kinds(), ", ")

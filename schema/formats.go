@@ -45,7 +45,7 @@ type format struct {
 // test gives an error that completes "<field> is <value>; ".
 func (f *format) test(value string) error {
 	if f.enum != nil && !slices.Contains(f.enum, value) {
-		return fmt.Errorf("it must be %s%s", f.want, didYouMean(value, f.enum))
+		return fmt.Errorf("it must be %s%s", f.want, DidYouMean(value, f.enum))
 	}
 	if f.longest > 0 && len(value) > f.longest {
 		return fmt.Errorf("it is %d bytes long, and the limit is %d", len(value), f.longest)

@@ -8,22 +8,16 @@ import (
 )
 
 // DidYouMean returns `; did you mean "x"?` if a candidate is similar to word, and "" otherwise.
-func DidYouMean(word string, candidates []string) string { return didYouMean(word, candidates) }
-
-// Nearest returns the candidate that a word is or resembles, or "".
-func Nearest(word string, candidates []string) string { return nearest(word, candidates) }
-
-// didYouMean gives `; did you mean "x"?` when one of the candidates is near the word, else nothing.
-func didYouMean(word string, candidates []string) string {
-	if near := nearest(word, candidates); near != "" {
+func DidYouMean(word string, candidates []string) string {
+	if near := Nearest(word, candidates); near != "" {
 		return fmt.Sprintf("; did you mean %q?", near)
 	}
 	return ""
 }
 
-// nearest gives the candidate that the word was probably meant to be: one that differs in case or in the marks between
+// Nearest gives the candidate that the word was probably meant to be: one that differs in case or in the marks between
 // words only, or by an edit for every three letters. It gives none when two are equally near.
-func nearest(word string, candidates []string) string {
+func Nearest(word string, candidates []string) string {
 	const longest = 64
 	if word == "" || len(word) > longest {
 		return ""

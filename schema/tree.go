@@ -50,8 +50,8 @@ func (f *Fleet) MeantRef(fromFile, ref string) string {
 			beside = append(beside, entry.Name())
 		}
 	}
-	near := nearest(path.Base(name), beside)
-	if near == "" || nearest(stem(name), []string{stem(near)}) == "" {
+	near := Nearest(path.Base(name), beside)
+	if near == "" || Nearest(stem(name), []string{stem(near)}) == "" {
 		return "" // the ending alone makes no two names alike
 	}
 	return path.Join(path.Dir(ref), near)

@@ -246,7 +246,7 @@ func TestAnOlderIndexInThePlaceOfTheNewestIsNoticed(t *testing.T) {
 	remember(m, "here", backup.Contents{Snapshots: all[:3]}, keep, backup.Guard{})
 	require.Empty(t, lostOf(m), "the newest index is back")
 
-	deleting(m, []string{all[2].Name}, true)
+	deleting(m, []string{all[2].Name})
 	remember(m, "here", backup.Contents{Snapshots: all[:2]}, keep, backup.Guard{})
 	require.Empty(t, lostOf(m), "it was pruned")
 	require.Len(t, m.Snapshots, 2)

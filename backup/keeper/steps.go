@@ -388,7 +388,7 @@ func (t *tender) prune(ctx context.Context, order order) error {
 			return nil
 		}
 		pruned, err = place.Prune(ctx, order.Retention, t.guard(), func(doomed []string) error {
-			return t.write(ctx, func(_ *clusterstate.State, m *clusterstate.BackupState) { deleting(m, doomed, true) })
+			return t.write(ctx, func(_ *clusterstate.State, m *clusterstate.BackupState) { deleting(m, doomed) })
 		})
 	}
 	if ctx.Err() != nil {
@@ -414,10 +414,10 @@ func (t *tender) prune(ctx context.Context, order order) error {
 	}, events...)
 }
 
-func deleting(m *clusterstate.BackupState, names []string, yes bool) {
+func deleting(m *clusterstate.BackupState, names []string) {
 	for n := range m.Snapshots {
 		if slices.Contains(names, m.Snapshots[n].Name) {
-			m.Snapshots[n].Deleting = yes
+			m.Snapshots[n].Deleting = true
 		}
 	}
 }

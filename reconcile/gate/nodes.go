@@ -51,8 +51,7 @@ func (m etcdMember) EtcdStatus(ctx context.Context) (backup.EtcdStatus, error) {
 	if err != nil {
 		return backup.EtcdStatus{}, err
 	}
-	return backup.EtcdStatus{MemberID: seen.MemberID, Leader: seen.Leader, Learner: seen.Learner, Errors: seen.Errors, DBSize: seen.DBSize,
-		RaftIndex: seen.RaftIndex, RaftApplied: seen.RaftApplied}, nil
+	return backup.EtcdStatus{MemberID: seen.MemberID, Leader: seen.Leader, Learner: seen.Learner, Errors: seen.Errors}, nil
 }
 
 func (m etcdMember) EtcdSnapshot(ctx context.Context) (io.ReadCloser, error) {

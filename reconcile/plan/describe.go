@@ -69,7 +69,7 @@ func (c *clusterPlan) describe(in core.Input, f forecast.Forecast, started map[s
 	c.reboots(end)
 	c.upgradeNotes(in, f)
 	c.noteRotation(in, f)
-	c.assumptions(in, f)
+	c.assumptions(in)
 	c.noteUnready(in, f)
 	c.noteLinks(in)
 	c.refuseMisfit(in)
@@ -306,7 +306,7 @@ func (c *clusterPlan) etcdMeanwhile(end core.Input, name string) string {
 }
 
 // assumptions names what the plan takes for granted.
-func (c *clusterPlan) assumptions(in core.Input, f forecast.Forecast) {
+func (c *clusterPlan) assumptions(in core.Input) {
 	first, unproven := 0, []string{}
 	for _, m := range c.out.Machines {
 		if m.Outcome != OutcomeFirstConfig {

@@ -114,6 +114,6 @@ func (c *clusterPlan) operations() {
 			namespace, sign = "", fmt.Sprintf("it runs only with a signature in %s.sig, for the same namespace as the operation that it names", o.Source.File)
 		}
 		c.out.Operations = append(c.out.Operations, Operation{Name: o.Metadata.Name, Kind: string(o.Spec.Kind), Namespace: namespace,
-			Sentence: c.clean(operation.Sentence(o.Spec) + "; " + sign)})
+			Sentence: c.clean(o.Spec.Summary() + "; " + sign)})
 	}
 }

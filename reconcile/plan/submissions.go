@@ -104,7 +104,7 @@ func (c *clusterPlan) describeOperations(in core.Input, f forecast.Forecast) {
 }
 
 func (c *clusterPlan) listOperation(in core.Input, op *clusterstate.OperationState, spec schema.OperationSpec) {
-	sentence := operation.Sentence(spec) + "; it is signed"
+	sentence := spec.Summary() + "; it is signed"
 	switch op.Phase {
 	case clusterstate.OperationPaused:
 		sentence += ", and pauses if this still holds: " + op.Message

@@ -33,7 +33,7 @@ func List(fleet *schema.Fleet, clusters []status.ClusterStatus, now time.Time, a
 		for _, op := range c.Operations {
 			entry := Entry{Cluster: c.Name, OperationStatus: op, Seen: true}
 			if file := fileOf(fleet, c.Name, op.Digest); file != nil {
-				entry.Does = operation.Sentence(file.Spec)
+				entry.Does = file.Spec.Summary()
 			}
 			entries = append(entries, entry)
 		}
@@ -47,8 +47,8 @@ func List(fleet *schema.Fleet, clusters []status.ClusterStatus, now time.Time, a
 		if seen || !all && !now.Before(file.Spec.ExpiresAt) {
 			continue
 		}
-		entries = append(entries, Entry{Cluster: file.Spec.ClusterRef.Name, Does: operation.Sentence(file.Spec), OperationStatus: status.OperationStatus{
-			Name: file.Metadata.Name, Digest: digest, Kind: string(file.Spec.Kind), Action: actionOf(file.Spec), Target: operation.TargetOf(file.Spec),
+		entries = append(entries, Entry{Cluster: file.Spec.ClusterRef.Name, Does: file.Spec.Summary(), OperationStatus: status.OperationStatus{
+			Name: file.Metadata.Name, Digest: digest, Kind: string(file.Spec.Kind), Action: actionOf(file.Spec), Target: file.Spec.TargetName(),
 			ExpiresAt: file.Spec.ExpiresAt.UTC().Format(time.RFC3339), Source: "git", File: file.Source.File, Steps: []status.OperationStepStatus{}}})
 	}
 	return entries

@@ -6,7 +6,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/schema"
 )
 
@@ -32,7 +31,7 @@ func TestWrite_EveryTypeAndOption(t *testing.T) {
 			plain, err := write(fleet, base)
 			require.NoError(t, err)
 			require.Equal(t, typ.Override, plain.Override)
-			require.Equal(t, base.Target, operation.TargetOf(plain.Operation.Spec))
+			require.Equal(t, base.Target, plain.Operation.Spec.TargetName())
 			require.Contains(t, plain.Operation.Spec.Summary(), base.Target)
 
 			for _, option := range typ.Options {

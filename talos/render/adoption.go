@@ -34,5 +34,5 @@ func Equivalent(a, b config.Provider, host string) (bool, error) {
 	if b, err = WithoutAdditions(b, host); err != nil {
 		return false, err
 	}
-	return Equal(a, b, false)
+	return Equal(a, b)
 }

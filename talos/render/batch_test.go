@@ -46,7 +46,7 @@ func TestBatch_RendersWhatRenderDoes(t *testing.T) {
 					require.Equal(t, string(want.Bytes), string(got.Bytes))
 					require.Equal(t, want.Digest, got.Digest)
 					require.Equal(t, meaning.Of(want.Config).Digest(), got.SettingsDigest())
-					same, err := Equal(want.Config, got.Config, false)
+					same, err := Equal(want.Config, got.Config)
 					require.NoError(t, err)
 					require.True(t, same, test.endpoint)
 				}

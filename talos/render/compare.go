@@ -7,14 +7,10 @@ import (
 	"ichor.maesh.dev/talos/machineconfig/meaning"
 )
 
-// Equal reports whether two configs are equivalent. With ignoreAnnotation, it ignores
-// [AnnotationState], for comparing machines that Ichor did not configure.
-func Equal(a, b config.Provider, ignoreAnnotation bool) (bool, error) {
+// Equal reports whether two configs are equivalent.
+func Equal(a, b config.Provider) (bool, error) {
 	if a == nil || b == nil {
 		return a == nil && b == nil, nil
-	}
-	if ignoreAnnotation {
-		a, b = withoutAnnotation(a), withoutAnnotation(b)
 	}
 	a, b = meaning.Differing(a, b)
 	left, err := canonical.Text(a)

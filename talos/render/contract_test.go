@@ -39,7 +39,7 @@ func TestRender_Contract114(t *testing.T) {
 	require.Equal(t, `disk.dev_path == "/dev/sda"`, c.UnattendedInstallConfig().VolumeSelector().String())
 	require.False(t, c.UnattendedInstallConfig().VolumeWipe())
 	require.NotNil(t, c.K8sFlannelCNIConfig())
-	same, err := Equal(c, renderMachine(t, cluster, machine, Options{}).Config, true)
+	same, err := Equal(withoutAnnotation(c), withoutAnnotation(renderMachine(t, cluster, machine, Options{}).Config))
 	require.NoError(t, err)
 	require.True(t, same)
 

@@ -209,7 +209,7 @@ func TestConfigsAreComparedByWhatTheySay(t *testing.T) {
 	documents := strings.SplitN(string(rendered.Bytes), "---\n", 2)
 	reordered, err := configloader.NewFromBytes([]byte("# comment\n" + documents[1] + "---\n" + documents[0]))
 	require.NoError(t, err)
-	equal, err := Equal(rendered.Config, reordered, false)
+	equal, err := Equal(rendered.Config, reordered)
 	require.NoError(t, err)
 	require.True(t, equal)
 	digest, err := canonical.Digest(reordered)
@@ -217,15 +217,15 @@ func TestConfigsAreComparedByWhatTheySay(t *testing.T) {
 	require.Equal(t, rendered.Digest, digest)
 
 	bare := renderMachine(t, testCluster(), testMachine("cp-1"), Options{})
-	equal, err = Equal(bare.Config, rendered.Config, false)
+	equal, err = Equal(bare.Config, rendered.Config)
 	require.NoError(t, err)
 	require.False(t, equal)
-	equal, err = Equal(bare.Config, rendered.Config, true)
+	equal, err = Equal(withoutAnnotation(bare.Config), withoutAnnotation(rendered.Config))
 	require.NoError(t, err)
 	require.True(t, equal, "the mark on the node aside")
 	require.Equal(t, "here", StateAnnotationOf(rendered.Config), "comparing changes nothing")
 
-	equal, err = Equal(nil, rendered.Config, true)
+	equal, err = Equal(nil, rendered.Config)
 	require.NoError(t, err)
 	require.False(t, equal)
 }
@@ -334,7 +334,7 @@ func BenchmarkCompare(b *testing.B) {
 	b.ReportAllocs()
 	defer cputime.Of(b)()
 	for b.Loop() {
-		if equal, err := Equal(rendered.Config, rendered.Config, false); err != nil || !equal {
+		if equal, err := Equal(rendered.Config, rendered.Config); err != nil || !equal {
 			b.Fatal("not equal")
 		}
 	}

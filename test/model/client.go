@@ -197,7 +197,7 @@ func (m member) EtcdStatus(ctx context.Context) (backup.EtcdStatus, error) {
 		return backup.EtcdStatus{}, err
 	}
 	o, err := s.EtcdStatus(ctx)
-	return backup.EtcdStatus{MemberID: o.MemberID, Leader: o.Leader, Learner: o.Learner, Errors: o.Errors, DBSize: o.DBSize}, err
+	return backup.EtcdStatus{MemberID: o.MemberID, Leader: o.Leader, Learner: o.Learner, Errors: o.Errors}, err
 }
 
 func (m member) EtcdDatabase(ctx context.Context) (io.ReadCloser, error) {

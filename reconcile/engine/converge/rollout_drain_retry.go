@@ -10,7 +10,7 @@ import (
 )
 
 // reportFailedDrain sets the status of a machine whose drain must not be repeated yet, and reports whether it did.
-func (f *roller) reportFailedDrain(m *schema.TalosMachine, r *clusterstate.RolloutState) bool {
+func (f *roller) reportFailedDrain(r *clusterstate.RolloutState) bool {
 	name := r.Machine
 	if !core.DrainFailed(r) || !f.stillNeedsDrain(r) {
 		return false

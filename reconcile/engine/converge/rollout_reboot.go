@@ -173,7 +173,7 @@ func bootedConfig(r *clusterstate.RolloutState, seen core.Seen) bool {
 // awaitNextDrain repeats a failed drain or a refused reboot, once the machine is admitted again.
 func (f *roller) awaitNextDrain(m *schema.TalosMachine, r *clusterstate.RolloutState) (action *core.Action, done bool) {
 	name := r.Machine
-	if f.reportFailedDrain(m, r) {
+	if f.reportFailedDrain(r) {
 		return nil, false
 	}
 	if f.givesUpStaged(r) {

@@ -114,7 +114,7 @@ func recordFile(d *steps.Decision, f core.Submitted) *clusterstate.OperationStat
 	op := &clusterstate.OperationState{Name: name[:min(len(name), 63)], Digest: f.Digest, Source: f.Source, File: core.FileName(f),
 		FirstSeen: ops.OperationTime(d), ExpiresAt: stampOf(f.ExpiresAt)}
 	if read, refusal := operation.Read(f.File, f.Data); refusal == nil {
-		op.Kind, op.Target = string(read.Spec.Kind), operation.TargetOf(read.Spec)
+		op.Kind, op.Target = string(read.Spec.Kind), read.Spec.TargetName()
 		if read.Spec.Node != nil {
 			op.Action = read.Spec.Node.Action
 		}

@@ -61,7 +61,7 @@ func describeRestore(d *description) {
 			d.warn("%s", inside)
 		}
 		in := d.restoreInput()
-		d.plan.WayOut = ops.RecoverCommand(&in, &restore, false)
+		d.plan.WayOut = ops.RecoverCommand(&in, &restore)
 	}
 }
 

@@ -104,7 +104,7 @@ func verify(d *steps.Decision, op *clusterstate.OperationState, at time.Time) (s
 	signer, refusal := ops.Signers.Verify([]byte(op.Data), []byte(op.Signature), at, operation.Namespaces(spec, override)...)
 	if refusal == nil {
 		op.Signer, op.Override = signer.String(), override
-		op.Kind, op.Target, op.Action = string(spec.Kind), operation.TargetOf(spec), ""
+		op.Kind, op.Target, op.Action = string(spec.Kind), spec.TargetName(), ""
 		if spec.Node != nil {
 			op.Action = spec.Node.Action
 		}

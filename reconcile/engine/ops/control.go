@@ -32,7 +32,7 @@ func CheckControl(d *steps.Decision, spec schema.OperationSpec) *operation.Refus
 	op := NamedOperation(d.Next, spec)
 	switch {
 	case op == nil:
-		return no(refusedOperationUnknown, "%s has no accepted operation %s with that digest", d.In.Cluster.Name(), operation.TargetOf(spec))
+		return no(refusedOperationUnknown, "%s has no accepted operation %s with that digest", d.In.Cluster.Name(), spec.TargetName())
 	case IsControl(schema.OperationKind(op.Kind)):
 		return no(refusedOperationUnknown, "%s is a %s operation, which cannot be resumed or cancelled", op.Name, op.Kind)
 	case op.Phase.Over():

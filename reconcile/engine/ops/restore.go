@@ -395,7 +395,7 @@ func NextRestore(s Situation) move {
 	s.Op.Marked = s.Op.Marked || view.Marked
 	s.Op.Undo = string(view.Undo)
 	if s.Op.Marked {
-		s.Op.WayOut = RecoverCommand(s.In, s.Spec.EtcdRestore, false)
+		s.Op.WayOut = RecoverCommand(s.In, s.Spec.EtcdRestore)
 	}
 	m := move{Step: cmp.Or(view.Step, StepPreparing)}
 	switch {
@@ -446,9 +446,9 @@ func Recover(in *core.Input, spec *schema.RestoreOperation, startOver bool) reme
 	return command.Args(flags...)
 }
 
-// RecoverCommand returns the command line of Recover.
-func RecoverCommand(in *core.Input, spec *schema.RestoreOperation, startOver bool) string {
-	return Recover(in, spec, startOver).Steps[0].Line()
+// RecoverCommand returns the command line of a Recover that does not start over.
+func RecoverCommand(in *core.Input, spec *schema.RestoreOperation) string {
+	return Recover(in, spec, false).Steps[0].Line()
 }
 
 // SentRestore is the Sent key that counts a restore's effects, each before its marker and call.

@@ -22,7 +22,7 @@ func BacksOut(d *steps.Decision, wave []clusterstate.Flight, name string) bool {
 	}
 	e := core.DrainOf(core.FlightOf(d.Next, name))
 	// A single drain keeps its progress through a brief outage, and its timeout bounds the wait.
-	if len(wave) < 2 || !drainsSlowly(d.In, name, e) {
+	if len(wave) < 2 || !drainsSlowly(d.In, e) {
 		return false
 	}
 	// Each cordon takes away room that the others' pods may need, so only the first drain continues.

@@ -107,11 +107,11 @@ func onCourse(d *steps.Decision, f clusterstate.Flight) bool {
 	if awaitsRetry || awaitsDrain {
 		return false
 	}
-	return !drainsSlowly(d.In, name, core.DrainOf(f)) && !heldByBudget(d.In, f)
+	return !drainsSlowly(d.In, core.DrainOf(f)) && !heldByBudget(d.In, f)
 }
 
 // drainsSlowly reports whether a drain, which may be nil, takes longer than usual.
-func drainsSlowly(in *core.Input, name string, e *clusterstate.Evacuation) bool {
+func drainsSlowly(in *core.Input, e *clusterstate.Evacuation) bool {
 	return e != nil && !drain.Over(e) && in.Elapsed(e.Since) >= in.Timing.Patience
 }
 

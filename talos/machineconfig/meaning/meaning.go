@@ -107,14 +107,14 @@ func (c Change) Inherent() bool {
 	})
 }
 
-// InherentEffect describes the change if the move to the typed documents brings it.
-func (c Change) InherentEffect() (effect string, ok bool) {
+// InherentEffect describes the change if the move to the typed documents brings it, or returns "".
+func (c Change) InherentEffect() string {
 	for _, row := range inherent {
 		if strings.HasPrefix(c.Setting, row.prefix) && (row.after == "*" || row.after == c.After) {
-			return row.effect, true
+			return row.effect
 		}
 	}
-	return "", false
+	return ""
 }
 
 // Compare returns the settings that differ between two configs, sorted by name.

@@ -45,7 +45,7 @@ type fixedMember []byte
 func (fixedMember) Name() string { return "cp-1" }
 
 func (m fixedMember) EtcdStatus(context.Context) (backup.EtcdStatus, error) {
-	return backup.EtcdStatus{MemberID: 1, Leader: 1, DBSize: int64(len(m))}, nil
+	return backup.EtcdStatus{MemberID: 1, Leader: 1}, nil
 }
 
 func (m fixedMember) EtcdSnapshot(context.Context) (io.ReadCloser, error) {

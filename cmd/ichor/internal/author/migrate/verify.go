@@ -139,7 +139,7 @@ func (e *editor) compare(migrated *schema.Fleet, m *schema.TalosMachine, after c
 	}
 	was, is := meaning.Of(before), meaning.Of(after)
 	for _, change := range was.Changes(is) {
-		if effect, _ := change.InherentEffect(); effect != "" {
+		if effect := change.InherentEffect(); effect != "" {
 			note(&e.Differences, effect, machine)
 		}
 	}

@@ -25,7 +25,7 @@ func readOperation(file string) ([]byte, error) {
 
 // describeOperation says what an operation is, in lines for a person.
 func describeOperation(a *cli.App, op *schema.TalosOperation, now time.Time) []string {
-	lines := []string{op.Metadata.Name + " " + sentence(a, operation.Sentence(op.Spec))}
+	lines := []string{op.Metadata.Name + " " + sentence(a, op.Spec.Summary())}
 	expires := fmt.Sprintf("  expires: %s (%s)", op.Spec.ExpiresAt.UTC().Format(time.RFC3339), untilThen(op.Spec.ExpiresAt.Sub(now)))
 	if a.Verbose {
 		lines = append(lines,

@@ -136,7 +136,7 @@ func judgeOperation(signers *operation.AllowedSigners, file string, data, armour
 	}
 	expires := op.Spec.ExpiresAt.UTC()
 	answer.Name, answer.Cluster, answer.ID, answer.Expires = op.Metadata.Name, op.Spec.ClusterRef.Name, op.Spec.ClusterRef.ID, &expires
-	answer.Kind, answer.Does = kindOf(op.Spec), operation.Sentence(op.Spec)
+	answer.Kind, answer.Does = kindOf(op.Spec), op.Spec.Summary()
 	override, sure := needsOverride(file, op, asked)
 	signer, refusal := signers.Verify(data, armoured, now, operation.Namespaces(op.Spec, override)...)
 	refuse(refusal)

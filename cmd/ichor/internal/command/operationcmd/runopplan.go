@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/cmd/ichor/internal/command/cli"
-	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile/engine/opplan"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/schema"
@@ -28,7 +27,7 @@ type runOpPlan struct {
 func (r *RunOpRun) showPlan() error {
 	op := r.Draft.Operation
 	if r.Flags.output == "json" {
-		return status.WriteJSON(r.Out, runOpPlan{Name: op.Metadata.Name, Cluster: op.Spec.ClusterRef.Name, File: r.Draft.Path, Does: operation.Sentence(op.Spec),
+		return status.WriteJSON(r.Out, runOpPlan{Name: op.Metadata.Name, Cluster: op.Spec.ClusterRef.Name, File: r.Draft.Path, Does: op.Spec.Summary(),
 			ReadAt: r.workspace.ReadAt, Expires: op.Spec.ExpiresAt.UTC().Format("2006-01-02T15:04:05Z07:00"), Plan: r.Plan})
 	}
 	to := r.Out

@@ -85,7 +85,7 @@ func prepareRotation(a *cli.App, f *rotateFlags, files *bundles.Files, authority
 }
 
 func finishRotation(ctx context.Context, a *cli.App, f *rotateFlags, files *bundles.Files) error {
-	state, err := rotationState(ctx, a, f, files)
+	state, err := rotationState(ctx, f, files)
 	if err != nil {
 		return err
 	}
@@ -100,7 +100,7 @@ func finishRotation(ctx context.Context, a *cli.App, f *rotateFlags, files *bund
 }
 
 // rotationState returns nil without --state.
-func rotationState(ctx context.Context, a *cli.App, f *rotateFlags, files *bundles.Files) (*clusterstate.State, error) {
+func rotationState(ctx context.Context, f *rotateFlags, files *bundles.Files) (*clusterstate.State, error) {
 	if f.state.URL == "" {
 		return nil, nil
 	}

@@ -12,7 +12,6 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/author/scaffold"
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/localpath"
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/snapshots"
-	"ichor.maesh.dev/cmd/ichor/internal/command/cli"
 	"ichor.maesh.dev/internal/file/boundedfile"
 	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/secret/sealed"
@@ -51,7 +50,7 @@ func (f *initBackupFlags) parse(repository string) (err error) {
 }
 
 // addBackup adds backup.yaml and any encrypted credentials to the cluster's files.
-func addBackup(a *cli.App, f *initFlags, keys *initKeys, files map[string][]byte) (err error) {
+func addBackup(f *initFlags, keys *initKeys, files map[string][]byte) (err error) {
 	b, state := f.backup, f.setup.state
 	document := scaffold.Backup{Cluster: f.cluster, Schedule: b.schedule, Endpoint: cmp.Or(b.endpoint, state.Endpoint),
 		Region: cmp.Or(b.region, state.Region), Bucket: b.where.Bucket, Prefix: cmp.Or(b.where.Prefix, f.cluster)}

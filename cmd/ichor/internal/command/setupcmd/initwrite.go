@@ -29,7 +29,7 @@ func addCluster(ctx context.Context, a *cli.App, f *initFlags, dir string, build
 	if err != nil {
 		return nil, nil, err
 	}
-	if err := addBackup(a, f, keys, files); err != nil {
+	if err := addBackup(f, keys, files); err != nil {
 		return nil, nil, err
 	}
 	written, err := fleetdir.WriteFleet(ctx, dir, fleetdir.Cluster{

@@ -183,7 +183,7 @@ func (r *Runner) runApply(ctx context.Context, target applyTarget, agent *reconc
 	}
 	report, err := agent.ApplyRun(ctx, run)
 	shown.stop()
-	return r.outcome(ctx, result{target: target, agreed: agreed, report: report, err: err, started: started, installed: installed.Load(), logPath: logPath})
+	return r.outcome(ctx, result{agreed: agreed, report: report, err: err, started: started, installed: installed.Load(), logPath: logPath})
 }
 
 // installsMachine reports whether a machine is receiving its first config. s may be nil.

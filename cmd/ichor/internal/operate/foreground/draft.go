@@ -41,7 +41,7 @@ func newDraft(p *submit.Proposal) (*Draft, error) {
 	return &Draft{
 		File:     statefile.InboxFile{Name: name, Key: statefile.InboxKey(op.Spec.ClusterRef.Name, name), Data: p.Draft.Data, Signature: signature},
 		Signer:   fmt.Sprintf("you namespaces=%q %s", p.Plan.Namespace, ssh.MarshalAuthorizedKey(signer.PublicKey())),
-		sentence: operation.Sentence(op.Spec),
+		sentence: op.Spec.Summary(),
 	}, nil
 }
 

@@ -21,7 +21,6 @@ import (
 
 // result is how a run of the reconciler ended.
 type result struct {
-	target  applyTarget
 	agreed  agreement
 	report  reconcile.Report
 	err     error

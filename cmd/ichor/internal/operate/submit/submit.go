@@ -95,7 +95,7 @@ func (p *Proposal) push(ctx context.Context, signature Signature) (Receipt, erro
 		return Receipt{}, fmt.Errorf("cannot push: %w", p.workspace.remoteErr)
 	}
 	op := p.Draft.Operation
-	message := fmt.Sprintf("Operation %s\n\nIt %s.\n", op.Metadata.Name, operation.Sentence(op.Spec))
+	message := fmt.Sprintf("Operation %s\n\nIt %s.\n", op.Metadata.Name, op.Spec.Summary())
 	if op.Spec.Reason != "" {
 		message += "\n" + op.Spec.Reason + "\n"
 	}
