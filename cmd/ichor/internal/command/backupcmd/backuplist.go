@@ -12,6 +12,7 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/cmd/ichor/internal/command/cli"
+	"ichor.maesh.dev/cmd/ichor/internal/screen"
 	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/text/bytesize"
 	"ichor.maesh.dev/internal/text/duration"
@@ -165,15 +166,19 @@ func listedOf(contents backup.Contents, now time.Time) []listedSnapshot {
 }
 
 func printBackups(a *cli.App, answer backupList) error {
-	table := a.Table("REVISION", "KUBERNETES", "TALOS", "SIZE")
+	table := a.Table("REVISION", "KUBERNETES", "TALOS", "SIZE", "AGE", "DRILLED")
 	fmt.Fprintln(table, "NAME\tAGE\tSIZE\tREVISION\tTALOS\tKUBERNETES\tDRILLED\tSTATE")
 	for _, s := range answer.Snapshots {
 		size, revision := bytesize.Text(s.SealedSize), "-"
 		if s.Revision > 0 {
 			size, revision = bytesize.Text(s.Size), fmt.Sprint(s.Revision)
 		}
+		state := s.State + SnapshotLabel(s.PreRestore, s.PreUpgrade, s.Requested)
+		if s.Drill != nil && !s.Drill.Passed && screen.Columns(a.Out) > 0 { // A terminal may omit DRILLED.
+			state += ", drill FAILED"
+		}
 		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", s.Name, SnapshotAge(time.Duration(s.AgeSeconds)*time.Second), size, revision,
-			cmp.Or(a.Clean(s.TalosVersion), "-"), cmp.Or(a.Clean(s.KubernetesVersion), "-"), DrilledText(s.Drill), s.State+SnapshotLabel(s.PreRestore, s.PreUpgrade, s.Requested))
+			cmp.Or(a.Clean(s.TalosVersion), "-"), cmp.Or(a.Clean(s.KubernetesVersion), "-"), DrilledText(s.Drill), state)
 	}
 	if err := table.Flush(); err != nil {
 		return err

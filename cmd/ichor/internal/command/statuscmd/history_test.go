@@ -41,3 +41,36 @@ func TestHistory_Since(t *testing.T) {
 		require.Error(t, err, value)
 	}
 }
+
+func TestHistory_FitsNarrowTerminals(t *testing.T) {
+	at := time.Date(2026, 11, 30, 12, 0, 0, 0, time.UTC)
+	rows := []historyRow{
+		{Cluster: "prod", Type: "operation", Name: "20261130-etcd-restore-prod-2", Outcome: "Completed", Summary: "etcd-restore prod", Author: "ops", StartedAt: at},
+		{Cluster: "prod", Type: "commit", Name: strings.Repeat("ab", 20), Outcome: "failure", Reason: "ValidationFailed",
+			Summary: "add a registry mirror", Author: "alice.liddell@example.com", StartedAt: at},
+		{Cluster: "prod", Type: "commit", Name: strings.Repeat("cd", 20), Outcome: "success", Summary: "tune", StartedAt: at, LandedAt: at},
+	}
+	printed := func(columns int) string {
+		var out strings.Builder
+		a := &cli.App{Terminal: &cli.Terminal{Out: screen.New(&out, func() (int, int) { return columns, 24 })}}
+		require.NoError(t, PrintHistory(a, rows))
+		return out.String()
+	}
+	requireAligned := func(columns int) {
+		text := printed(columns)
+		summary := strings.Index(text, "SUMMARY")
+		for line := range strings.Lines(text) {
+			cells := []rune(strings.TrimSuffix(line, "\n"))
+			require.LessOrEqual(t, len(cells), columns, text)
+			require.Greater(t, len(cells), summary, text)
+			require.Equal(t, "  ", string(cells[summary-2:summary]), text)
+		}
+	}
+	require.Contains(t, printed(80), "Nov 30 12:00")
+	for _, cluster := range []string{"prod", "edge"} {
+		rows[0].Cluster = cluster
+		for columns := 60; columns <= 80; columns++ {
+			requireAligned(columns)
+		}
+	}
+}

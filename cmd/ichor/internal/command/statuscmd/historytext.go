@@ -15,8 +15,13 @@ import (
 	"ichor.maesh.dev/statefile/clusterstate"
 )
 
-// maxAuthor bounds the column AUTHOR on a terminal, which always has it.
-const maxAuthor = 16
+const (
+	// maxAuthor bounds the column AUTHOR on a terminal.
+	maxAuthor = 16
+	// besideName is the width that OUTCOME and a wrapped SUMMARY need, and minName that of a commit.
+	besideName = 40
+	minName    = 12
+)
 
 func PrintHistory(a *cli.App, rows []historyRow) error {
 	onTerminal := screen.Columns(a.Out) > 0
@@ -24,12 +29,14 @@ func PrintHistory(a *cli.App, rows []historyRow) error {
 		printHistoryDetails(a, rows)
 		return nil
 	}
+	several := slices.ContainsFunc(rows, func(row historyRow) bool { return row.Cluster != rows[0].Cluster })
 	header, cellsOf := "STARTED\tCLUSTER\tTYPE\tNAME\tOUTCOME\tDURATION\tLANDED\tAUTHOR\tSUMMARY", historyRow.wideCells
 	if onTerminal {
-		header, cellsOf = "STARTED (UTC)\tCLUSTER\tTYPE\tNAME\tOUTCOME\tDURATION\tAUTHOR\tSUMMARY", historyRow.narrowCells
+		width := nameWidth(screen.Columns(a.Out), rows, several)
+		header = "STARTED (UTC)\tCLUSTER\tTYPE\tNAME\tOUTCOME\tDURATION\tAUTHOR\tSUMMARY"
+		cellsOf = func(row historyRow) []string { return row.narrowCells(width) }
 	}
-	optional := []string{"DURATION", "TYPE", "STARTED (UTC)"}
-	several := slices.ContainsFunc(rows, func(row historyRow) bool { return row.Cluster != rows[0].Cluster })
+	optional := []string{"DURATION", "TYPE", "AUTHOR", "STARTED (UTC)"}
 	if !several {
 		optional = slices.Insert(optional, 0, "CLUSTER")
 	}
@@ -59,6 +66,16 @@ func PrintHistory(a *cli.App, rows []historyRow) error {
 	return nil
 }
 
+// nameWidth returns the room that the other required columns leave for NAME on a terminal.
+func nameWidth(columns int, rows []historyRow, withCluster bool) int {
+	room := columns - besideName
+	if withCluster {
+		longest := slices.Max(xslices.Map(rows, func(row historyRow) int { return len(row.Cluster) }))
+		room -= max(longest, len("CLUSTER")) + 2
+	}
+	return max(room, minName)
+}
+
 // wideCells returns the cells for a pipe.
 func (row historyRow) wideCells() []string {
 	landed := "-"
@@ -72,7 +89,7 @@ func (row historyRow) wideCells() []string {
 }
 
 // narrowCells returns the cells for a terminal, on which the outcome says when the change landed.
-func (row historyRow) narrowCells() []string {
+func (row historyRow) narrowCells(maxName int) []string {
 	started, landed := row.StartedAt.UTC(), row.LandedAt.UTC()
 	outcome := cmp.Or(row.verdict, row.Outcome)
 	switch {
@@ -87,7 +104,7 @@ func (row historyRow) narrowCells() []string {
 		summary = "(" + reason + ") " + summary
 	}
 	return []string{
-		started.Format("Jan 02 15:04"), row.Cluster, row.Type, row.shortName(), outcome, row.duration(),
+		started.Format("Jan 02 15:04"), row.Cluster, row.Type, printable.Shorten(row.shortName(), maxName), outcome, row.duration(),
 		printable.Truncate(cmp.Or(row.Author, "-"), maxAuthor), summary,
 	}
 }
