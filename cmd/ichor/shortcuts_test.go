@@ -64,7 +64,7 @@ func TestSigning_UsesDefaultKeyAndAdvancesCheckout(t *testing.T) {
 
 	b.command("git", "-C", b.fleet, "commit", "--allow-empty", "-m", "unpushed")
 	_, out, stderr = b.run("node", "shutdown", "w-1", "--yes")
-	require.Contains(t, out, "git pull --rebase", stderr)
+	require.Contains(t, out, "'git pull --rebase --autostash'", stderr)
 }
 
 func TestFleetFlag_SelectsTheCheckoutOfAnOperation(t *testing.T) {

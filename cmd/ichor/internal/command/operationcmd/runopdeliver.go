@@ -99,7 +99,7 @@ func (r *RunOpRun) afterPush(ctx context.Context, receipt submit.Receipt) {
 	}
 	// Without the new commit, the user's next push would be rejected.
 	if dir := r.workspace.Dir(); dir != "" && receipt.Commit != "" && !(worktree.Tree{Dir: dir}).FastForward(ctx, r.Branch, receipt.Commit) {
-		fmt.Fprintf(r.Out, "Run 'git pull --rebase' on %s before your next push\n", r.Clean(r.Branch))
+		fmt.Fprintf(r.Out, "Run 'git pull --rebase --autostash' on %s before your next push\n", r.Clean(r.Branch))
 	}
 	r.printNext()
 }

@@ -180,7 +180,7 @@ func (s *Server) afterDelivery(ctx context.Context, p *prepared, branch string, 
 	case branch != w.Watched:
 		text += " Merge that branch into " + w.Watched + " for the agent to see it."
 	case w.Dir() != "" && receipt.Commit != "" && !(worktree.Tree{Dir: w.Dir()}).FastForward(ctx, branch, receipt.Commit):
-		text += " Pull before your next push."
+		text += " Run 'git pull --rebase --autostash' before your next push."
 	}
 	return text
 }
