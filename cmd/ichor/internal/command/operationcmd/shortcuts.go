@@ -62,10 +62,11 @@ func wholeClusterCommand(a *cli.App, name string, t schema.OperationType) *cobra
 
 func NodeCommand(a *cli.App) *cobra.Command {
 	cmd := addOperations(a, &cobra.Command{
-		Use:     "node",
-		Short:   "Inspect, reboot, shut down, upgrade or remove a machine",
-		Long:    "describe, logs and pcap only read from the machine. The other commands show a plan, ask for\nconfirmation, and sign and push an operation for the agent.",
-		Example: "  ichor node describe w-1\n  ichor node reboot w-1 --follow\n  ichor node remove w-1 --dry-run",
+		Use:        "node",
+		SuggestFor: []string{"machine", "machines"},
+		Short:      "Inspect, reboot, shut down, upgrade or remove a machine",
+		Long:       "describe, logs and pcap only read from the machine. The other commands show a plan, ask for\nconfirmation, and sign and push an operation for the agent.",
+		Example:    "  ichor node describe w-1\n  ichor node reboot w-1 --follow\n  ichor node remove w-1 --dry-run",
 	})
 	cmd.AddCommand(diagnosecmd.NodeLogsCommand(a), diagnosecmd.NodeDescribeCommand(a), diagnosecmd.NodePcapCommand(a))
 	return cmd
