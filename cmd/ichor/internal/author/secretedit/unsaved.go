@@ -83,15 +83,21 @@ func markConflicts(current, edited []byte) []byte {
 
 func wholeLines(text []byte) string { return strings.TrimSuffix(string(text), "\n") + "\n" }
 
+var anyMarker = regexp.MustCompile(`^(<{7} .*|={7}|>{7} .*)$`)
+
 // checkResolved refuses a text with a conflict marker that the file does not have itself.
 func (f *File) checkResolved(text []byte) error {
 	own := xslices.Map(strings.Split(string(f.Plain), "\n"), strings.TrimSpace)
 	for n, line := range strings.Split(string(text), "\n") {
 		line = strings.TrimSpace(line)
-		isMarker := line == conflictStart || line == conflictMiddle || line == conflictEnd
-		if isMarker && !slices.Contains(own, line) {
-			return fmt.Errorf("line %d: %s has changed since your edit; keep the lines that you want, and delete the conflict markers", n+1, f.name)
+		if !anyMarker.MatchString(line) || slices.Contains(own, line) {
+			continue
 		}
+		cause := "the text has a conflict marker"
+		if line == conflictStart { // Only Resume writes this one.
+			cause = f.name + " has changed since your edit"
+		}
+		return fmt.Errorf("line %d: %s; keep the lines that you want, and delete the conflict markers", n+1, cause)
 	}
 	return nil
 }
