@@ -313,7 +313,7 @@ func TestSyntaxErrorsHaveTheirCauseAndPosition(t *testing.T) {
 		"a: b\nc: @alice\n":      "2:4: [] invalid YAML: found character that cannot start any token, while scanning for the next token",
 		"a: */15 * * * *\n":      "invalid YAML: did not find expected alphabetic or numeric character, while scanning an alias",
 		"a: *b\n":                "1:4: [] invalid YAML: unknown anchor",
-		"a: b\nc d\ne: f\n":      "3:1: [] invalid YAML: could not find expected ':', while scanning a simple key that starts on line 2",
+		"a: b\nc d\ne: f\n":      "2:1: [] invalid YAML: expected a key, followed by a colon and a space",
 		"a: \"b\nc: d\n":         "2:1: [] invalid YAML: found unexpected end of stream, while scanning a quoted scalar that starts on line 1",
 		"a: [b\nc: d\n":          "2:2: [] invalid YAML: did not find expected ',' or ']', while parsing a flow sequence that starts on line 1",
 		"a: {b: c\nd\n":          "2:1: [] invalid YAML: did not find expected ',' or '}', while parsing a flow mapping that starts on line 1",

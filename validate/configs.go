@@ -34,8 +34,8 @@ type Rendering struct {
 	Rendered, Distinct int
 	// Sealed counts the configs that were checked without a patch that could not be decrypted.
 	Sealed int
-	// Opened lists the clusters whose real secrets were used. The others used placeholders.
-	Opened []string
+	// Locked lists the clusters that used placeholder secrets because no identity decrypts their own.
+	Locked []string
 }
 
 // RenderConfigs renders every machine's initial config and runs the Talos validator on it. It uses
@@ -72,8 +72,8 @@ func (c *configs) rendering() Rendering {
 	for _, cluster := range c.clusters {
 		result.Distinct += cluster.distinct()
 		result.Findings = append(result.Findings, cluster.findings...)
-		if cluster.opened {
-			result.Opened = append(result.Opened, cluster.spec.Metadata.Name)
+		if cluster.locked {
+			result.Locked = append(result.Locked, cluster.spec.Metadata.Name)
 		}
 	}
 	return result
@@ -105,7 +105,7 @@ type clusterConfigs struct {
 	checker *render.Checker
 	// readable is checker without the patches that cannot be decrypted.
 	readable *render.Checker
-	opened   bool
+	locked   bool
 	findings []Finding
 
 	// left is how many machines are still to be checked; what the checker keeps is let go with the last.
@@ -188,13 +188,15 @@ func (k *clusterConfigs) open(c *configs) {
 	bundle := c.standIn
 	own, err := ownBundle(c.fleet, k.spec, c.identities)
 	switch {
+	case sealed.LacksIdentity(err):
+		k.locked = true
 	case err != nil:
 		k.findings = append(k.findings, Finding{
 			Rule: RuleConfig, Severity: Error, Position: k.spec.Source.At("spec.secrets.file"), Kind: schema.KindCluster,
 			Name: k.spec.Metadata.Name, Cluster: k.spec.Metadata.Name, Message: err.Error(), cause: err.Error(),
 		})
 	case own != nil:
-		bundle, k.opened = own, true
+		bundle = own
 		if _, err := bundles.WithNext(own, c.fleet, k.spec, c.identities); err != nil { // It stops only a rotation.
 			k.findings = append(k.findings, Finding{
 				Rule: RuleConfig, Severity: Warning, Position: k.spec.Source.At("spec.secrets.file"), Kind: schema.KindCluster,
@@ -218,20 +220,16 @@ func (k *clusterConfigs) open(c *configs) {
 	k.readable = render.NewChecker(k.spec, bundle, options)
 }
 
-// ownBundle gives the cluster's own secrets; none where nothing opens them. An error is of what was opened and is no bundle of
-// this cluster.
+// ownBundle returns the cluster's own secrets, or nil if their file is missing.
 func ownBundle(fleet *schema.Fleet, cluster *schema.TalosCluster, identities *sealed.Identities) (*secretbundle.Bundle, error) {
 	if identities.Len() == 0 {
-		return nil, nil
+		return nil, sealed.ErrNoIdentity
 	}
 	name, data, err := fleet.ReadRef(cluster.Source.File, cluster.Spec.Secrets)
 	if err != nil {
 		return nil, nil // the rule file-exists says so
 	}
 	plain, _, err := identities.Open(name, data)
-	if errors.Is(err, sealed.ErrOtherRecipients) {
-		return nil, nil
-	}
 	if err != nil {
 		return nil, err
 	}

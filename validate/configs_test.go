@@ -67,7 +67,7 @@ func renderFiles(t *testing.T, patch map[string]string, identities *sealed.Ident
 
 func TestAPatchThatTalosTakesIsNoFinding(t *testing.T) {
 	got := renderWithPatch(t, map[string]string{"c/patch.yaml": "machine:\n  sysctls:\n    vm.swappiness: \"1\"\n"})
-	require.Equal(t, validate.Rendering{Rendered: 2, Distinct: 2}, got)
+	require.Equal(t, validate.Rendering{Rendered: 2, Distinct: 2, Locked: []string{"prod"}}, got)
 }
 
 func TestAPatchThatTalosRefusesIsOneFindingWhereItStands(t *testing.T) {
@@ -98,7 +98,7 @@ func TestAPatchThatIsNotThereIsLeftToTheRuleForFiles(t *testing.T) {
 
 func TestMachinesWithASealedPatchAreCountedAndNotJudged(t *testing.T) {
 	got := renderWithPatch(t, map[string]string{"c/patch.yaml": "-----BEGIN AGE ENCRYPTED FILE-----\nYWdl\n-----END AGE ENCRYPTED FILE-----\n"})
-	require.Equal(t, validate.Rendering{Sealed: 2}, got)
+	require.Equal(t, validate.Rendering{Sealed: 2, Locked: []string{"prod"}}, got)
 }
 
 // sealedFor gives data sealed to a new identity, and that identity.
@@ -128,12 +128,12 @@ func TestTheClustersOwnSecretsAreUsedWhereTheyCanBeOpened(t *testing.T) {
 	for name, test := range map[string]struct {
 		files      map[string]string
 		identities *sealed.Identities
-		opened     []string
+		locked     []string
 		want       string
 	}{
-		"opened":            {map[string]string{"c/cluster.yaml": cluster, "c/secrets.age": text}, identities, []string{"prod"}, ""},
-		"without identity":  {map[string]string{"c/cluster.yaml": cluster, "c/secrets.age": text}, nil, nil, ""},
-		"another's":         {map[string]string{"c/cluster.yaml": cluster, "c/secrets.age": text}, other, nil, ""},
+		"opened":            {map[string]string{"c/cluster.yaml": cluster, "c/secrets.age": text}, identities, nil, ""},
+		"without identity":  {map[string]string{"c/cluster.yaml": cluster, "c/secrets.age": text}, nil, []string{"prod"}, ""},
+		"another's":         {map[string]string{"c/cluster.yaml": cluster, "c/secrets.age": text}, other, []string{"prod"}, ""},
 		"another cluster's": {map[string]string{"c/secrets.age": text}, identities, nil, "c/secrets.age contains the secrets of another cluster: their ID is " + schema.ClusterID(bundle.ClusterID()) + ", but spec.id is 1f3a9c0d2b4e6f78"},
 		"no bundle":         {map[string]string{"c/secrets.age": notABundle}, damaged, nil, "c/secrets.age: the secrets bundle is not in the format of"},
 	} {
@@ -141,7 +141,7 @@ func TestTheClustersOwnSecretsAreUsedWhereTheyCanBeOpened(t *testing.T) {
 			test.files["c/patch.yaml"] = good
 			got := renderFiles(t, test.files, test.identities)
 			require.Equal(t, 2, got.Rendered)
-			require.Equal(t, test.opened, got.Opened)
+			require.Equal(t, test.locked, got.Locked)
 			if test.want == "" {
 				require.Empty(t, got.Findings)
 				return
@@ -168,7 +168,7 @@ func TestNoFindingHoldsASecretOfTheCluster(t *testing.T) {
 		patch := "machine:\n  kubelet:\n    nodeIP:\n      validSubnets: [\"" + secret + "\"]\n"
 		got := renderFiles(t, map[string]string{"c/cluster.yaml": cluster, "c/secrets.age": text, "c/patch.yaml": patch}, identities)
 		require.Len(t, got.Findings, 1)
-		require.Equal(t, []string{"prod"}, got.Opened)
+		require.Empty(t, got.Locked)
 		require.NotContains(t, got.Findings[0].Message, secret)
 		require.Equal(t, schema.Position{File: "c/patch.yaml", Line: 4, Column: 22}, got.Findings[0].Position)
 	}

@@ -87,10 +87,16 @@ func FuzzLoadBundle(f *testing.F) {
 
 func TestImportBundle_LocatesDamage(t *testing.T) {
 	for text, want := range map[string]string{
-		"trustdinfo:\n\ttoken: canary\n":            "line 2 has invalid YAML",
-		"trustdinfo:\n  token: a\n  canary: b\n":    "line 3 has invalid YAML, an unknown key",
-		"certs:\n  os:\n    crt: canary!\n":         "line 3 has invalid YAML, an unknown key or invalid base64",
-		"trustdinfo:\n  token: canary\ncerts: {}\n": "cluster.id and cluster.secret are required",
+		"trustdinfo:\n\ttoken: canary\n":                                 "line 2: invalid YAML: found character that cannot start any token",
+		"trustdinfo:\n  token: a\n  canary: b\n":                         "line 3 has an unknown field",
+		"trustdinfo: {token:canary}\n":                                   "line 1 has an unknown field",
+		"trustdinfo:\n  token: a\n  token: canary\n":                     "line 3 has a repeated field",
+		"trustdinfo:\n  token: *canary\n":                                "line 2: invalid YAML: unknown anchor",
+		"trustdinfo:\n  token: !!int canary\n":                           "a value of the wrong type",
+		"cluster:\n  id: a\n  secret canary\ncerts: {}\n":                "line 3: invalid YAML: expected a key, followed by a colon",
+		"cluster:\n  id: a\n<<<<<<< HEAD\n  secret: canary\ncerts: {}\n": "line 3: the file contains merge conflict markers",
+		"certs:\n  os:\n    crt: canary!\n":                              "line 3 has a value of the wrong type, or invalid base64",
+		"trustdinfo:\n  token: canary\ncerts: {}\n":                      "cluster.id and cluster.secret are required",
 	} {
 		_, err := ImportBundle([]byte(text))
 		require.ErrorContains(t, err, want)

@@ -15,12 +15,14 @@ import (
 	"maps"
 	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	siderox509 "github.com/siderolabs/crypto/x509"
 	"github.com/siderolabs/talos/pkg/machinery/config/generate/secrets"
 	"go.yaml.in/yaml/v4"
 
+	"ichor.maesh.dev/internal/file/userfile"
 	"ichor.maesh.dev/internal/yaml/yamllimit"
 	"ichor.maesh.dev/talos/machineconfig/talosrelease"
 )
@@ -47,24 +49,25 @@ func (b *Bundle) Secrets() *secrets.Bundle { return b.secrets }
 
 // Load parses a secrets bundle. Errors name the field but never quote its value.
 func Load(data []byte) (*Bundle, error) {
-	documents, err := yamllimit.Parse(data)
+	var documents []*yaml.Node
+	// A mistake that leaves the file readable is ignored, because a running cluster may have it.
+	_, unreadable := userfile.Read(data, new(yamllimit.Usage), func(document *yaml.Node) { documents = append(documents, document) })
 	if HasSOPSMetadata(documents) {
 		return nil, errSOPSBundle
 	}
 	if len(data) > maxBundle {
 		return nil, fmt.Errorf("the secrets bundle is larger than %d bytes", maxBundle)
 	}
-	if exceeded, ok := errors.AsType[*yamllimit.Error](err); ok {
-		return nil, fmt.Errorf("the secrets bundle: %w", exceeded)
+	if unreadable != nil {
+		return nil, fmt.Errorf("the secrets bundle is damaged: %w", unreadable)
 	}
 	loaded := &secrets.Bundle{}
 	decoder := yaml.NewDecoder(bytes.NewReader(data))
 	decoder.KnownFields(true)
-	err = decoder.Decode(loaded)
+	err := decoder.Decode(loaded)
 	if failed, located := errors.AsType[*yaml.LoadError](err); located && bundleKey.Match(data) {
-		// The parser's message is omitted, because it can quote a key.
-		return nil, fmt.Errorf("the secrets bundle is damaged: line %d has invalid YAML, an unknown key or invalid base64; "+
-			"compare it with the output of 'talosctl gen secrets'", max(1, failed.Mark.Line))
+		return nil, fmt.Errorf("the secrets bundle is damaged: line %d has %s; compare it with the output of 'talosctl gen secrets'",
+			max(1, failed.Mark.Line), decodeCause(failed))
 	} else if err != nil {
 		return nil, errors.New("the secrets bundle is not in the format of 'talosctl gen secrets' (cluster, secrets, " +
 			"trustdinfo, certs); use 'ichor secrets import' to extract it from a control plane's config")
@@ -73,6 +76,17 @@ func Load(data []byte) (*Bundle, error) {
 		return nil, errors.New("the secrets bundle must be a single YAML document")
 	}
 	return New(loaded)
+}
+
+// decodeCause replaces the decoder's message, which can quote a secret.
+func decodeCause(failed *yaml.LoadError) string {
+	switch {
+	case strings.Contains(failed.Message, "not found in type"):
+		return "an unknown field"
+	case strings.Contains(failed.Message, "already defined"):
+		return "a repeated field"
+	}
+	return "a value of the wrong type, or invalid base64"
 }
 
 // bundleKey matches a top-level key that a bundle has and a machine config does not.

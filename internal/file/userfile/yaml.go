@@ -91,6 +91,9 @@ func place(err error, data []byte) *yamllimit.Error {
 	switch context := failed.ContextMsg; {
 	case failed.Stage == yaml.ReaderStage: // The reader knows only the byte offset.
 		e.Line, e.Column = bytes.Count(data[:min(failed.Mark.Index, len(data))], []byte("\n"))+1, 1
+	case strings.Contains(failed.Message, "could not find expected ':'"): // The parser notices only at the next key.
+		e.Line, e.Column = max(1, failed.ContextMark.Line), max(1, failed.ContextMark.Column)
+		e.Message = "expected a key, followed by a colon and a space"
 	case context != "" && failed.ContextMark.Line != e.Line:
 		e.Message += fmt.Sprintf(", %s that starts on line %d", context, failed.ContextMark.Line)
 	case context != "":

@@ -94,7 +94,7 @@ func followState(ctx context.Context, a *cli.App, f *PlanFlags, c *change.Change
 	}
 	if len(locked) > 0 {
 		if len(commits) > 0 && !f.Live {
-			fmt.Fprintf(a.Err, "warning: no identity decrypts %s, so this plan assumes that all machines run the applied commit; "+
+			fmt.Fprintf(a.Err, "warning: cannot read the secrets of %s, so this plan assumes that all machines run the applied commit; "+
 				"set --age-identity, or name one cluster\n", a.Clean(plural.List(locked, 5)))
 			f.unfinished = map[string]string{}
 			for _, applied := range commits {
@@ -131,7 +131,7 @@ func (f *PlanFlags) selected(c *change.Change) []*schema.TalosCluster {
 	})
 }
 
-// lockedClusters returns the selected clusters whose secrets no identity decrypts.
+// lockedClusters returns the selected clusters whose secrets cannot be read.
 func (f *PlanFlags) lockedClusters(c *change.Change) (names []string, err error) {
 	identities, err := f.State.Load()
 	if err != nil {

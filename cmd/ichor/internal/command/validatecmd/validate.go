@@ -152,8 +152,8 @@ func renderConfigs(a *cli.App, f *validateFlags, c *change.Change, identities *s
 	if configs.Sealed > 0 {
 		fmt.Fprintf(a.Err, "%s checked without encrypted patches; set --age-identity FILE to decrypt them\n", plural.Count(configs.Sealed, "config"))
 	}
-	if made := len(rendered.Clusters) - len(configs.Opened); made > 0 && identities.Len() > 0 {
-		fmt.Fprintf(a.Err, "%s rendered with placeholder secrets, because no identity decrypts the real ones\n", plural.Count(made, "cluster"))
+	if len(configs.Locked) > 0 && identities.Len() > 0 {
+		fmt.Fprintf(a.Err, "%s rendered with placeholder secrets, because no identity decrypts the real ones\n", plural.Count(len(configs.Locked), "cluster"))
 	}
 	return configs, nil
 }
