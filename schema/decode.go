@@ -183,11 +183,16 @@ func optionalUntilApproved(field string, spec reflect.Value) bool {
 func (d *decoder) unknown(e entry, at string, shape *layout) string {
 	where := orDocument(at)
 	name := shown(e.name)
+	elsewhere := d.layouts.whereIs(d.root, e.name)
+	if elsewhere == "" && userfile.MayBeValue(e.name, !isNull(e.value)) {
+		d.problem(d.position(e.key), "%s has an unknown field%s%s", where, userfile.HiddenKeyAdvice, DidYouMean(e.name, shape.names))
+		return Nearest(e.name, shape.names)
+	}
 	if hint := DidYouMean(e.name, shape.names); hint != "" {
 		d.problem(d.position(e.key), "%s has no field %s%s", where, name, hint)
 		return Nearest(e.name, shape.names)
 	}
-	if elsewhere := d.layouts.whereIs(d.root, e.name); elsewhere != "" {
+	if elsewhere != "" {
 		d.problem(d.position(e.key), "%s has no field %s; it belongs in %s", where, name, parentPath(elsewhere))
 		return ""
 	}

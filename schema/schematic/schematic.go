@@ -13,6 +13,7 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
+	"ichor.maesh.dev/internal/file/userfile"
 	"ichor.maesh.dev/internal/yaml/yamllimit"
 )
 
@@ -97,6 +98,24 @@ func Read(data []byte) Contents {
 // goType matches the Go types in the decoder's errors, which mean nothing to a user.
 var goType = regexp.MustCompile(` (in type|into) (\[\])?(struct|schematic\.)[^\n;]*(;[^\n]*\})?`)
 
+// decodeError returns the decoder's error without Go types, and without keys that may be values.
+func decodeError(data []byte, err error) error {
+	text := err.Error()
+	for document, failed := range userfile.Documents(data) {
+		if failed != nil {
+			return failed
+		}
+		for _, key := range userfile.ValueKeys(document) {
+			text = strings.ReplaceAll(text, "field "+key+" not found", "unknown field")
+		}
+	}
+	advice := ""
+	if text != err.Error() {
+		advice = userfile.HiddenKeyAdvice
+	}
+	return errors.New(strings.Join(strings.Fields(goType.ReplaceAllString(text, "")), " ") + advice)
+}
+
 func normalize(data []byte) ([]byte, error) {
 	if len(data) > MaxSize {
 		return nil, fmt.Errorf("it is larger than %d bytes", MaxSize)
@@ -111,7 +130,7 @@ func normalize(data []byte) ([]byte, error) {
 	case errors.Is(err, io.EOF), err == nil && doc == nil:
 		return nil, errors.New("it is empty; write 'customization: {}' for no customization")
 	case err != nil:
-		return nil, errors.New(strings.Join(strings.Fields(goType.ReplaceAllString(err.Error(), "")), " "))
+		return nil, decodeError(data, err)
 	}
 	if err := decoder.Decode(new(yaml.Node)); !errors.Is(err, io.EOF) {
 		return nil, errors.New("it has more than one YAML document, and a factory reads only the first")

@@ -33,6 +33,7 @@ func TestID_InvalidInput(t *testing.T) {
 		"{}\n---\n{}": "more than one",
 		"customization:\n  secureboot: {keys: a}": "line 2: field keys not found$",
 		"customization: {meta: [{key: 256}]}":     "line 1: .*256",
+		"customization: {secureboot: {a:b}}":      "line 1: unknown field; the key is not shown",
 		"customization: {bootloader: lilo}":       "bootloader must be",
 		strings.Repeat("#", MaxSize+1):            "larger than",
 	} {

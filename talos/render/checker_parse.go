@@ -11,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	kubeletconfig "k8s.io/kubelet/config/v1beta1"
 
+	"ichor.maesh.dev/internal/file/userfile"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos/machineconfig/talosrelease"
 )
@@ -101,6 +102,9 @@ func kubeletProblem(name string, value any) string {
 		default:
 			return fmt.Sprintf("its setting %s must be %s", name, describeType(field.Type))
 		}
+	}
+	if userfile.MayBeValue(name, value != nil) {
+		return "it has an unknown setting" + userfile.HiddenKeyAdvice + schema.DidYouMean(name, known)
 	}
 	return fmt.Sprintf("it has no setting %.80q%s", name, schema.DidYouMean(name, known))
 }

@@ -7,6 +7,8 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/types/v1alpha1"
 	"github.com/siderolabs/talos/pkg/machinery/config/validation"
 	"go.yaml.in/yaml/v4"
+
+	"ichor.maesh.dev/internal/file/userfile"
 )
 
 // platform is what the machinery's validator wants to know of where a config is to run.
@@ -39,7 +41,10 @@ func diskSelector(fields map[string]any) (*v1alpha1.InstallDiskSelector, error) 
 	}
 	selector := &v1alpha1.InstallDiskSelector{}
 	known := map[string]bool{"size": true, "name": true, "model": true, "serial": true, "modalias": true, "uuid": true, "wwid": true, "type": true, "busPath": true}
-	for field := range fields {
+	for field, value := range fields {
+		if !known[field] && userfile.MayBeValue(field, value != nil) {
+			return nil, errors.New("unknown field" + userfile.HiddenKeyAdvice)
+		}
 		if !known[field] {
 			return nil, fmt.Errorf("unknown field %q; use size, name, model, serial, modalias, uuid, wwid, type or busPath", field)
 		}

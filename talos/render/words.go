@@ -1,6 +1,7 @@
 package render
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -14,6 +15,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/types/v1alpha1"
 	"go.yaml.in/yaml/v4"
 
+	"ichor.maesh.dev/internal/file/userfile"
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/internal/yaml/yamlnode"
@@ -24,9 +26,10 @@ import (
 const unknownKeys = "unknown keys found during decoding:"
 
 var (
-	unregistered = regexp.MustCompile(`"([^"]*)" "([^"]*)": not registered`)
-	wrongType    = regexp.MustCompile("(?s)^cannot (?:construct|unmarshal) !!(\\w+)(?: `(.*)`)? into (\\S+)$")
-	documentHead = regexp.MustCompile(`^error decoding document \S* \(line \d+\): `)
+	unregistered      = regexp.MustCompile(`"([^"]*)" "([^"]*)": not registered`)
+	wrongType         = regexp.MustCompile("(?s)^cannot (?:construct|unmarshal) !!(\\w+)(?: `(.*)`)? into (\\S+)$")
+	colonWithoutSpace = regexp.MustCompile(`^[A-Za-z][\w-]*:[^/ ]`)
+	documentHead      = regexp.MustCompile(`^error decoding document \S* \(line \d+\): `)
 )
 
 // yamlErrorText returns an error's text, with the YAML library's prefix shortened to the line.
@@ -93,7 +96,13 @@ func typeProblems(listed string) string {
 			head, rest = "", line
 		}
 		if match := wrongType.FindStringSubmatch(rest); match != nil {
-			rest = fmt.Sprintf("found %s, expected %s", yamlName(match[1], match[2]), goName(match[3]))
+			found, expected := yamlName(match[1], match[2]), goName(match[3])
+			// YAML reads a line such as password:secret as one string.
+			if match[1] == "str" && colonWithoutSpace.MatchString(match[2]) {
+				found = "a string"
+				expected += userfile.HiddenKeyAdvice
+			}
+			rest = fmt.Sprintf("found %s, expected %s", found, expected)
 		}
 		if len(said) > 0 && head != "" {
 			rest += " (" + head + ")"
@@ -148,12 +157,19 @@ func unknownProblem(patch *loadedPatch) (spot, string) {
 		if len(found) == 0 {
 			continue
 		}
-		names := xslices.Map(found, func(f unknownField) string { return f.path + f.hint })
+		var names []string
+		advice := ""
+		for _, f := range found {
+			names = append(names, f.path+f.hint)
+			if f.hidden {
+				advice = userfile.HiddenKeyAdvice
+			}
+		}
 		of := "the machine config"
 		if id := yamlID(root); id != "" {
 			of = id
 		}
-		return found[0].spot, fmt.Sprintf("unknown field %s in %s", plural.List(names, maxNamed), of)
+		return found[0].spot, fmt.Sprintf("unknown field %s in %s%s", plural.List(names, maxNamed), of, advice)
 	}
 	return patch.firstSpot(), "it has unknown fields"
 }
@@ -190,6 +206,8 @@ func scalarAt(root *yaml.Node, key string) string {
 type unknownField struct {
 	path, hint string
 	spot       spot
+	// hidden is set if the path leaves out the key, which may be a value.
+	hidden bool
 }
 
 var unmarshaler = reflect.TypeFor[yaml.Unmarshaler]()
@@ -245,7 +263,12 @@ func unknownKeysOf(kind reflect.Type, node *yaml.Node, above string, budget *int
 		if near := nearestField(key.Value, known); near != "" {
 			hint = fmt.Sprintf(" (did you mean %s?)", near)
 		}
-		found = append(found, unknownField{under(above, key.Value), hint, spotOf(key)})
+		unknown := unknownField{path: under(above, key.Value), hint: hint, spot: spotOf(key)}
+		if userfile.MayBeValue(key.Value, userfile.HasValue(value)) {
+			unknown.path = "under " + cmp.Or(above, "the root")
+			unknown.hidden = true
+		}
+		found = append(found, unknown)
 	}
 	return found
 }

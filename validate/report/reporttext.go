@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/text/width"
 
+	"ichor.maesh.dev/internal/file/userfile"
 	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/validate"
 )
@@ -32,7 +33,7 @@ type TextOptions struct {
 func (r Report) WriteText(w io.Writer, o TextOptions) error {
 	out := &textReport{style: style{o.Colour}, source: o.Source, wrap: o.Wrap, secret: map[string]bool{}, secrecy: newSecrecy()}
 	for _, f := range r.Findings {
-		if f.Rule == validate.RuleSecret {
+		if f.Rule == validate.RuleSecret || strings.Contains(f.Message, userfile.HiddenKeyAdvice) {
 			out.secret[f.File] = true
 		}
 	}
@@ -106,13 +107,15 @@ func (t *textReport) line(f validate.Finding) (string, bool) {
 
 // secrecy tells lines in which a secret may stand. It errs on the safe side, since a log is read by more people than a
 // repository.
-type secrecy struct{ names, sealed, run, plain *regexp.Regexp }
+type secrecy struct{ names, sealed, lone, run, plain *regexp.Regexp }
 
 func newSecrecy() secrecy {
 	return secrecy{
 		names: regexp.MustCompile(`(?i)secret|token|passw|passphrase|private|credential|access_?key|api_?key|client-?key|\b(key|crt|auth\w*)\b|\bcert|AGE-SECRET|-----BEGIN|\bAKIA`),
 		// A sealed file's name is no secret.
 		sealed: regexp.MustCompile(`\bfile:\s*["']?[\w./-]+\.age\b`),
+		// A word alone on its line is a value that lacks its key, or the space after the colon.
+		lone: regexp.MustCompile(`^\s*\w\S*[^\s:]\s*$`),
 		// What only a machine would write, and the parts of it that are none: words of a path, UUIDs, the ID of an image.
 		run:   regexp.MustCompile(`[A-Za-z0-9+/=_-]{33,}`),
 		plain: regexp.MustCompile(`^([a-z0-9_-]{0,32}|[0-9a-fA-F]{8}(-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}|[0-9a-f]{64})$`),
@@ -120,7 +123,7 @@ func newSecrecy() secrecy {
 }
 
 func (s secrecy) suspects(line string) bool {
-	if s.names.MatchString(line) && !s.sealed.MatchString(line) {
+	if s.lone.MatchString(line) || s.names.MatchString(line) && !s.sealed.MatchString(line) {
 		return true
 	}
 	for _, run := range s.run.FindAllString(line, -1) {

@@ -118,8 +118,12 @@ func (f *File) parse(data []byte) error {
 	}
 	for pair := range slices.Chunk(f.root().Content, 2) {
 		key, values := pair[0], items(pair[1])
-		if _, known := keys[key.Value]; !known && f.skipsUnknown {
+		_, known := keys[key.Value]
+		if !known && f.skipsUnknown {
 			continue
+		}
+		if !known && userfile.MayBeValue(key.Value, userfile.HasValue(pair[1])) {
+			return fmt.Errorf("%s:%d: unknown key%s", f.Path, key.Line, userfile.HiddenKeyAdvice)
 		}
 		err := checkKey(key.Value, len(values))
 		switch {

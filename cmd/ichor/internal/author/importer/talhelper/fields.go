@@ -11,6 +11,7 @@ import (
 	"go.yaml.in/yaml/v3"
 	talosyaml "go.yaml.in/yaml/v4"
 
+	"ichor.maesh.dev/internal/file/userfile"
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/text/plural"
 )
@@ -137,7 +138,11 @@ func decode[T any](r *reader, f field) (value T) {
 	strict.KnownFields(true)
 	if err := strict.Decode(new(T)); err != nil {
 		for _, match := range unknownField.FindAllStringSubmatch(err.Error(), -1) {
-			r.ignored(f.find(match[1]).at(), match[1])
+			name := match[1]
+			if userfile.MayBeValue(name, f.hasValue(name)) {
+				name = "a key in " + f.name
+			}
+			r.ignored(f.find(match[1]).at(), name)
 		}
 	}
 	return value
@@ -149,6 +154,18 @@ func (f field) find(key string) field {
 	walk(f.node, func(node *yaml.Node) {
 		if node.Value == key && found == f {
 			found.node = node
+		}
+	})
+	return found
+}
+
+// hasValue reports whether a key with a name has a value anywhere within the field.
+func (f field) hasValue(key string) (found bool) {
+	walk(f.node, func(node *yaml.Node) {
+		for i := 1; node.Kind == yaml.MappingNode && i < len(node.Content); i += 2 {
+			if node.Content[i-1].Value == key && node.Content[i].ShortTag() != "!!null" {
+				found = true
+			}
 		}
 	})
 	return found
