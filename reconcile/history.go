@@ -157,7 +157,7 @@ func (hk *historyKeeper) advance(state *clusterstate.State) {
 	c.Freshness, c.ForgeProblem = &status.Freshness{ConfirmedAt: status.OptionalTime(now)}, hk.notifier.forgeProblem()
 	c.Runner = status.RunnerOf(hk.mode.runner, c.Branch)
 	c.Suspects = hk.tracer.Suspects(next.Entries)
-	c.HeldChanges = hk.tracer.RevertsOfHolds()
+	c.HeldChanges = hk.tracer.Reverts(state.Revision.Refused)
 	c.Pulls = journal.PullsOf(next.Entries)
 	c.Assess()
 	changed := hk.tracer.ChangedSettings(&c)

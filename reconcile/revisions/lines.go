@@ -34,6 +34,16 @@ func (l Lines) Undoes(change Lines) bool {
 	return len(l) > 0 && maps.EqualFunc(l, change, func(a, b int) bool { return a == -b })
 }
 
+// Overwrites reports whether l removes a line that a change has added, or restores one that it has removed.
+func (l Lines) Overwrites(change Lines) bool {
+	for line, n := range change {
+		if n*l[line] < 0 {
+			return true
+		}
+	}
+	return false
+}
+
 func (l Lines) count(fleet *schema.Fleet, file string, sign int) {
 	_, data, _ := fleet.ReadRef("", schema.FileRef{File: file}) // A missing file has no lines.
 	var path []string

@@ -23,7 +23,7 @@ func TestOutcome_RevertInAFileWithAnotherChange(t *testing.T) {
 	}{
 		"reverted":  {[]string{other}, "reverted"},
 		"restored":  {[]string{other, change + other}, "landed"},
-		"corrected": {[]string{adjusted + other}, "landed"},
+		"corrected": {[]string{adjusted + other}, "superseded"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			tryChange(t, 0, func(s *scenario) {

@@ -15,8 +15,8 @@ import (
 	"ichor.maesh.dev/statefile/clusterstate"
 )
 
-// maxOriginSearch is how many commits are searched for the last one that changed a cluster, if its history lacks that.
-const maxOriginSearch = 1000
+// maxSearch is how many commits of the branch are searched for those that have changed a cluster.
+const maxSearch = 1000
 
 // NewCommits returns an entry for each commit that has changed the cluster's files, and that the history
 // lacks, oldest first.
@@ -24,6 +24,8 @@ func (t *Tracer) NewCommits(history []clusterstate.HistoryEntry, state *clusters
 	applied := t.Applied().Revision
 	steps := slices.Concat(t.missedSteps(history, state), t.Steps())
 	steps = xslices.Filter(unrecorded(steps, history), func(s revisions.Step) bool { return s.Touches })
+	// dropped is set while the newest accepted commit has no room in the history.
+	dropped := false
 	for n, step := range steps {
 		e := clusterstate.HistoryEntry{Commit: DescribeCommit(step.Revision, t.Scrubber), Pull: step.Pull}
 		switch {
@@ -36,10 +38,16 @@ func (t *Tracer) NewCommits(history []clusterstate.HistoryEntry, state *clusters
 		default:
 			e.Files = t.FilesOf(step.Revision)
 			e.Changes = t.describeChanges(step)
-			// Rendering is wasted on an entry that newer ones push out at once.
-			if len(steps)-n <= clusterstate.MaxHistory || e.Files == t.FilesOf(applied) {
-				e.Changes.Settings, e.Changes.More = t.bounded(t.settingsOfStep(step, n > 0 && steps[n-1].Unchecked))
+			// Rendering is wasted on an entry that newer ones push out at once. The last success takes one place.
+			stays := len(steps)-n < clusterstate.MaxHistory || e.Files == t.FilesOf(applied)
+			if stays {
+				summarizes := dropped || n > 0 && steps[n-1].Unchecked
+				if dropped {
+					step.Base = steps[0].Base // No machine has run the commits in between, and no entry describes them.
+				}
+				e.Changes.Settings, e.Changes.More = t.bounded(t.settingsOfStep(step, summarizes))
 			}
+			dropped = !stays
 		}
 		entries = append(entries, e)
 	}
@@ -76,7 +84,7 @@ func unrecorded(steps []revisions.Step, history []clusterstate.HistoryEntry) []r
 // have been refused for a secret in plain text.
 func (t *Tracer) lastChange(applied *gitsource.Revision) clusterstate.HistoryEntry {
 	files, commit := t.FilesOf(applied), applied
-	for range maxOriginSearch {
+	for range maxSearch {
 		parent := t.parentOf(commit)
 		if parent == nil || t.FilesOf(parent) != files || t.isBroken(parent) {
 			break

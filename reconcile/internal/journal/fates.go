@@ -36,6 +36,9 @@ func (t *Tracer) FatesOf(history []clusterstate.HistoryEntry) map[string]status.
 		if fate == status.Edited && staysUndone(lines[n](), lines[n+1:]) {
 			fate = status.Reverted
 		}
+		if fate == status.Edited && t.linesBetween(e.Hash, newest.Hash).Overwrites(lines[n]()) {
+			fate = status.Overwritten
+		}
 		t.fates[e.Hash] = fate
 	}
 	return t.fates

@@ -58,9 +58,6 @@ func (t *Tracer) originOf(hash string, history []clusterstate.HistoryEntry) orig
 	}
 	pushed := t.editsSince(previous, commit)
 	edits := t.editsSince(good, commit)
-	if edits == nil {
-		edits = pushed
-	}
 	// If nothing else is left, the held commit is a revert that has not repaired the workloads.
 	if left := t.withoutReverts(edits); slices.ContainsFunc(left, func(e edit) bool { return len(e.Edits()) > 0 }) {
 		edits = left
@@ -161,13 +158,16 @@ func (t *Tracer) causesOfHolds() map[string][]string {
 	return causes
 }
 
-// RevertsOfHolds returns the commits to revert for each hold, or nil if there are none.
-func (t *Tracer) RevertsOfHolds() *statefile.HeldChanges {
+// Reverts returns the commits to revert for each hold and for the refusal, which may be nil. It returns nil if there are none.
+func (t *Tracer) Reverts(refused *clusterstate.RefusedRevision) *statefile.HeldChanges {
 	changes := statefile.HeldChanges{}
 	for commit, found := range t.origins {
 		if len(found.revert.commits) > 0 {
 			changes[commit] = found.revert.commits
 		}
+	}
+	if commits := t.revertOfRefusal(refused); len(commits) > 0 {
+		changes[refused.Commit] = commits
 	}
 	if len(changes) == 0 {
 		return nil

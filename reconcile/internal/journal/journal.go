@@ -35,6 +35,8 @@ type Tracer struct {
 	fatesAt string
 	// origins caches what brought the change of each commit that the workloads hold.
 	origins map[string]origin
+	// refusal caches the result of revertOfRefusal.
+	refusal refusal
 	// described caches the result of ChangedSettings.
 	described *statefile.ChangedSettings
 }

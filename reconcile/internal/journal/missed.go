@@ -27,7 +27,7 @@ func (t *Tracer) missedSteps(history []clusterstate.HistoryEntry, state *cluster
 	if files := t.FilesOf(reached); files == last.Files || files == "" {
 		return nil
 	}
-	base, commits := t.commitsBetween(last.Hash, reached)
+	base, commits := t.commitsBetween(last.Hash, reached, maxMissedCommits)
 	if len(commits) == 0 {
 		return nil
 	}
@@ -38,10 +38,10 @@ func (t *Tracer) missedSteps(history []clusterstate.HistoryEntry, state *cluster
 	return missed
 }
 
-// commitsBetween returns the commit from, and those after it up to to, oldest first. It returns nil if from is not a
-// recent ancestor.
-func (t *Tracer) commitsBetween(from string, to *gitsource.Revision) (base *gitsource.Revision, commits []*gitsource.Revision) {
-	for at := to; at != nil && len(commits) <= maxMissedCommits; at = t.parentOf(at) {
+// commitsBetween returns the commit from, and those after it up to to, oldest first. It returns nil if from is not
+// among the limit nearest ancestors.
+func (t *Tracer) commitsBetween(from string, to *gitsource.Revision, limit int) (base *gitsource.Revision, commits []*gitsource.Revision) {
+	for at := to; at != nil && len(commits) <= limit; at = t.parentOf(at) {
 		if at.Commit == from {
 			slices.Reverse(commits)
 			return at, commits

@@ -10,8 +10,8 @@ import (
 type revert struct {
 	// at is the applied commit that it is for.
 	at string
-	// commits are the arguments of 'git revert', the newest first. There are none if a later
-	// commit edits those files and also something that must stay, such as a pause.
+	// commits are the arguments of 'git revert', the newest first. There are none if they are too many, or if
+	// a later commit edits those files and also something that must stay, such as a pause.
 	commits []string
 	// done is set if the changed files are as they were before.
 	done bool
@@ -24,44 +24,36 @@ func (t *Tracer) withRevert(o origin) origin {
 		return o
 	}
 	o.revert = revert{at: head.Commit}
-	reverted := slices.Clone(o.causes)
-	// A later commit that edits the same files, such as a failed correction, would make the revert conflict.
+	oldest := o.causes[len(o.causes)-1]
+	base, commits := t.commitsBetween(oldest.parent, head, maxSearch)
+	if base == nil {
+		return o
+	}
+	var reverted []edit
 	separable := true
-	for _, later := range slices.Backward(t.editsAfter(o.causes[0].commit)) {
-		if slices.ContainsFunc(reverted, later.conflictsWith) {
-			reverted = slices.Insert(reverted, 0, later)
-			separable = separable && len(later.Management) == 0
+	for _, commit := range commits {
+		e := t.editOf(commit)
+		switch {
+		case slices.Contains(commitsOf(o.causes), e.commit):
+			reverted = slices.Insert(reverted, 0, e)
+		case slices.ContainsFunc(reverted, e.conflictsWith):
+			// A later commit that edits the same files, such as a failed correction, would make the revert conflict.
+			reverted = slices.Insert(reverted, 0, e)
+			separable = separable && len(e.Management) == 0
 		}
 	}
-	if separable {
+	if separable && len(reverted) <= maxSuspects {
 		o.revert.commits = commitsOf(reverted)
 	}
 	var edits []string
 	for _, e := range reverted {
 		edits = append(edits, e.Edits()...)
 	}
-	o.revert.done = t.restores(head.Commit, o.causes[len(o.causes)-1].parent, edits)
+	o.revert.done = t.restores(head.Commit, oldest.parent, edits)
 	return o
 }
 
 // conflictsWith counts any two versions, because their lines are usually adjacent.
 func (e edit) conflictsWith(other edit) bool {
 	return core.ContainsAny(e.Files, other.Files) || e.Upgrades() && other.Upgrades()
-}
-
-// editsAfter returns the applied commit and those before it, back to but without the given one. It returns nil if that is too old.
-func (t *Tracer) editsAfter(hash string) (later []edit) {
-	commit := t.Applied().Revision
-	for range maxSuspectSearch {
-		if commit.Commit == hash {
-			return later
-		}
-		parent := t.parentOf(commit)
-		if parent == nil {
-			return nil
-		}
-		later = append(later, t.editOf(commit))
-		commit = parent
-	}
-	return nil
 }

@@ -63,8 +63,8 @@ func (t *Tracer) describeChanges(step revisions.Step) *clusterstate.Changes {
 	return &clusterstate.Changes{Machines: plural.List(change.Machines(), maxNamedMachines), Upgrade: t.describeUpgrade(before, after, change)}
 }
 
-// settingsOfStep returns the settings for describeChanges. afterUnchecked is set if they include those of commits that were passed over.
-func (t *Tracer) settingsOfStep(step revisions.Step, afterUnchecked bool) (lines []string) {
+// settingsOfStep returns the settings for describeChanges. summarizes is set if they include those of other commits.
+func (t *Tracer) settingsOfStep(step revisions.Step, summarizes bool) (lines []string) {
 	base, commit := step.Base, step.Revision
 	change := t.changeBetween(base.Commit, commit.Commit)
 	for _, machine := range samples(t.Commits.Load(commit).Cluster(t.Cluster), change.Config) {
@@ -73,7 +73,7 @@ func (t *Tracer) settingsOfStep(step revisions.Step, afterUnchecked bool) (lines
 	for _, setting := range change.Management {
 		lines = append(lines, setting+" is changed")
 	}
-	if afterUnchecked {
+	if summarizes {
 		lines = slices.Insert(lines, 0, fmt.Sprintf("together with the other commits since %.12s:", base.Commit))
 	}
 	return lines

@@ -10,8 +10,8 @@ import (
 	"ichor.maesh.dev/statefile/clusterstate"
 )
 
-// maxSuspectSearch is how many commits are searched for the ones to revert.
-const maxSuspectSearch = 20
+// maxSuspects is how many commits are named as suspects, or in one revert. If there are more, none is named.
+const maxSuspects = 20
 
 // edit is a commit, and what it has changed since the parent through which the cluster has reached it.
 type edit struct {
@@ -92,9 +92,9 @@ func lastGoodFiles(history []clusterstate.HistoryEntry) string {
 }
 
 // editsSince returns the commits that have changed the cluster's files since they were good, from
-// commit backwards. It returns nil if it does not find those files.
+// commit backwards. It returns nil if it does not find those files, or if there are more than maxSuspects.
 func (t *Tracer) editsSince(good string, commit *gitsource.Revision) (edits []edit) {
-	for range maxSuspectSearch {
+	for range maxSearch {
 		parent := t.parentOf(commit)
 		if parent == nil {
 			return nil
@@ -102,6 +102,9 @@ func (t *Tracer) editsSince(good string, commit *gitsource.Revision) (edits []ed
 		before := t.FilesOf(parent)
 		if before != t.FilesOf(commit) {
 			edits = append(edits, t.editOf(commit))
+		}
+		if len(edits) > maxSuspects {
+			return nil
 		}
 		if before == good {
 			return edits

@@ -69,22 +69,29 @@ func AdvanceHistory(history []clusterstate.HistoryEntry, c *ClusterStatus, appli
 	if refused := c.Revision.Refused; refused != nil {
 		h.noteRefusal(c, refused.Commit, applied.InheritsRefusal)
 	}
-	// The applied commit stays, however many refused ones follow it.
 	for len(h.entries) > maxHistory {
-		oldest := 0
-		if h.last(isApplied) == &h.entries[0] {
-			oldest = 1
-		}
+		oldest := OldestToDrop(h.entries)
 		h.entries = slices.Delete(h.entries, oldest, oldest+1)
 	}
 	return h.entries
+}
+
+// OldestToDrop returns the index of the entry that a full history drops next. The applied commit and the last
+// success stay, however many follow them, so entries may be missing before that index.
+func OldestToDrop(history []clusterstate.HistoryEntry) int {
+	h := recorder{entries: history}
+	n := 0
+	for n < len(history)-1 && (&history[n] == h.last(isApplied) || &history[n] == h.last(hasSucceeded)) {
+		n++
+	}
+	return n
 }
 
 // LastSuccess returns the newest commit that succeeded, or nil. That is the applied commit if it
 // has the files of a successful one.
 func LastSuccess(history []clusterstate.HistoryEntry, applied clusterstate.Commit, files string) *clusterstate.Commit {
 	h := recorder{entries: history}
-	switch e := h.last(func(e clusterstate.HistoryEntry) bool { return isApplied(e) && e.Result == clusterstate.ResultSuccess }); {
+	switch e := h.last(hasSucceeded); {
 	case e == nil:
 		return nil
 	case e == h.last(isApplied) && e.Files == files:
@@ -105,6 +112,10 @@ func LastCommit(history []clusterstate.HistoryEntry) *clusterstate.HistoryEntry 
 }
 
 func isApplied(e clusterstate.HistoryEntry) bool { return e.Files != "" }
+
+func hasSucceeded(e clusterstate.HistoryEntry) bool {
+	return isApplied(e) && e.Result == clusterstate.ResultSuccess
+}
 
 type recorder struct {
 	entries []clusterstate.HistoryEntry

@@ -18,8 +18,10 @@ type Fate int
 const (
 	// Kept means that no later commit has edited the same files or versions.
 	Kept Fate = iota
-	// Edited means that one has, for example to correct the change.
+	// Edited means that one has, but has left the lines of the change.
 	Edited
+	// Overwritten means that one has replaced a line of the change, for example to correct it.
+	Overwritten
 	// Reverted means that its machines are as they were before the commit, or that a later one has undone exactly its lines.
 	Reverted
 )
@@ -59,7 +61,8 @@ func (h *recorder) markReverted(fates map[string]Fate) {
 func (h *recorder) land(c *ClusterStatus, outcome clusterstate.Result, fates map[string]Fate) {
 	for _, e := range h.open() {
 		corrected := e.Result == clusterstate.ResultFailure && fates[e.Hash] != Kept
-		if e.WasReverted() || corrected || e.Result == clusterstate.ResultObserved || !c.hasLanded(e.Changes, outcome) {
+		undone := e.WasReverted() || fates[e.Hash] == Overwritten
+		if undone || corrected || e.Result == clusterstate.ResultObserved || !c.hasLanded(e.Changes, outcome) {
 			continue
 		}
 		e.LandedAt = h.now
@@ -97,6 +100,9 @@ func (c *ClusterStatus) awaitsOnlyUpgrade() bool {
 // fail records the failure of the commits that are behind that of the applied one.
 func (h *recorder) fail(c *ClusterStatus, failure clusterstate.CommitOutcome) {
 	suspects := c.suspectsOfFailure()
+	if len(suspects) == 0 {
+		suspects = c.unlistedSuspects(h.entries)
+	}
 	if h.failCommits(suspects, failure) {
 		return
 	}

@@ -10,6 +10,14 @@ import (
 	"ichor.maesh.dev/statefile/clusterstate"
 )
 
+func TestOldestToDrop(t *testing.T) {
+	success := clusterstate.HistoryEntry{Files: "1", CommitOutcome: clusterstate.CommitOutcome{Result: clusterstate.ResultSuccess}}
+	applied, refused := clusterstate.HistoryEntry{Files: "2"}, clusterstate.HistoryEntry{}
+	require.Equal(t, 0, OldestToDrop([]clusterstate.HistoryEntry{success, success, applied}))
+	require.Equal(t, 1, OldestToDrop([]clusterstate.HistoryEntry{success, applied, applied}))
+	require.Equal(t, 2, OldestToDrop([]clusterstate.HistoryEntry{success, applied, refused, refused}))
+}
+
 func TestAdvanceHistory_IsBoundedAndKeepsTheAppliedCommit(t *testing.T) {
 	c := &ClusterStatus{Ready: true, Reason: "Ready", Revision: RevisionStatus{Applied: "good"}}
 	history := AddCommits(nil, []clusterstate.HistoryEntry{{Commit: c.Commit("good"), Files: "1"}}, "good", time.Unix(0, 0))

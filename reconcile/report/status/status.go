@@ -55,7 +55,7 @@ type ClusterStatus struct {
 	ProtectedBranch bool `json:"-"`
 	// Suspects are the commits that a failure can come from. It may be nil.
 	Suspects *statefile.Suspects `json:"-"`
-	// HeldChanges has the commits that the remedy of a hold reverts. It may be nil.
+	// HeldChanges has the commits that the remedy of a hold or of a refusal reverts. It may be nil.
 	HeldChanges *statefile.HeldChanges `json:"-"`
 	// Pulls are the merges whose revert must keep the second parent. It may be nil.
 	Pulls *[]string `json:"-"`

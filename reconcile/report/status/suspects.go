@@ -65,6 +65,31 @@ func (c *ClusterStatus) suspectsOf(p Problem) []string {
 	return c.changing(p.Machines, clusterstate.PartConfig, clusterstate.PartTalos, clusterstate.PartKubernetes)
 }
 
+// unlistedSuspects returns what a history has of the commits since the last success, if the agent lists no suspects
+// although there are several. That is so if they are too many.
+func (c *ClusterStatus) unlistedSuspects(history []clusterstate.HistoryEntry) (commits []string) {
+	if c.Suspects != nil && len(c.Suspects.Commits) > 0 {
+		return nil
+	}
+	success := (&recorder{entries: history}).last(hasSucceeded)
+	if success != nil && success.Files == LastApplied(history).Files {
+		return nil
+	}
+	for _, e := range slices.Backward(history) {
+		if hasSucceeded(e) {
+			break
+		}
+		mayChangeMachines := e.Changes == nil || e.Changes.Machines != ""
+		if mayChangeMachines && e.Upgrade == "" && e.LandedAt.IsZero() {
+			commits = append(commits, e.Hash)
+		}
+	}
+	if len(commits) == 1 {
+		return nil
+	}
+	return commits
+}
+
 // changing returns the suspects that change one of some parts on any of the machines. No machines stand for all.
 func (c *ClusterStatus) changing(machines []string, kinds ...clusterstate.PartKind) (commits []string) {
 	for _, suspect := range c.Suspects.Commits {
@@ -82,7 +107,10 @@ func (c *ClusterStatus) changing(machines []string, kinds ...clusterstate.PartKi
 // commitsToRevert returns the arguments of 'git revert', or nil if only a person can tell.
 func (c *ClusterStatus) commitsToRevert(p Problem) []string {
 	if p.ID == RefusedID {
-		return c.refusalOrigins()
+		return c.revertOfRefusal()
+	}
+	if c.Revision.Refused != nil {
+		return nil // The revert may conflict with a refused commit, and would be refused with it.
 	}
 	held, suspects := c.heldChanges(), c.suspectsOf(p)
 	switch {
@@ -92,6 +120,18 @@ func (c *ClusterStatus) commitsToRevert(p Problem) []string {
 		return suspects
 	}
 	return nil // A revert of several could remove a new machine, or undo a finished upgrade.
+}
+
+// revertOfRefusal returns the origins of the refusal and the later commits that would conflict, or nil.
+func (c *ClusterStatus) revertOfRefusal() []string {
+	newest := c.Revision.Refused.Commit
+	if origins := c.refusalOrigins(); slices.Equal(origins, []string{newest}) {
+		return origins
+	}
+	if c.HeldChanges == nil {
+		return nil
+	}
+	return (*c.HeldChanges)[newest]
 }
 
 // refusalOrigins returns the commits for which the newest one is refused, or nil if they are not known.
@@ -108,18 +148,7 @@ func (c *ClusterStatus) refusalOrigins() []string {
 func (c *ClusterStatus) withRevert(renderer remedy.Renderer, p Problem) remedy.Renderer {
 	commits := c.commitsToRevert(p)
 	renderer.Commits = shortHashes(commits)
-	switch suspects := c.suspectsOf(p); {
-	case p.ID == RefusedID && len(commits) == 0:
-	case len(commits) > 1:
-		renderer.RevertText = "revert the commits behind the failure" + c.byAuthors(commits)
-	case len(commits) == 1 && commits[0] != c.newestOf(p):
-		renderer.RevertText = "revert the earlier commit" + c.quotedSubject(commits[0]) + c.byAuthors(commits)
-	case len(commits) == 1, isHold(p), c.Suspects == nil:
-	case len(suspects) > 1:
-		renderer.RevertText = "revert whichever commits are at fault, of " + strings.Join(shortHashes(suspects), ", ") + c.byAuthors(suspects)
-	case len(p.Machines) > 0: // The newest commits have changed only other machines.
-		renderer.RevertText = "revert the commit that last changed " + plural.List(p.Machines, 3)
-	}
+	renderer.RevertText = c.describeRevert(p, commits)
 	pulls := xslices.Filter(commits, c.isPull)
 	switch {
 	case len(pulls) == 0:
@@ -131,6 +160,35 @@ func (c *ClusterStatus) withRevert(renderer remedy.Renderer, p Problem) remedy.R
 			strings.Join(shortHashes(commits), ", "), strings.Join(shortHashes(pulls), ", "))
 	}
 	return renderer
+}
+
+// describeRevert returns the words for the revert of a problem, or "" if it is that of the newest commit.
+// commits is empty if there is no command.
+func (c *ClusterStatus) describeRevert(p Problem, commits []string) string {
+	suspects := c.suspectsOf(p)
+	if p.ID == RefusedID {
+		suspects = c.refusalOrigins()
+	}
+	switch {
+	case len(commits) > 1:
+		return "revert the commits behind the failure" + c.byAuthors(commits)
+	case len(commits) == 1 && commits[0] != c.newestOf(p):
+		return "revert the earlier commit" + c.quotedSubject(commits[0]) + c.byAuthors(commits)
+	case len(commits) == 1, p.ID == RefusedID && len(suspects) == 0:
+		return ""
+	case len(suspects) > 1:
+		return "revert whichever commits are at fault, of " + strings.Join(shortHashes(suspects), ", ") + c.byAuthors(suspects)
+	case len(suspects) == 1:
+		return fmt.Sprintf("revert the change of commit %.12s%s%s", suspects[0], c.quotedSubject(suspects[0]), c.byAuthors(suspects))
+	case len(c.unlistedSuspects(c.History)) > 0:
+		if success := LastSuccess(c.History, clusterstate.Commit{}, ""); success != nil {
+			return fmt.Sprintf("revert whichever commits are at fault, of those since %.12s", success.Hash)
+		}
+		return "revert whichever commits are at fault"
+	case c.Suspects != nil && !isHold(p) && len(p.Machines) > 0: // The newest commits have changed only other machines.
+		return "revert the commit that last changed " + plural.List(p.Machines, 3)
+	}
+	return ""
 }
 
 func (c *ClusterStatus) isPull(commit string) bool {

@@ -1,0 +1,124 @@
+package soak
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/test/model"
+)
+
+// tuning returns a patch that ends in the sysctls.
+func tuning(value int) string {
+	return fmt.Sprintf("machine:\n  sysctls:\n    fs.inotify.max_user_instances: '%d'\n", value)
+}
+
+// pushBacklog lets a commit succeed, and then pushes more before the agent looks. It returns them all, oldest first.
+func (s *scenario) pushBacklog(count int, patch func(n int) string) (commits []string) {
+	s.commit(tuning(3148))
+	s.requireVerdict(clusterstate.ResultSuccess, "")
+	s.sleep(time.Minute)
+	commits = append(commits, s.w.git.Tip())
+	for n := 1; n <= count; n++ {
+		s.commit(patch(n))
+		commits = append(commits, s.w.git.Tip())
+	}
+	return commits
+}
+
+func TestHistory_BacklogBlamesNoSingleCommit(t *testing.T) {
+	t.Parallel()
+	for reason, mistake := range map[string]string{
+		"RolloutStopped":     "    " + model.SettingLocksOut + ": '1'\n",
+		"WorkloadsRegressed": "    " + model.SettingCrashesPods + ": '1'\n",
+		"ChangeRefused":      "cluster:\n  network:\n    dnsDomain: other.local\n",
+	} {
+		for _, count := range []int{30, 130} {
+			t.Run(fmt.Sprint(reason, count), func(t *testing.T) {
+				tryChange(t, 1, func(s *scenario) {
+					commits := s.pushBacklog(count, func(n int) string {
+						if n < count*2/3 {
+							return tuning(4000 + n)
+						}
+						return tuning(4000+n) + mistake
+					})
+					s.requireVerdict(clusterstate.ResultFailure, reason)
+					s.sleep(time.Minute)
+
+					c := s.read()
+					require.NotNil(s.t, c.Sync.LastSuccessful)
+					require.Equal(s.t, commits[0], c.Sync.LastSuccessful.Hash)
+					require.Contains(s.t, s.shownRemedies(), "revert whichever commits are at fault, of those since "+commits[0][:12])
+					require.NotContains(s.t, s.shownRemedies(), "git revert")
+					require.NotContains(s.t, c.Sync.Message, "revert the commit")
+					if count > clusterstate.MaxHistory {
+						settings := s.row(commits[count]).Changes.Settings
+						require.Equal(s.t, "together with the other commits since "+commits[0][:12]+":", settings[0])
+						require.Contains(s.t, settings, "machine.sysctls.fs.inotify.max_user_instances: 4130 (was 3148)")
+					}
+
+					s.commit(tuning(3148))
+					s.requireVerdict(clusterstate.ResultSuccess, "")
+				}, unreported)
+			})
+		}
+	}
+}
+
+func TestHistory_HoldIsTracedPastCommitsOfOthers(t *testing.T) {
+	tryChange(t, 1, func(s *scenario) {
+		s.commitToWorkers(sysctl(model.SettingCrashesPods))
+		harmful := s.w.git.Tip()
+		for n := range 30 {
+			s.fleet.bad["README.md"] = fmt.Sprint(n)
+			s.push("a readme")
+		}
+		require.Contains(s.t, s.requireRegressed(), "'git revert --no-edit -m 1 "+harmful[:12]+"'")
+	}, unreported)
+}
+
+func TestHistory_RevertOfARefusalDoesNotConflict(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		count, first int
+		mistake      string
+	}{
+		"two commits": {2, 1, "  noSuchField: 1\n"},
+		"a backlog":   {130, 80, "  noSuchField: 1\n"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			tryChange(t, 0, func(s *scenario) {
+				commits := s.pushBacklog(c.count, func(n int) string {
+					if n < c.first {
+						return tuning(4000 + n)
+					}
+					return tuning(4000+n) + c.mistake
+				})
+				s.requireVerdict(clusterstate.ResultFailure, "RevisionRefused")
+				s.sleep(time.Minute)
+
+				require.NotNil(s.t, s.read().Sync.LastSuccessful)
+				require.Equal(s.t, commits[c.first], s.read().Sync.Failed.Hash)
+				if c.count == 2 {
+					require.Contains(s.t, s.shownRemedies(), fmt.Sprintf("'git revert --no-edit -m 1 %.12s %.12s'", commits[2], commits[1]))
+					return
+				}
+				require.Contains(s.t, s.shownRemedies(), "revert the change of commit "+commits[c.first][:12])
+				require.NotContains(s.t, s.shownRemedies(), "git revert")
+			}, unreported)
+		})
+	}
+}
+
+func TestHistory_OverwrittenCommitHasNotLanded(t *testing.T) {
+	tryChange(t, 0, func(s *scenario) {
+		commits := s.pushBacklog(3, func(n int) string { return tuning(4000 + n) })
+		s.requireVerdict(clusterstate.ResultSuccess, "")
+		s.sleep(time.Minute)
+		require.Equal(s.t, "superseded", s.row(commits[1]).Verdict())
+		require.Equal(s.t, "superseded", s.row(commits[2]).Verdict())
+	}, unreported)
+}
