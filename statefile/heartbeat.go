@@ -36,7 +36,7 @@ type Progress struct {
 	Suspects *Suspects `json:"suspects,omitempty"`
 	// Pulls are the commits since the last success that have [HistoryEntry.Pull]. It is nil if there are none.
 	Pulls *[]string `json:"pulls,omitempty"`
-	// HeldChanges is nil unless the workloads hold a commit.
+	// HeldChanges is nil unless a commit is held or refused.
 	HeldChanges *HeldChanges `json:"heldChanges,omitempty"`
 	// Changed is nil unless a commit is held or has failed, and its settings are known.
 	Changed *ChangedSettings `json:"changed,omitempty"`
@@ -72,7 +72,7 @@ type SuspectCommit struct {
 	Parts map[clusterstate.PartKind][]string `json:"parts"`
 }
 
-// HeldChanges maps a held commit to the commits whose revert undoes its change, the newest first.
+// HeldChanges maps a held or refused commit to the commits whose revert undoes its change, the newest first.
 type HeldChanges map[string][]string
 
 // ChangedSettings is what the commits that are suspected of a failure have changed for one machine.
