@@ -72,7 +72,7 @@ func TestRemedies_NameRealCommands(t *testing.T) {
 // inspectProduct visits the source of the product, without its tests and tools.
 func inspectProduct(t *testing.T, visit func(file string, node ast.Node)) {
 	require.NoError(t, fs.WalkDir(os.DirFS("../.."), ".", func(name string, entry fs.DirEntry, err error) error {
-		if slices.Contains([]string{".git", "bin", "test", "test/support", "test/tools"}, name) && entry.IsDir() {
+		if slices.Contains([]string{".git", "bin", "test"}, name) && entry.IsDir() {
 			return fs.SkipDir
 		}
 		if err != nil || !strings.HasSuffix(name, ".go") || strings.HasSuffix(name, "_test.go") {
@@ -152,11 +152,11 @@ func TestRemedies_EveryCommandParses(t *testing.T) {
 func TestRemedies_NoCauseQuotesACommand(t *testing.T) {
 	quotes := regexp.MustCompile(`'(ichor|talosctl|kubectl|git) `)
 	makesText := regexp.MustCompile(`(^|\.)(New|Newf|Verdictf|Resultf|stopf|waitf|stop|wait|block|conflict|Do|Edit|As|When)$`)
+	converted := regexp.MustCompile(`^(kube|recovery|reconcile/(decide|engine|forecast|gate|healthgate|internal|report|revisions))/`)
 	texts := 0
 	inspectProduct(t, func(file string, node ast.Node) {
 		call, is := node.(*ast.CallExpr)
-		converted := strings.HasPrefix(file, "reconcile/internal/") || strings.HasPrefix(file, "recovery/") || strings.HasPrefix(file, "kube/")
-		if !is || !converted || !makesText.MatchString(types.ExprString(call.Fun)) {
+		if !is || !converted.MatchString(file) || !makesText.MatchString(types.ExprString(call.Fun)) {
 			return
 		}
 		texts++
