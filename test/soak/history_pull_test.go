@@ -49,3 +49,26 @@ func TestPull_RefusedMergeKeepsTheSecondParent(t *testing.T) {
 		require.Contains(s.t, s.shownRemedies(), "git revert --no-edit -m 2 "+merge[:12])
 	}, unreported)
 }
+
+// The history has no entry for a pull that leaves the cluster alone, so the held commit is off the first-parent line.
+func TestPull_OfOtherFilesDoesNotRevertAHold(t *testing.T) {
+	tryChange(t, 1, func(s *scenario) {
+		s.fleet.bad["README.md"] = "Alice's notes"
+		own := gitsource.Revision{Commit: strings.Repeat("a", 40), Tree: s.fleet.tree(), Committed: time.Now().UTC().Truncate(time.Second)}
+		s.commitToWorkers(sysctl(model.SettingCrashesPods))
+		command := "'git revert --no-edit -m 1 " + s.w.git.Tip()[:12] + "'"
+		require.Contains(s.t, s.requireRegressed(), command)
+
+		s.fleet.bad["README.md"] = "Alice's notes"
+		merge := gitsource.Revision{Commit: strings.Repeat("b", 40), Tree: s.fleet.tree(), Committed: time.Now().UTC().Truncate(time.Second)}
+		s.locked(func() { s.w.monitor.reports.pushed(merge.Commit, s.fleet) })
+		s.w.git.Pull(own, merge)
+		s.sleep(3 * time.Minute)
+		require.Contains(s.t, s.shownRemedies(), command)
+
+		s.fleet.bad["README.md"] = "Bob's notes"
+		s.push("a readme")
+		s.sleep(3 * time.Minute)
+		require.Contains(s.t, s.shownRemedies(), command, s.read().Sync.Message)
+	}, unreported)
+}

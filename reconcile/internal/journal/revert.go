@@ -3,6 +3,8 @@ package journal
 import (
 	"slices"
 
+	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/reconcile/engine/core"
 )
 
@@ -24,24 +26,7 @@ func (t *Tracer) withRevert(o origin) origin {
 		return o
 	}
 	o.revert = revert{at: head.Commit}
-	oldest := o.causes[len(o.causes)-1]
-	base, commits := t.commitsBetween(oldest.parent, head, maxSearch)
-	if base == nil {
-		return o
-	}
-	var reverted []edit
-	separable := true
-	for _, commit := range commits {
-		e := t.editOf(commit)
-		switch {
-		case slices.Contains(commitsOf(o.causes), e.commit):
-			reverted = slices.Insert(reverted, 0, e)
-		case slices.ContainsFunc(reverted, e.conflictsWith):
-			// A later commit that edits the same files, such as a failed correction, would make the revert conflict.
-			reverted = slices.Insert(reverted, 0, e)
-			separable = separable && len(e.Management) == 0
-		}
-	}
+	reverted, separable := t.withLaterEdits(o.causes, head)
 	if separable && len(reverted) <= maxSuspects {
 		o.revert.commits = commitsOf(reverted)
 	}
@@ -49,8 +34,31 @@ func (t *Tracer) withRevert(o origin) origin {
 	for _, e := range reverted {
 		edits = append(edits, e.Edits()...)
 	}
-	o.revert.done = t.restores(head.Commit, oldest.parent, edits)
+	o.revert.done = t.restores(head.Commit, o.causes[len(o.causes)-1].parent, edits)
 	return o
+}
+
+// withLaterEdits adds to causes the commits up to head that would make their revert conflict, such as a failed
+// correction. Both lists have the newest first. separable is false if one of those changes something that must stay.
+func (t *Tracer) withLaterEdits(causes []edit, head *gitsource.Revision) (reverted []edit, separable bool) {
+	_, commits := t.commitsBetween(causes[len(causes)-1].parent, head, maxSearch)
+	onTheWay := xslices.Map(commits, func(commit *gitsource.Revision) string { return commit.Commit })
+	// A pull or a force push can take a cause off that line, although its change is still in the files.
+	if len(xslices.Without(commitsOf(causes), onTheWay)) > 0 {
+		return causes, true
+	}
+	separable = true
+	for _, commit := range commits {
+		e := t.editOf(commit)
+		switch {
+		case slices.Contains(commitsOf(causes), e.commit):
+			reverted = slices.Insert(reverted, 0, e)
+		case slices.ContainsFunc(reverted, e.conflictsWith):
+			reverted = slices.Insert(reverted, 0, e)
+			separable = separable && len(e.Management) == 0
+		}
+	}
+	return reverted, separable
 }
 
 // conflictsWith counts any two versions, because their lines are usually adjacent.
