@@ -70,15 +70,19 @@ func AdvanceHistory(history []clusterstate.HistoryEntry, c *ClusterStatus, appli
 		h.noteRefusal(c, refused.Commit, applied.InheritsRefusal)
 	}
 	for len(h.entries) > maxHistory {
-		oldest := OldestToDrop(h.entries)
+		oldest := oldestToDrop(h.entries)
 		h.entries = slices.Delete(h.entries, oldest, oldest+1)
 	}
 	return h.entries
 }
 
-// OldestToDrop returns the index of the entry that a full history drops next. The applied commit and the last
-// success stay, however many follow them, so entries may be missing before that index.
-func OldestToDrop(history []clusterstate.HistoryEntry) int {
+// CompleteFrom is the index from which a full history lacks no entry. The two entries before it may have been kept
+// as the applied commit and the last success. The gap after them remains when they lose that role.
+const CompleteFrom = 2
+
+// oldestToDrop returns the index of the entry that a full history drops next. The applied commit and the last
+// success stay, however many follow them.
+func oldestToDrop(history []clusterstate.HistoryEntry) int {
 	h := recorder{entries: history}
 	n := 0
 	for n < len(history)-1 && (&history[n] == h.last(isApplied) || &history[n] == h.last(hasSucceeded)) {

@@ -13,9 +13,9 @@ import (
 func TestOldestToDrop(t *testing.T) {
 	success := clusterstate.HistoryEntry{Files: "1", CommitOutcome: clusterstate.CommitOutcome{Result: clusterstate.ResultSuccess}}
 	applied, refused := clusterstate.HistoryEntry{Files: "2"}, clusterstate.HistoryEntry{}
-	require.Equal(t, 0, OldestToDrop([]clusterstate.HistoryEntry{success, success, applied}))
-	require.Equal(t, 1, OldestToDrop([]clusterstate.HistoryEntry{success, applied, applied}))
-	require.Equal(t, 2, OldestToDrop([]clusterstate.HistoryEntry{success, applied, refused, refused}))
+	require.Equal(t, 0, oldestToDrop([]clusterstate.HistoryEntry{success, success, applied}))
+	require.Equal(t, 1, oldestToDrop([]clusterstate.HistoryEntry{success, applied, applied}))
+	require.Equal(t, 2, oldestToDrop([]clusterstate.HistoryEntry{success, applied, refused, refused}))
 }
 
 func TestAdvanceHistory_IsBoundedAndKeepsTheAppliedCommit(t *testing.T) {

@@ -146,6 +146,13 @@ func TestCheck_FollowsThePushedBranch(t *testing.T) {
 	require.True(t, goal.Check(tooOld, time.Time{}).Reached(), "an old commit is no part of the oldest one that the status lists")
 	tooOld.Clusters[0].History = slices.Repeat(tooOld.Clusters[0].History, clusterstate.MaxHistory)
 	require.Contains(t, check(goal, tooOld), "is unknown, because it is older than the history")
+	// The history has kept an earlier success, and has dropped the commits after it before a later one succeeded.
+	success := clusterstate.CommitOutcome{Result: clusterstate.ResultSuccess}
+	tooOld.Clusters[0].History[0] = clusterstate.HistoryEntry{Commit: clusterstate.Commit{Hash: old}, CommitOutcome: success, Files: "1"}
+	tooOld.Clusters[0].History[clusterstate.MaxHistory-1] = clusterstate.HistoryEntry{Commit: clusterstate.Commit{Hash: fix}, CommitOutcome: success, Files: "2"}
+	goal, err = NewGoal(checkoutOf(t, dir), head, true)
+	require.NoError(t, err)
+	require.Contains(t, check(goal, tooOld), "is unknown, because it is older than the history")
 	_, err = NewGoal(checkoutOf(t, dir), "no-such-branch", true)
 	require.ErrorContains(t, err, "no-such-branch")
 

@@ -40,7 +40,7 @@ func (g *Goal) predatesHistory(c *status.ClusterStatus) bool {
 	}
 	historyIsFull := len(c.History) >= clusterstate.MaxHistory
 	hasOutcome := g.isRecorded(c) || g.commit == c.Revision.Applied
-	return historyIsFull && !hasOutcome && g.descends(c.History[status.OldestToDrop(c.History)].Hash, g.commit)
+	return historyIsFull && !hasOutcome && g.descends(c.History[status.CompleteFrom].Hash, g.commit)
 }
 
 // mergeOf returns the oldest of the branch's commits that descends from the goal's, or "". branch has the newest first.
