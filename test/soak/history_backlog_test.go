@@ -122,3 +122,37 @@ func TestHistory_OverwrittenCommitHasNotLanded(t *testing.T) {
 		require.Equal(s.t, "superseded", s.row(commits[2]).Verdict())
 	}, unreported)
 }
+
+func TestHistory_OverwrittenCommitIsNotBlamedForAnUpgrade(t *testing.T) {
+	t.Parallel()
+	playWithStaging(t, func(s *scenario) {
+		s.sleep(5 * time.Minute)
+		s.breakImage(":v1.13.7", model.ImageFallsBack)
+		commits := s.pushBacklog(2, func(n int) string { return tuning(4000 + n) })
+		s.bump("v1.13.7", "v1.36.2")
+		bump := s.w.git.Tip()
+		s.sleep(time.Minute)
+		require.True(s.t, s.until(30*time.Minute, func() bool { return s.row(commits[2]).Verdict() == "landed" }))
+
+		s.declare("")
+		require.True(s.t, s.until(time.Hour, func() bool { return s.row(bump).Result == clusterstate.ResultFailure }))
+		s.sleep(time.Minute)
+		require.Equal(s.t, "superseded", s.row(commits[1]).Verdict(), s.shownRemedies())
+		require.NotContains(s.t, s.shownRemedies(), commits[1][:12])
+	}, unreported)
+}
+
+func TestHistory_CommitLandsAfterItsOwnFreeze(t *testing.T) {
+	tryChange(t, 1, func(s *scenario) {
+		s.pushBacklog(0, nil)
+		rollout := s.cluster.rollout
+		s.patchOnly(sysctl(swappiness), "w-1")
+		s.freezeFor(time.Hour)
+		change := s.w.git.Tip()
+		s.sleep(5 * time.Minute)
+		s.declare(rollout)
+		s.requireVerdict(clusterstate.ResultSuccess, "")
+		s.sleep(time.Minute)
+		require.Equal(s.t, "landed", s.row(change).Verdict())
+	}, unreported)
+}

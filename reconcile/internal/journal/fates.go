@@ -36,7 +36,7 @@ func (t *Tracer) FatesOf(history []clusterstate.HistoryEntry) map[string]status.
 		if fate == status.Edited && staysUndone(lines[n](), lines[n+1:]) {
 			fate = status.Reverted
 		}
-		if fate == status.Edited && t.linesBetween(e.Hash, newest.Hash).Overwrites(lines[n]()) {
+		if fate == status.Edited && t.overwrites(applied[n-1].Hash, e.Hash, newest.Hash) {
 			fate = status.Overwritten
 		}
 		t.fates[e.Hash] = fate
@@ -63,6 +63,16 @@ func (t *Tracer) fateOf(before, commit, later string) status.Fate {
 		return status.Reverted
 	}
 	return status.Edited
+}
+
+// overwrites reports whether a later commit has replaced a line of the change from before to commit.
+func (t *Tracer) overwrites(before, commit, later string) bool {
+	// The end of a freeze or pause that came with a change leaves that change in place.
+	ofMachines := t.changeBetween(before, commit).Edits()
+	if len(ofMachines) > 0 && t.restores(later, commit, ofMachines) {
+		return false
+	}
+	return t.linesBetween(commit, later).Overwrites(t.linesBetween(before, commit))
 }
 
 // staysUndone reports whether a later commit undoes a change, and none makes it again. later has the oldest first.

@@ -5,6 +5,7 @@ import (
 
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/reconcile/revisions"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/clusterstate"
@@ -35,8 +36,7 @@ type unproved struct {
 func (t *Tracer) Suspects(history []clusterstate.HistoryEntry) *statefile.Suspects {
 	var found statefile.Suspects
 	for _, e := range t.unprovedEdits(history) {
-		landed := slices.ContainsFunc(history, func(h clusterstate.HistoryEntry) bool { return h.Hash == e.commit && !h.LandedAt.IsZero() })
-		if parts := t.partsOf(e.Change); len(parts) > 0 && !landed {
+		if parts := t.partsOf(e.Change); len(parts) > 0 && !status.IsProven(history, e.commit) {
 			found.Commits = append(found.Commits, statefile.SuspectCommit{Commit: e.commit, Parts: parts})
 		}
 	}

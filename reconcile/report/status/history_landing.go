@@ -72,6 +72,23 @@ func (h *recorder) land(c *ClusterStatus, outcome clusterstate.Result, fates map
 	}
 }
 
+// IsProven reports whether the machines have been healthy with what is left of a commit's change. An overwritten
+// config never lands, but it is proven once a later change to machines has landed.
+func IsProven(history []clusterstate.HistoryEntry, commit string) bool {
+	laterHasLanded := false
+	for _, e := range slices.Backward(history) {
+		landed := !e.LandedAt.IsZero()
+		supersededConfig := e.Result == clusterstate.ResultSuperseded && e.Changes != nil && len(e.Changes.Upgrade) == 0
+		if e.Hash == commit && (landed || supersededConfig && laterHasLanded) {
+			return true
+		}
+		if landed && e.Changes != nil && e.Changes.Machines != "" {
+			laterHasLanded = true
+		}
+	}
+	return false
+}
+
 // hasLanded reports whether some changes, which may be unknown, are in effect.
 func (c *ClusterStatus) hasLanded(changes *clusterstate.Changes, outcome clusterstate.Result) bool {
 	switch {

@@ -80,7 +80,7 @@ func (c *ClusterStatus) unlistedSuspects(history []clusterstate.HistoryEntry) (c
 			break
 		}
 		mayChangeMachines := e.Changes == nil || e.Changes.Machines != ""
-		if mayChangeMachines && e.Upgrade == "" && e.LandedAt.IsZero() {
+		if mayChangeMachines && e.Upgrade == "" && !IsProven(history, e.Hash) {
 			commits = append(commits, e.Hash)
 		}
 	}
