@@ -92,5 +92,9 @@ func (w *worker) validate(ctx context.Context, from passStart, latest *clusterst
 	if err := w.revision.choose(ctx, from.state, latest, from.head, from.gitProblem); err != nil {
 		return core.Cluster{}, nil, err
 	}
+	if err := w.secrets.checkSelected(w.revision.contents()); err != nil {
+		w.revision.forget()
+		return core.Cluster{}, nil, err
+	}
 	return w.revision.desired(ctx, from.state, from.head, from.gitProblem)
 }

@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"bytes"
 	"errors"
 
 	"ichor.maesh.dev/backup"
@@ -104,9 +105,8 @@ func (sb *secretsBundle) open(f *revisions.Contents) error {
 	bundle, nextErr := bundles.WithNext(bundle, f.Fleet, cluster, identities)
 	sb.scrubber.Add(bundle.Scalars()...)
 	sb.keys.hideOpened(identities)
-	if sb.declared != nil && sb.declared.Fingerprint() != bundle.Fingerprint() {
-		return trouble("WrongBundle", "the secrets bundle of %s has a different cluster ID or cluster secret, which would orphan every backup; "+
-			"restore the previous bundle", sb.name)
+	if err := sb.checkSameCluster(bundle); err != nil {
+		return err
 	}
 	if sb.store == nil {
 		if sb.store, err = sb.openState(sb.name, bundle); err != nil {
@@ -118,6 +118,39 @@ func (sb *secretsBundle) open(f *revisions.Contents) error {
 	}
 	sb.opened, sb.openedWith, sb.nextErr = f, identities, nextErr
 	return nil
+}
+
+// checkSameCluster refuses a bundle that cannot replace the opened one.
+func (sb *secretsBundle) checkSameCluster(bundle *secretbundle.Bundle) error {
+	if sb.declared != nil && sb.declared.Fingerprint() != bundle.Fingerprint() {
+		return trouble("WrongBundle", "the secrets bundle of %s has a different cluster ID, cluster secret or encryption secret, "+
+			"which would orphan every backup; restore the previous bundle", sb.name)
+	}
+	return nil
+}
+
+// checkSelected refuses a revision whose bundle cannot replace the opened one. A pass opens the bundle before it
+// selects a revision, so it would otherwise find that the machines match a revision whose bundle they never had.
+func (sb *secretsBundle) checkSelected(selected *revisions.Contents) error {
+	cluster := selected.Cluster(sb.name).Object
+	if cluster == nil || selected == sb.opened || bytes.Equal(sb.fileIn(selected), sb.fileIn(sb.opened)) {
+		return nil
+	}
+	bundle, err := bundles.Open(selected.Fleet, cluster, sb.openedWith)
+	if err != nil {
+		return nil // The next pass reports a bundle that it cannot decrypt.
+	}
+	return sb.checkSameCluster(bundle)
+}
+
+// fileIn returns the encrypted bundle of a revision, or nil.
+func (sb *secretsBundle) fileIn(contents *revisions.Contents) []byte {
+	cluster := contents.Cluster(sb.name).Object
+	if cluster == nil {
+		return nil
+	}
+	_, data, _ := contents.Fleet.ReadRef(cluster.Source.File, cluster.Spec.Secrets)
+	return data
 }
 
 // close drops a bundle that is not the state's, so that a later commit can bring the right one back.
