@@ -61,6 +61,8 @@ type Blocked struct {
 type Suspects struct {
 	// Commits have changed machines since the last success, and have not landed.
 	Commits []SuspectCommit `json:"commits,omitempty"`
+	// TooManySince is the last successful commit if too many have followed it to be listed, or else "".
+	TooManySince string `json:"tooManySince,omitempty"`
 	// Held maps a commit that the workloads hold to those that made its changes to the failing machines.
 	Held map[string][]string `json:"held,omitempty"`
 }

@@ -7,6 +7,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/reconcile/report/status"
+	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
@@ -27,6 +29,13 @@ func (s *scenario) pushBacklog(count int, patch func(n int) string) (commits []s
 		commits = append(commits, s.w.git.Tip())
 	}
 	return commits
+}
+
+func (s *scenario) readWithoutHistory() *status.ClusterStatus {
+	reader := status.StatusReader{Store: s.w.store, Sealer: func(string) (*statefile.Sealer, error) { return s.cluster.c.keys.Sealer, nil }}
+	read, err := reader.Read(s.t.Context(), []string{"prod"})
+	require.NoError(s.t, err)
+	return &read.Clusters[0]
 }
 
 func TestHistory_BacklogBlamesNoSingleCommit(t *testing.T) {
@@ -54,6 +63,13 @@ func TestHistory_BacklogBlamesNoSingleCommit(t *testing.T) {
 					require.Contains(s.t, s.shownRemedies(), "revert whichever commits are at fault, of those since "+commits[0][:12])
 					require.NotContains(s.t, s.shownRemedies(), "git revert")
 					require.NotContains(s.t, c.Sync.Message, "revert the commit")
+
+					// Plain 'ichor status' and 'ichor apply' do not read the history.
+					plain := s.readWithoutHistory()
+					advice := "revert whichever commits are at fault, of those since " + commits[0][:12]
+					require.Contains(s.t, plain.Roots()[0].Remedy, advice)
+					require.NotContains(s.t, plain.Sync.Message+plain.Message+plain.Machines[0].Message, "revert the commit")
+
 					if count > clusterstate.MaxHistory {
 						settings := s.row(commits[count]).Changes.Settings
 						require.Equal(s.t, "together with the other commits since "+commits[0][:12]+":", settings[0])
@@ -62,6 +78,11 @@ func TestHistory_BacklogBlamesNoSingleCommit(t *testing.T) {
 
 					s.commit(tuning(3148))
 					s.requireVerdict(clusterstate.ResultSuccess, "")
+					if count < clusterstate.MaxHistory {
+						innocent := s.read().OutcomeOf(commits[3])
+						require.Contains(s.t, innocent.Message, "it is one of several commits that may have caused this failure")
+						require.NotContains(s.t, innocent.Message, "revert")
+					}
 				}, unreported)
 			})
 		}

@@ -29,19 +29,25 @@ func (t *Tracer) editOf(commit *gitsource.Revision) edit {
 type unproved struct {
 	good, applied string
 	edits         []edit
+	// tooMany is set if there are more edits than are listed. edits is then empty.
+	tooMany bool
 }
 
 // Suspects returns the commits that may cause a failure, or nil. They are published before any
 // failure, because a reader sees the state sooner than the heartbeat.
 func (t *Tracer) Suspects(history []clusterstate.HistoryEntry) *statefile.Suspects {
 	var found statefile.Suspects
-	for _, e := range t.unprovedEdits(history) {
+	pending := t.unprovedEdits(history)
+	if pending.tooMany {
+		found.TooManySince = status.LastSuccess(history, clusterstate.Commit{}, "").Hash
+	}
+	for _, e := range pending.edits {
 		if parts := t.partsOf(e.Change); len(parts) > 0 && !status.IsProven(history, e.commit) {
 			found.Commits = append(found.Commits, statefile.SuspectCommit{Commit: e.commit, Parts: parts})
 		}
 	}
 	found.Held = t.causesOfHolds()
-	if found.Commits == nil && found.Held == nil {
+	if found.Commits == nil && found.Held == nil && found.TooManySince == "" {
 		return nil
 	}
 	return &found
@@ -66,19 +72,20 @@ func (t *Tracer) partsOf(change revisions.Change) map[clusterstate.PartKind][]st
 }
 
 // unprovedEdits returns the edits since the last success, the newest first.
-func (t *Tracer) unprovedEdits(history []clusterstate.HistoryEntry) []edit {
+func (t *Tracer) unprovedEdits(history []clusterstate.HistoryEntry) unproved {
 	if t.Applied() == nil {
-		return nil
+		return unproved{}
 	}
 	head := t.Applied().Revision
 	good, applied := lastGoodFiles(history), t.FilesOf(head)
 	if good == "" || applied == "" || good == applied {
-		return nil
+		return unproved{}
 	}
 	if t.unproved.good != good || t.unproved.applied != applied {
-		t.unproved = unproved{good, applied, t.withoutReverts(t.editsSince(good, head))}
+		edits, tooMany := t.searchEdits(good, head)
+		t.unproved = unproved{good, applied, t.withoutReverts(edits), tooMany}
 	}
-	return t.unproved.edits
+	return t.unproved
 }
 
 // lastGoodFiles returns the files that last succeeded, or "".
@@ -93,25 +100,31 @@ func lastGoodFiles(history []clusterstate.HistoryEntry) string {
 
 // editsSince returns the commits that have changed the cluster's files since they were good, from
 // commit backwards. It returns nil if it does not find those files, or if there are more than maxSuspects.
-func (t *Tracer) editsSince(good string, commit *gitsource.Revision) (edits []edit) {
+func (t *Tracer) editsSince(good string, commit *gitsource.Revision) []edit {
+	edits, _ := t.searchEdits(good, commit)
+	return edits
+}
+
+// searchEdits is editsSince, and also reports whether the search has stopped at one of its limits.
+func (t *Tracer) searchEdits(good string, commit *gitsource.Revision) (edits []edit, tooMany bool) {
 	for range maxSearch {
 		parent := t.parentOf(commit)
 		if parent == nil {
-			return nil
+			return nil, false
 		}
 		before := t.FilesOf(parent)
 		if before != t.FilesOf(commit) {
 			edits = append(edits, t.editOf(commit))
 		}
 		if len(edits) > maxSuspects {
-			return nil
+			return nil, true
 		}
 		if before == good {
-			return edits
+			return edits, false
 		}
 		commit = parent
 	}
-	return nil
+	return nil, true
 }
 
 // withoutReverts drops each commit that a later one has undone, together with that one. Both lists have the newest first.

@@ -120,16 +120,27 @@ func (h *recorder) fail(c *ClusterStatus, failure clusterstate.CommitOutcome) {
 	if len(suspects) == 0 {
 		suspects = c.unlistedSuspects(h.entries)
 	}
-	if h.failCommits(suspects, failure) {
+	if h.failCommits(suspects, c.failureOfEach(suspects, failure)) {
 		return
 	}
+	noneListed := c.Suspects == nil || c.TooManySuspectsSince() != ""
 	// Git does not tell which it is, so it is taken to be the last one that has changed machines.
 	for _, e := range slices.Backward(h.open()) {
-		if e.Changes == nil || e.Changes.Machines != "" && c.Suspects == nil {
+		if e.Changes == nil || e.Changes.Machines != "" && noneListed {
 			h.settle(e, failure)
 			return
 		}
 	}
+}
+
+// failureOfEach returns what the history stores for each suspect of a failure. One of several gets no remedy,
+// because it may be innocent. The message is never updated, so it quotes the cause as a past report.
+func (c *ClusterStatus) failureOfEach(suspects []string, failure clusterstate.CommitOutcome) clusterstate.CommitOutcome {
+	p := c.failingProblem()
+	if p != nil && len(suspects) > 1 {
+		failure.Message = "it is one of several commits that may have caused this failure, reported at the time as: " + p.message.Cause()
+	}
+	return failure
 }
 
 // failCommits reports whether the history has any of the commits.

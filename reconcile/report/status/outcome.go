@@ -141,7 +141,8 @@ func (c *ClusterStatus) failureBy(p Problem) clusterstate.CommitOutcome {
 	if isHold(p) {
 		renderer.Commits = shortHashes(c.commitsToRevert(p))
 	}
-	if len(renderer.Commits) == 0 && len(c.unlistedSuspects(c.History)) > 0 {
+	unlisted := c.TooManySuspectsSince() != "" || len(c.unlistedSuspects(c.History)) > 0
+	if len(renderer.Commits) == 0 && unlisted {
 		renderer.RevertText = c.describeRevert(p, nil)
 	}
 	return outcome(clusterstate.ResultFailure, p.Reason, p.message.Text(renderer))

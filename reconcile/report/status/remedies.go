@@ -31,6 +31,9 @@ func (c *ClusterStatus) Renderer(name string) remedy.Renderer {
 	if c.Branch != nil {
 		renderer.WatchedBranch = c.Branch.Name
 	}
+	if success := c.TooManySuspectsSince(); success != "" && c.Revision.Refused == nil {
+		renderer.RevertText = describeRevertSince(success)
+	}
 	return renderer
 }
 

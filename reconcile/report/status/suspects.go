@@ -65,6 +65,14 @@ func (c *ClusterStatus) suspectsOf(p Problem) []string {
 	return c.changing(p.Machines, clusterstate.PartConfig, clusterstate.PartTalos, clusterstate.PartKubernetes)
 }
 
+// TooManySuspectsSince returns the last successful commit if the suspects after it are too many to list, or else "".
+func (c *ClusterStatus) TooManySuspectsSince() string {
+	if c.Suspects == nil {
+		return ""
+	}
+	return c.Suspects.TooManySince
+}
+
 // unlistedSuspects returns what a history has of the commits since the last success, if the agent lists no suspects
 // although there are several. That is so if they are too many.
 func (c *ClusterStatus) unlistedSuspects(history []clusterstate.HistoryEntry) (commits []string) {
@@ -180,15 +188,21 @@ func (c *ClusterStatus) describeRevert(p Problem, commits []string) string {
 		return "revert whichever commits are at fault, of " + strings.Join(shortHashes(suspects), ", ") + c.byAuthors(suspects)
 	case len(suspects) == 1:
 		return fmt.Sprintf("revert the change of commit %.12s%s%s", suspects[0], c.quotedSubject(suspects[0]), c.byAuthors(suspects))
+	case c.TooManySuspectsSince() != "":
+		return describeRevertSince(c.TooManySuspectsSince())
 	case len(c.unlistedSuspects(c.History)) > 0:
 		if success := LastSuccess(c.History, clusterstate.Commit{}, ""); success != nil {
-			return fmt.Sprintf("revert whichever commits are at fault, of those since %.12s", success.Hash)
+			return describeRevertSince(success.Hash)
 		}
 		return "revert whichever commits are at fault"
 	case c.Suspects != nil && !isHold(p) && len(p.Machines) > 0: // The newest commits have changed only other machines.
 		return "revert the commit that last changed " + plural.List(p.Machines, 3)
 	}
 	return ""
+}
+
+func describeRevertSince(success string) string {
+	return fmt.Sprintf("revert whichever commits are at fault, of those since %.12s", success)
 }
 
 func (c *ClusterStatus) isPull(commit string) bool {
