@@ -154,7 +154,7 @@ func lastKey(keys []string) string {
 }
 
 func (m *masker) scalar(node, shadow *yaml.Node, keys []string, from origin) {
-	if shadow.Value != node.Value || isRedacted(shadow.Value) || holdsKey(node.Value) {
+	if shadow.Value != node.Value || isRedacted(shadow.Value) || cleartext.HoldsKey(node.Value) {
 		m.hideSecret(node, from)
 		return
 	}
@@ -269,20 +269,4 @@ func (m *masker) placeholder(secret string) string {
 		m.numbers[secret] = number
 	}
 	return fmt.Sprintf("(hidden %d)", number)
-}
-
-// holdsKey says whether a value holds a private key or an age identity, as it is or in base64.
-func holdsKey(value string) bool {
-	if isKey(value) {
-		return true
-	}
-	if len(value) < 32 {
-		return false
-	}
-	decoded, err := base64.StdEncoding.DecodeString(strings.TrimSpace(value))
-	return err == nil && isKey(string(decoded))
-}
-
-func isKey(value string) bool {
-	return strings.Contains(value, "PRIVATE KEY-----") || strings.Contains(strings.ToUpper(value), "AGE-SECRET-KEY-1")
 }
