@@ -16,6 +16,7 @@ import (
 // if they are equal. In both, it redacts:
 //   - everything that the Talos machinery redacts;
 //   - every setting that the plain files alone do not produce, and so comes from an encrypted patch;
+//   - the key of such a setting, if it may be part of a mistyped value;
 //   - private keys, passwords in URLs, credentials in variables and headers, and what follows
 //     token=, secret= or password=.
 //

@@ -9,6 +9,7 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
+	"ichor.maesh.dev/internal/file/userfile"
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/internal/secret/sealed"
@@ -73,6 +74,9 @@ func (p *loadedPatch) isEncrypted() bool { return p.sealed }
 // settings returns the values of a patch, and its networks and addresses also as Talos writes them.
 func (p *loadedPatch) settings() (found []setting) {
 	for _, document := range p.nodes {
+		for _, key := range userfile.StrayKeys(document) {
+			found = append(found, setting{sealed.KeyName, key})
+		}
 		eachScalar(document, nil, func(keys []string, node *yaml.Node) {
 			if isHeader(keys) {
 				return

@@ -5,11 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"reflect"
 	"strings"
 
 	"github.com/siderolabs/talos/pkg/machinery/config"
 	"go.yaml.in/yaml/v4"
 
+	"ichor.maesh.dev/internal/file/userfile"
 	"ichor.maesh.dev/internal/secret/cleartext"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/talos/machineconfig/canonical"
@@ -37,6 +39,8 @@ const (
 type masker struct {
 	parsed  parsedDocuments
 	numbers map[string]int
+	// document is the type of the document that walk is in.
+	document reflect.Type
 	// shown has the settings of the configs from Git so far, and whether each is public.
 	shown map[setting]bool
 	// public and secrets have the values that those configs show and hide.
@@ -93,6 +97,7 @@ func (m *masker) mask(provider config.Provider, from origin) ([]*yaml.Node, erro
 			return nil, err
 		}
 		if root != nil {
+			m.document = reflect.TypeOf(document)
 			m.walk(root, shadow, nil, from)
 			masked = append(masked, root)
 		}
@@ -126,7 +131,7 @@ func (m *masker) walk(node, shadow *yaml.Node, keys []string, from origin) {
 	case yaml.MappingNode:
 		for n := 0; n+1 < len(node.Content); n += 2 {
 			key := node.Content[n].Value
-			node.Content[n].Value = m.withoutCredentials(key)
+			m.key(node.Content[n], node.Content[n+1], keys, from)
 			if len(keys) == 0 && (key == "apiVersion" || key == "kind") {
 				continue
 			}
@@ -141,6 +146,34 @@ func (m *masker) walk(node, shadow *yaml.Node, keys []string, from origin) {
 	default:
 		m.hide(node)
 	}
+}
+
+// key treats a key like a value if it may be part of one. In a config, a missing value has become an empty one.
+func (m *masker) key(key, value *yaml.Node, above []string, from origin) {
+	hasValue := value.Kind != yaml.ScalarNode || value.Value != "" && userfile.HasValue(value)
+	if len(value.Content) == 0 && userfile.MayBeValue(key.Value, hasValue) && !isField(m.document, append(above, key.Value)) {
+		m.scalar(key, key, []string{sealed.KeyName}, from)
+		return
+	}
+	if from != runningMachine {
+		m.shown[setting{sealed.KeyName, key.Value}] = true
+	}
+	key.Value = m.withoutCredentials(key.Value)
+}
+
+// isField reports whether the last key is a field of Talos, and not a name that the user chose.
+func isField(t reflect.Type, keys []string) bool {
+	switch {
+	case t == nil:
+		return false
+	case len(keys) == 0:
+		return true
+	case t.Kind() == reflect.Pointer, t.Kind() == reflect.Slice:
+		return isField(t.Elem(), keys)
+	case t.Kind() == reflect.Map:
+		return len(keys) > 1 && isField(t.Elem(), keys[1:])
+	}
+	return t.Kind() == reflect.Struct && isField(yamlFields(t)[keys[0]], keys[1:])
 }
 
 // isIdentity says whether a top-level field names the document.

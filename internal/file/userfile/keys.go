@@ -31,3 +31,16 @@ func ValueKeys(n *yaml.Node) (keys []string) {
 	}
 	return keys
 }
+
+// StrayKeys returns the keys below a node that stand alone in braces, without a colon or a value.
+// They are almost always the end of a mistyped value.
+func StrayKeys(n *yaml.Node) (keys []string) {
+	for i, child := range n.Content {
+		inBraces := n.Kind == yaml.MappingNode && n.Style&yaml.FlowStyle != 0
+		if inBraces && i%2 == 1 && child.Value == "" && !HasValue(child) {
+			keys = append(keys, n.Content[i-1].Value)
+		}
+		keys = append(keys, StrayKeys(child)...)
+	}
+	return keys
+}

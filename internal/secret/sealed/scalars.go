@@ -8,6 +8,7 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
+	"ichor.maesh.dev/internal/file/userfile"
 	"ichor.maesh.dev/internal/yaml/yamllimit"
 )
 
@@ -15,8 +16,12 @@ import (
 // kinds of everything else.
 var structural = []string{"apiVersion", "kind", "op"}
 
+// KeyName stands for the name of a setting where a key is treated as a value. It suggests no secret.
+const KeyName = "(entry)"
+
 // Scalars returns the [Secrets] of every value in a YAML or JSON text, or the whole text if it is
-// neither. Keys and the values of structural keys are left out. The result is sorted and has no duplicates.
+// neither. It leaves out the values of structural keys, and all keys but [userfile.StrayKeys]. The result
+// is sorted and has no duplicates.
 func Scalars(data []byte) []string {
 	documents, err := yamllimit.Parse(data)
 	if _, exceeded := errors.AsType[*yamllimit.Error](err); exceeded {
@@ -28,6 +33,9 @@ func Scalars(data []byte) []string {
 	}
 	for _, document := range documents {
 		values = collect("", document, values, 0)
+		for _, key := range userfile.StrayKeys(document) {
+			values = append(values, Secrets(KeyName, key)...)
+		}
 	}
 	slices.Sort(values)
 	return slices.Compact(values)
