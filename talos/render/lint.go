@@ -122,7 +122,7 @@ func (r *renderer) lint(ref patchRef) (found Lint) {
 		found.Retyped = append(found.Retyped, retyped(ref.source, ref.field+".inline", func(keys []string) bool {
 			return isStringField(documentType(root), keys)
 		})...)
-		eachScalar(root, nil, func(keys []string, value *yaml.Node) {
+		eachScalar(cleartext.Rejoin(root), nil, func(keys []string, value *yaml.Node) {
 			if why := templateProblem(kind, keys, value, patch.sealed); why != "" {
 				report(&found.Variables, value, why)
 			} else if what := secrets[value.Value]; what != "" && len(found.Secrets) < maxLint {

@@ -150,6 +150,11 @@ func (m *masker) walk(node, shadow *yaml.Node, keys []string, from origin) {
 
 // key treats a key like a value if it may be part of one. In a config, a missing value has become an empty one.
 func (m *masker) key(key, value *yaml.Node, above []string, from origin) {
+	name, rest, _ := strings.Cut(key.Value, ":")
+	if rest != "" && cleartext.IsSecretVariable(name, rest) {
+		m.hideSecret(key, from)
+		return
+	}
 	hasValue := value.Kind != yaml.ScalarNode || value.Value != "" && userfile.HasValue(value)
 	if len(value.Content) == 0 && userfile.MayBeValue(key.Value, hasValue) && !isField(m.document, append(above, key.Value)) {
 		m.scalar(key, key, []string{sealed.KeyName}, from)

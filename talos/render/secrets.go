@@ -69,7 +69,7 @@ func (r *renderer) secretsOf(patch *loadedPatch) plainSecrets {
 		clear(found) // The search of all files already asks to encrypt this one.
 	}
 	for _, document := range patch.nodes {
-		eachScalar(document, nil, func(keys []string, value *yaml.Node) {
+		eachScalar(cleartext.Rejoin(document), nil, func(keys []string, value *yaml.Node) {
 			if what, _ := credentialIn(keys, value.Value); what != "" {
 				found[value.Value] = what
 			} else if cleartext.HasURLCredential(value.Value) {
