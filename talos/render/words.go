@@ -16,6 +16,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"ichor.maesh.dev/internal/file/userfile"
+	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/internal/yaml/yamlnode"
 	"ichor.maesh.dev/schema/schematic"
@@ -63,7 +64,7 @@ func loaderProblem(patch *loadedPatch, err error) (spot, string) {
 	}
 	for _, list := range []string{"construct errors:", "unmarshal errors:"} {
 		if _, listed, ok := strings.Cut(text, list); ok {
-			return where, typeProblems(listed)
+			return where, typeProblems(patch, listed)
 		}
 	}
 	return where, strings.TrimPrefix(documentHead.ReplaceAllString(text, ""), "decode error: ")
@@ -86,7 +87,7 @@ func (p *loadedPatch) schematicKey() *yaml.Node {
 }
 
 // typeProblems says which values have the wrong type: the first without its line, which the place tells.
-func typeProblems(listed string) string {
+func typeProblems(patch *loadedPatch, listed string) string {
 	var said []string
 	for _, line := range strings.Split(strings.ReplaceAll(strings.TrimSpace(listed), "; line ", "\nline "), "\n") {
 		line = strings.TrimSpace(line)
@@ -96,6 +97,9 @@ func typeProblems(listed string) string {
 		}
 		if match := wrongType.FindStringSubmatch(rest); match != nil {
 			found, expected := yamlName(match[1], match[2]), goName(match[3])
+			if patch.hasSecret(strings.TrimSuffix(match[2], "...")) {
+				found = strings.Replace(yamlName(match[1], ""), "the ", "a ", 1)
+			}
 			// YAML reads a line such as password:secret as one string.
 			if match[1] == "str" && colonWithoutSpace.MatchString(match[2]) {
 				found = "a string"
@@ -109,6 +113,13 @@ func typeProblems(listed string) string {
 		said = append(said, rest)
 	}
 	return strings.Join(said, "; ")
+}
+
+// hasSecret reports whether a value with some start stands under a key that suggests a secret. The decoder shortens long values.
+func (p *loadedPatch) hasSecret(start string) bool {
+	return p.find(func(keys []string, value string) bool {
+		return strings.HasPrefix(value, start) && sealed.SuggestsSecret(lastKey(keys))
+	}) != nil
 }
 
 func yamlName(tag, value string) string {
