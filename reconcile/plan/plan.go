@@ -460,7 +460,7 @@ func (c *clusterPlan) bundles(before *schema.TalosCluster) (old, proposed *secre
 	}
 	c.options.Scrubber.Add(old.Scalars()...)
 	if old.Fingerprint() != proposed.Fingerprint() {
-		c.refuse("WrongBundle", "the secrets bundle has a different cluster ID or cluster secret, which would orphan every backup; restore the previous bundle")
+		c.refuse("WrongBundle", secretbundle.ErrReplaced.Error())
 		return nil, nil, false, true, nil
 	}
 	old, proposed, blocked = c.rotationBundles(old, proposed)

@@ -247,6 +247,10 @@ func (b *Bundle) Fingerprint() string {
 	return hex.EncodeToString(hash.Sum(nil))
 }
 
+// ErrReplaced explains the refusal of a bundle whose [Bundle.Fingerprint] has changed.
+var ErrReplaced = errors.New("the secrets bundle has a different cluster ID, cluster secret or encryption secret, " +
+	"which would orphan the state and every backup; restore the previous bundle")
+
 // Same reports whether two bundles have the same secrets and CAs, and so render the same configs.
 func (b *Bundle) Same(other *Bundle) bool {
 	return b.Fingerprint() == other.Fingerprint() && maps.Equal(b.CAs(), other.CAs()) && slices.Equal(b.Scalars(), other.Scalars()) &&

@@ -147,6 +147,7 @@ func renderConfigs(a *cli.App, f *validateFlags, c *change.Change, identities *s
 	if err != nil {
 		return configs, failure.New(err, "this is a bug in ichor; please report it")
 	}
+	configs.Findings = append(configs.Findings, validate.CheckBundles(c.Old, rendered, identities, c.History)...)
 	configs.Findings = append(configs.Findings, validate.CheckCredentials(fleet, identities)...)
 	configs.Findings = append(configs.Findings, validate.CheckEncryptedManifests(fleet, identities)...)
 	if configs.Sealed > 0 {
