@@ -197,6 +197,12 @@ func (k *clusterConfigs) open(c *configs) {
 		})
 	case own != nil:
 		bundle = own
+		if err := own.CheckBootstrapToken(); err != nil {
+			k.findings = append(k.findings, Finding{
+				Rule: ruleFileFormat, Severity: Error, Position: k.spec.Source.At("spec.secrets.file"), Kind: schema.KindCluster,
+				Name: k.spec.Metadata.Name, Cluster: k.spec.Metadata.Name, Message: err.Error(), cause: err.Error(), tolerated: true,
+			})
+		}
 		if _, err := bundles.WithNext(own, c.fleet, k.spec, c.identities); err != nil { // It stops only a rotation.
 			k.findings = append(k.findings, Finding{
 				Rule: RuleConfig, Severity: Warning, Position: k.spec.Source.At("spec.secrets.file"), Kind: schema.KindCluster,

@@ -205,6 +205,18 @@ func (b *Bundle) Marshal() ([]byte, error) {
 	return out.Bytes(), nil
 }
 
+var bootstrapToken = regexp.MustCompile(`^[a-z0-9]{6}\.[a-z0-9]{16}$`)
+
+// CheckBootstrapToken reports a token that Kubernetes would not accept. [Load] accepts it, because a
+// running cluster may have it.
+func (b *Bundle) CheckBootstrapToken() error {
+	if bootstrapToken.MatchString(b.secrets.Secrets.BootstrapToken) {
+		return nil
+	}
+	return errors.New("the bootstrap token is malformed, so no node could join Kubernetes; " +
+		"it must have 6 lower-case letters or digits, a dot, and 16 more")
+}
+
 // ClusterID returns the bundle's raw cluster ID, from which [schema.ClusterID] derives
 // TalosCluster.spec.id.
 func (b *Bundle) ClusterID() string { return b.secrets.Cluster.ID }

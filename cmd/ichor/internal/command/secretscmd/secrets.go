@@ -103,6 +103,9 @@ input.`,
 				return failure.New(err, "")
 			}
 			bundle, err := render.ImportBundle(plain)
+			if err == nil {
+				err = bundle.CheckBootstrapToken()
+			}
 			if err != nil {
 				return failure.Refuse(fmt.Errorf("%s: %w", args[0], err), "")
 			}
