@@ -138,7 +138,7 @@ func (sb *secretsBundle) checkSelected(selected *revisions.Contents) error {
 	}
 	bundle, err := bundles.Open(selected.Fleet, cluster, sb.openedWith)
 	if err != nil {
-		return nil // The next pass reports a bundle that it cannot decrypt.
+		return nil //nolint:nilerr // The next pass reports a bundle that it cannot decrypt.
 	}
 	return sb.checkSameCluster(bundle)
 }

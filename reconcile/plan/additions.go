@@ -28,7 +28,7 @@ func (c *clusterPlan) omitAdditions(in *core.Input) {
 			in.Seen[name], names = seen, append(names, name)
 		}
 	}
-	if len(names) > 0 && !in.Cluster.Object.Spec.Observes() && decide.ContainerVerdict((*core.Input)(in)).None() {
+	if len(names) > 0 && !in.Cluster.Object.Spec.Observes() && decide.ContainerVerdict(in).None() {
 		slices.Sort(names)
 		c.note("Ichor will adopt %s without a reboot, adding only its node annotation and each machine's address in machine.certSANs", list(names))
 	}
@@ -37,7 +37,7 @@ func (c *clusterPlan) omitAdditions(in *core.Input) {
 // noteMode describes observe mode, and what its end starts.
 func (c *clusterPlan) noteMode(in core.Input) {
 	was := c.state != nil && c.state.Observing || c.state == nil && c.hasBase && c.before.cluster.Object.Spec.Observes()
-	refusal := decide.ContainerVerdict((*core.Input)(&in))
+	refusal := decide.ContainerVerdict(&in)
 	switch is := in.Cluster.Object.Spec.Observes(); {
 	case is:
 		c.note("the cluster is in observe mode: Ichor reports differences and takes backups, but changes no machine")

@@ -20,7 +20,7 @@ func (c *clusterPlan) noteUnready(in core.Input, f forecast.Forecast) {
 		name := m.Metadata.Name
 		if seen := in.Seen[name]; seen.Config.Active != "" && !core.RunsReady(seen) && core.RunsReady(f.Seen[name]) {
 			c.note("%s is not healthy (%s); these steps assume that it recovers, and the rollout can stop there if it does not",
-				name, c.clean(core.Unhealthy((*core.Input)(&in), in.State, name)))
+				name, c.clean(core.Unhealthy(&in, in.State, name)))
 		}
 	}
 }
@@ -53,7 +53,7 @@ func (c *clusterPlan) refuseMisfit(in core.Input) {
 func (c *clusterPlan) noteWorkloads(in core.Input) {
 	for _, m := range in.Cluster.Machines {
 		name := m.Metadata.Name
-		if problems := core.KernelProblems((*core.Input)(&in), (*core.Input)(&in).Record(name).Kernel, in.Seen[name]); len(problems) > 0 && in.Seen[name].Kernel != nil {
+		if problems := core.KernelProblems(&in, in.Record(name).Kernel, in.Seen[name]); len(problems) > 0 && in.Seen[name].Kernel != nil {
 			c.note("the last change failed on %s (%s); no other machine gets it until the patch is corrected", name, c.clean(problems.String()))
 		}
 	}
@@ -64,7 +64,7 @@ func (c *clusterPlan) noteWorkloads(in core.Input) {
 	}
 	held := trial.SuspectCommits(in.State.Trial)
 	losses := c.clean(trial.Describe(worse))
-	if trial.AcceptsHold((*core.Input)(&in), in.State.Trial) {
+	if trial.AcceptsHold(&in, in.State.Trial) {
 		c.note("workloads.accept ends the hold, and accepts this: %s", losses)
 	} else if len(held) > 0 {
 		c.note("commit %.12s has not passed its check (%s); any step that is marked as held waits until that ends or is accepted", held[0], losses)

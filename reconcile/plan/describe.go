@@ -293,7 +293,7 @@ func (c *clusterPlan) etcdMeanwhile(end core.Input, name string) string {
 		return ""
 	}
 	_, voters, healthy, need := forecast.Members(end)
-	if core.ViewEtcd((*core.Input)(&end)).Joined[name] {
+	if core.ViewEtcd(&end).Joined[name] {
 		healthy-- // An unhealthy member is not in the count.
 	}
 	switch {

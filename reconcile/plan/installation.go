@@ -22,11 +22,11 @@ func (c *clusterPlan) noteInstallations(in core.Input, f forecast.Forecast) {
 	machines := map[string][]string{}
 	for _, m := range in.Cluster.Machines {
 		name := m.Metadata.Name
-		seen, responds := (*core.Input)(&in).Observed(name)
+		seen, responds := in.Observed(name)
 		if !responds || seen.Config.Installer.Image == "" {
 			continue
 		}
-		install := upgrade.DeclaredInstall((*core.Input)(&in), m, seen)
+		install := upgrade.DeclaredInstall(&in, m, seen)
 		notes := installationNotes(install, seen)
 		// A first install or an upgrade that is held has its own status.
 		if losses := install.Losses(); len(losses) > 0 && !install.First && f.End.Next.Upgrade == nil {

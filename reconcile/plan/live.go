@@ -66,8 +66,8 @@ func (c *clusterPlan) look(ctx context.Context, in *core.Input, bundle *secretbu
 	}
 	in.Seen = c.after.compare.Compare(in.Cluster, c.state, seen, slices.Values(fleets))
 	c.omitAdditions(in)
-	c.readSilentNodes(ctx, (*core.Input)(in))
-	c.findStorage(ctx, (*core.Input)(in))
+	c.readSilentNodes(ctx, in)
+	c.findStorage(ctx, in)
 	forecast.Approve(in.State, in.Cluster, in.Now)
 	return func() { c.nodes.Close() }, nil
 }
@@ -142,7 +142,7 @@ func notAsked(in core.Input, name string, s core.Seen) string {
 	switch {
 	case s.Mode != talos.ModeConfigured:
 		return name + " is in maintenance mode and cannot be authenticated"
-	case !core.Marked((*core.Input)(&in), in.State.Machines[name], view.Owner):
+	case !core.Marked(&in, in.State.Machines[name], view.Owner):
 		return fmt.Sprintf("%s is managed by another Ichor instance (state ID %s)", name, view.Owner)
 	case view.Persistent != "" && view.Persistent != view.Active:
 		return fmt.Sprintf("%s has a staged or tried config", name)

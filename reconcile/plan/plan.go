@@ -327,7 +327,7 @@ func (c *clusterPlan) plan(ctx context.Context, before *schema.TalosCluster) err
 	c.manifestSync(ctx, in, forecast)
 	c.noteInitialManifests(forecast)
 	c.noteKubeProxy(ctx)
-	c.noteKubernetes(ctx, (*core.Input)(&in), forecast)
+	c.noteKubernetes(ctx, &in, forecast)
 	if err := c.gates(ctx); err != nil {
 		return err
 	}

@@ -86,7 +86,7 @@ func passesFreeze(in core.Input, name string) bool {
 		return true
 	}
 	request := admit.Request{Step: admit.Try, Machine: name}
-	return admit.CheckStart(&steps.Decision{In: (*core.Input)(&in), Next: in.State}, request).Reason != admit.Frozen
+	return admit.CheckStart(&steps.Decision{In: &in, Next: in.State}, request).Reason != admit.Frozen
 }
 
 // describeDifference permits whatever still differs from Git after the forecast's steps. A forecast

@@ -86,7 +86,7 @@ func upgrades(did []core.ActionKind) bool {
 // nothing else delayed it, since its steps are what a reviewer needs to see.
 func (c *clusterPlan) forecast(in core.Input) forecast.Forecast {
 	if c.hasBase {
-		(*core.Input)(&in).SetPrevious(&core.Previous{Cluster: c.before.cluster, Compared: func(string) bool { return c.options.Look == nil || c.options.Look.State != nil }})
+		in.SetPrevious(&core.Previous{Cluster: c.before.cluster, Compared: func(string) bool { return c.options.Look == nil || c.options.Look.State != nil }})
 	}
 	rollout, object := in.Cluster.Object.Spec.Rollout, *in.Cluster.Object
 	in.Cluster.Object, object.Spec.Rollout.Freezes = &object, nil
