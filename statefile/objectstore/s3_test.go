@@ -7,6 +7,7 @@ import (
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
+	"errors"
 	"fmt"
 	"io"
 	"math/big"
@@ -279,7 +280,7 @@ func TestEveryFailureOfABucketIsOneSentenceWithoutKeys(t *testing.T) {
 			check(err, test.read)
 			_, err = store.Put(t.Context(), "a.json", []byte("x"), objectstore.IfAbsent())
 			check(err, test.write)
-			if test.write != objectstore.ErrUnacknowledged {
+			if !errors.Is(test.write, objectstore.ErrUnacknowledged) {
 				require.NotErrorIs(t, err, objectstore.ErrUnacknowledged)
 			}
 			check(store.List(t.Context(), "", "", func(objectstore.ObjectInfo) error { return nil }), test.read)

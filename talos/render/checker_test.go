@@ -24,8 +24,11 @@ func checkedLikeRender(t *testing.T, cluster *schema.TalosCluster, machines []*s
 			continue
 		}
 		require.EqualError(t, got, want.Error())
-		require.Equal(t, want.(*Error).Position, got.(*Error).Position)
-		require.Equal(t, machine.Metadata.Name, got.(*Error).Machine)
+		var wanted, found *Error
+		require.ErrorAs(t, want, &wanted)
+		require.ErrorAs(t, got, &found)
+		require.Equal(t, wanted.Position, found.Position)
+		require.Equal(t, machine.Metadata.Name, found.Machine)
 	}
 	return checker.Distinct()
 }
