@@ -9,6 +9,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"testing/fstest"
 	"time"
@@ -128,7 +129,7 @@ func (r *repository) planned(base *repository, identities *sealed.Identities) *p
 		old, _ = base.fleet()
 	}
 	fleet, problems := r.fleet()
-	engine, err := validate.New()
+	engine, err := sharedEngine()
 	require.NoError(r.t, err)
 	findings := append(validate.FromProblems(problems), engine.Check(old, fleet, validate.WithProblems(problems))...)
 	report, err := plan.Of(context.Background(), plan.Change{Base: old, BaseCommit: "0123456789abcdef", Proposed: fleet, Findings: findings},
@@ -459,3 +460,6 @@ func TestTheJSONFormHasEveryKey(t *testing.T) {
 		require.NotNil(t, value, key)
 	}
 }
+
+// sharedEngine is compiled once, because that costs more than most plans.
+var sharedEngine = sync.OnceValues(validate.New)
