@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"bytes"
 	"maps"
 	"strings"
 	"testing"
@@ -8,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/test/support/fleettest"
+	"ichor.maesh.dev/test/support/storetest"
 )
 
 func TestAgent_StartsWithAReplacedBundle(t *testing.T) {
@@ -63,4 +65,57 @@ func TestAgent_DoesNotApplyAnotherEncryptionSecret(t *testing.T) {
 			b.until("prod", applied(b.source.Push(original)))
 		})
 	}
+}
+
+func TestAgent_RecoversFromAMistypedBundleAtStart(t *testing.T) {
+	bundle := fleettest.Bundle()
+	own, other := bundle.SealingMaterial(), fleettest.Bundle().SealingMaterial()
+	for name, c := range map[string]struct {
+		right, typo, reason, advice string
+	}{
+		"the encryption secret": {own.EncryptionSecret, other.EncryptionSecret, "StateForged", "if a commit has changed the bundle, revert it"},
+		"the cluster secret":    {own.ClusterSecret, other.ClusterSecret, "WrongBundle", "restore the previous bundle"},
+		"on standby":            {own.EncryptionSecret, other.EncryptionSecret, "Standby", ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			b := newBench(t, "prod")
+			b.write("clusters/prod/secrets.age", b.key.EncryptBundle(bundle))
+			b.write("clusters/prod/cluster.yaml", fleettest.Cluster("prod", fleettest.ID(bundle), "10.0.0.10", 1))
+			original := maps.Clone(b.files)
+			b.source.Push(original)
+			_, err := New(b.config()).Once(t.Context())
+			require.NoError(t, err)
+
+			plain, err := bundle.Marshal()
+			require.NoError(t, err)
+			b.write("clusters/prod/secrets.age", b.key.Encrypt(strings.Replace(string(plain), c.right, c.typo, 1)))
+			b.source.Push(b.files)
+			lease := &heldLease{token: 2, lost: c.reason == "Standby"}
+			b.run(func(config *Config) { config.Leases = []ShardLease{lease} })
+			blocked := b.until("prod", reason(c.reason))
+
+			revert := b.source.Push(original)
+			lease.mu.Lock()
+			lease.lost = false
+			lease.mu.Unlock()
+			b.agent.Poke()
+			b.until("prod", applied(revert))
+			require.Contains(t, blocked.Ready.Message, c.advice)
+		})
+	}
+}
+
+func TestAgent_RefusesAForgedStateAtStart(t *testing.T) {
+	b := newBench(t, "prod")
+	_, err := New(b.config()).Once(t.Context())
+	require.NoError(t, err)
+	store := b.store.Store.(*storetest.Memory)
+	forged := bytes.ReplaceAll(store.Snapshot()["prod/state.json"], []byte("prod-cp"), []byte("prod-xx"))
+	store.Tamper("prod/state.json", forged)
+
+	b.run(nil)
+	first := b.until("prod", reason("StateForged"))
+	later := b.until("prod", func(c ClusterReport) bool { return c.Passes.Count > first.Passes.Count+1 })
+	require.Equal(t, "StateForged", later.Ready.Reason)
+	require.Equal(t, forged, store.Snapshot()["prod/state.json"])
 }

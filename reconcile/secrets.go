@@ -105,6 +105,7 @@ func (sb *secretsBundle) open(f *revisions.Contents) error {
 	bundle, nextErr := bundles.WithNext(bundle, f.Fleet, cluster, identities)
 	sb.scrubber.Add(bundle.Scalars()...)
 	sb.keys.hideOpened(identities)
+	sb.dropUnconfirmed(bundle)
 	if err := sb.checkSameCluster(bundle); err != nil {
 		return err
 	}
@@ -118,6 +119,19 @@ func (sb *secretsBundle) open(f *revisions.Contents) error {
 	}
 	sb.opened, sb.openedWith, sb.nextErr = f, identities, nextErr
 	return nil
+}
+
+// dropUnconfirmed lets a bundle replace one that no state has confirmed. An agent that starts on a commit with a
+// mistyped bundle would otherwise refuse its revert.
+func (sb *secretsBundle) dropUnconfirmed(replacement *secretbundle.Bundle) {
+	if sb.inUse != nil || sb.checkSameCluster(replacement) == nil {
+		return
+	}
+	sb.declared = nil
+	// A handle that has authenticated the state has the right key, and may be its writer.
+	if sb.knownState() == nil {
+		sb.store = nil
+	}
 }
 
 // checkSameCluster refuses a bundle that cannot replace the opened one.

@@ -33,8 +33,8 @@ type StateForgedError struct {
 }
 
 func (e *StateForgedError) Error() string {
-	return fmt.Sprintf("%s: %s: it was written without this cluster's secrets bundle, or with a different one; check "+
-		"who can write to the bucket, then restore a good version", e.Key, e.Why)
+	return fmt.Sprintf("%s: %s: it was written without this cluster's secrets bundle, or with a different one; "+
+		"if a commit has changed the bundle, revert it; otherwise check who can write to the bucket, then restore a good version", e.Key, e.Why)
 }
 
 // Record is the envelope of a state, marker, index or audit event. Its MAC authenticates it, and

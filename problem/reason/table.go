@@ -21,7 +21,7 @@ var statuses = []Info{
 	{"SecretsUnreadable", Fault, NeedsOperator | StopsAgent, "The secrets bundle is missing or damaged", either{edit("restore it from the Git history"), remedy.UseNewerState}, ""},
 	{"WrongBundle", Fault, NeedsOperator | StopsAgent, "The secrets bundle was replaced by one that the cluster does not use", either{edit("restore it and spec.id from the Git history")}, ""},
 	{"StateUnavailable", Fault, StopsAgent, "Ichor cannot read or write the state", either{do("restore access to the bucket or directory in the message"), run("ichor check").When("to test it on the agent's host")}, "team.md#permissions"},
-	{"StateForged", Fault, NeedsOperator | StopsAgent, "The state failed authentication", either{do("find out who can write to the bucket, and restore the last valid state")}, "security.md#bucket-access"},
+	{"StateForged", Fault, NeedsOperator | StopsAgent, "The state failed authentication", either{edit("revert any change to the secrets bundle"), do("find out who can write to the bucket, and restore the last valid state")}, "security.md#bucket-access"},
 	{"StateRolledBack", Fault, NeedsOperator | StopsAgent, "The state is older than one seen before", either{do("review it").Then(run("ichor state accept CLUSTER"))}, "security.md#bucket-access"},
 	{"StateNewer", Fault, NeedsOperator | StopsAgent, "A newer Ichor wrote the state", either{do("upgrade Ichor")}, ""},
 	{"OtherWriter", Fault, StopsAgent, "Another agent or a recovery took over the state", either{do("if this recurs, give all agents the same --shards")}, ""},
