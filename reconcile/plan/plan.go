@@ -38,6 +38,8 @@ type Change struct {
 	BaseCommit string
 	Proposed   *schema.Fleet
 	Findings   []validate.Finding
+	// History has the commits before Base. It may be nil.
+	History validate.History
 	// Problems are those of the files in Proposed that do not decode.
 	Problems []schema.Problem
 	// RefusedBase has the clusters, by name, for which the agent refuses Base.
@@ -460,11 +462,26 @@ func (c *clusterPlan) bundles(before *schema.TalosCluster) (old, proposed *secre
 	}
 	c.options.Scrubber.Add(old.Scalars()...)
 	if old.Fingerprint() != proposed.Fingerprint() {
+		if warning := c.restoresBundle(); warning != "" {
+			c.note("%s", warning)
+			return proposed, proposed, true, false, nil
+		}
 		c.refuse("WrongBundle", secretbundle.ErrReplaced.Error())
 		return nil, nil, false, true, nil
 	}
 	old, proposed, blocked = c.rotationBundles(old, proposed)
 	return old, proposed, !blocked, blocked, nil
+}
+
+// restoresBundle returns the warning of 'ichor validate' for a return to an earlier bundle, or "".
+func (c *clusterPlan) restoresBundle() string {
+	proposed := validate.OnlyCluster(c.change.Proposed, c.name)
+	for _, f := range validate.CheckBundles(c.change.Base, proposed, c.options.Identities, c.change.History) {
+		if f.Severity == validate.Warning {
+			return f.Message
+		}
+	}
+	return ""
 }
 
 func (c *clusterPlan) refuse(reason, message string) {

@@ -180,7 +180,7 @@ func PlanChange(ctx context.Context, a *cli.App, f *PlanFlags, c *change.Change,
 		defer closeState()
 		options.Look = look
 	}
-	asked := plan.Change{Base: c.Old, Proposed: c.Proposal.Fleet, Problems: c.Proposal.Problems, Unfinished: f.unfinished}
+	asked := plan.Change{Base: c.Old, History: c.History, Proposed: c.Proposal.Fleet, Problems: c.Proposal.Problems, Unfinished: f.unfinished}
 	if c.Base != nil {
 		asked.BaseCommit = c.Base.Tip.Commit
 	}
