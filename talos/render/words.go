@@ -170,10 +170,13 @@ func unknownProblem(patch *loadedPatch) (spot, string) {
 		var names []string
 		advice := ""
 		for _, f := range found {
-			names = append(names, f.path+f.hint)
-			if f.hidden {
+			path := under(f.above, f.key)
+			mayEndSecret := f.hint == "" && sealed.MayHaveCutSecret(f.mapping, patch.inline != nil)
+			if mayEndSecret || userfile.MayBeValue(f.key, f.hasValue) {
+				path = "under " + cmp.Or(f.above, "the root")
 				advice = userfile.HiddenKeyAdvice
 			}
+			names = append(names, path+f.hint)
 		}
 		of := "the machine config"
 		if id := yamlID(root); id != "" {
@@ -214,10 +217,10 @@ func scalarAt(root *yaml.Node, key string) string {
 }
 
 type unknownField struct {
-	path, hint string
-	spot       spot
-	// hidden is set if the path leaves out the key, which may be a value.
-	hidden bool
+	above, key, hint string
+	spot             spot
+	hasValue         bool
+	mapping          *yaml.Node
 }
 
 var unmarshaler = reflect.TypeFor[yaml.Unmarshaler]()
@@ -273,12 +276,7 @@ func unknownKeysOf(kind reflect.Type, node *yaml.Node, above string, budget *int
 		if near := nearestField(key.Value, known); near != "" {
 			hint = fmt.Sprintf(" (did you mean %s?)", near)
 		}
-		unknown := unknownField{path: under(above, key.Value), hint: hint, spot: spotOf(key)}
-		if userfile.MayBeValue(key.Value, userfile.HasValue(value)) {
-			unknown.path = "under " + cmp.Or(above, "the root")
-			unknown.hidden = true
-		}
-		found = append(found, unknown)
+		found = append(found, unknownField{above: above, key: key.Value, hint: hint, spot: spotOf(key), hasValue: userfile.HasValue(value), mapping: node})
 	}
 	return found
 }
