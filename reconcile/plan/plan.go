@@ -19,6 +19,7 @@ import (
 	"ichor.maesh.dev/reconcile/forecast"
 	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/reconcile/healthgate"
+	"ichor.maesh.dev/reconcile/report/settingtext"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/schema/plainvalues"
 	"ichor.maesh.dev/schema/schematic"
@@ -242,7 +243,7 @@ type clusterPlan struct {
 	// schematics caches the schematic files of both sides by ID.
 	schematics map[string]schematic.Contents
 	// plainKeys has the keys that a config without encrypted patches has shown.
-	plainKeys map[string]bool
+	plainKeys map[settingtext.Key]bool
 	// sharedChanges has the description of each change that several machines get.
 	sharedChanges map[render.SharedChange]configChange
 }
@@ -282,7 +283,7 @@ func (c *clusterPlan) removed() {
 // plan puts together what the agent would look at, and follows its decisions.
 func (c *clusterPlan) plan(ctx context.Context, before *schema.TalosCluster) error {
 	c.hasBase = before != nil
-	c.plainKeys = map[string]bool{}
+	c.plainKeys = map[settingtext.Key]bool{}
 	oldBundle, newBundle, real, blocked, err := c.bundles(before)
 	if err != nil || blocked {
 		return err

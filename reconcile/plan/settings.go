@@ -36,11 +36,11 @@ func (c *clusterPlan) settings(host string, seen core.Seen, wanted, before *rend
 		text, _ := render.DiffSince(nil, wanted, before)
 		return text
 	})
-	inConfig := func(key string) bool {
+	inConfig := func(key settingtext.Key) bool {
 		if wanted.HasEncryptedPatches() {
-			return strings.Contains(whole(), key)
+			return key.In(whole())
 		}
-		c.plainKeys[key] = c.plainKeys[key] || strings.Contains(whole(), key)
+		c.plainKeys[key] = c.plainKeys[key] || key.In(whole())
 		return c.plainKeys[key]
 	}
 	lines := append(xslices.Map(bootChanges(seen), c.clean), c.schematicChanges(seen)...)

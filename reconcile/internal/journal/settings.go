@@ -3,7 +3,6 @@ package journal
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 
 	"ichor.maesh.dev/gitsource"
@@ -129,7 +128,7 @@ func (t *Tracer) describeSettings(parent, newest *gitsource.Revision, machine st
 		return whole
 	})
 	// Values are shortened below, and the scrubber would not recognize the start of a secret.
-	shown := settingtext.ReadDiff(t.Scrubber.YAML(diff), func(key string) bool { return strings.Contains(whole(), key) })
+	shown := settingtext.ReadDiff(t.Scrubber.YAML(diff), func(key settingtext.Key) bool { return key.In(whole()) })
 	lines = xslices.Map(meaning.AsWritten(before.Config, after.Config), shown.Describe)
 	onNode := settingtext.ItemChanges("labels and taints", xslices.Without(has, had), xslices.Without(had, has))
 	if onNode != "" {

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/internal/helper/xslices"
-	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/talos/machineconfig/meaning"
@@ -29,9 +28,9 @@ type Diff struct {
 	text           string
 	added, removed diffSide
 	// keys records whether a part of a name is shown. It starts with the keys of all lines.
-	keys map[string]bool
+	keys map[Key]bool
 	// inConfig reports whether the redacted desired config shows a key.
-	inConfig func(key string) bool
+	inConfig func(Key) bool
 }
 
 // diffSide has the added or the removed lines of a diff.
@@ -44,9 +43,9 @@ type diffSide struct {
 }
 
 // ReadDiff indexes a redacted diff. inConfig reports whether the redacted desired config shows a key.
-func ReadDiff(diff string, inConfig func(key string) bool) Diff {
+func ReadDiff(diff string, inConfig func(Key) bool) Diff {
 	newSide := func() diffSide { return diffSide{map[string]bool{}, map[[2]string]bool{}, map[string]bool{}} }
-	d := Diff{text: diff, added: newSide(), removed: newSide(), keys: map[string]bool{}, inConfig: inConfig}
+	d := Diff{text: diff, added: newSide(), removed: newSide(), keys: map[Key]bool{}, inConfig: inConfig}
 	for line := range strings.Lines(diff) {
 		text := strings.TrimSpace(line[1:])
 		text, isItem := strings.CutPrefix(text, "- ")
@@ -58,7 +57,7 @@ func ReadDiff(diff string, inConfig func(key string) bool) Diff {
 			side = d.removed
 		}
 		if end := strings.Index(text[:min(len(text), maxKey)], ": "); end >= 0 {
-			d.keys[unquoted(text[:end])] = true
+			d.keys[Key{text: unquoted(text[:end])}] = true
 			side.add(unquoted(text[:end]), text[end+len(": "):])
 		}
 		if isItem {
@@ -102,24 +101,6 @@ func (s diffSide) shows(key string, items []string) bool {
 // lines, or the config does not spell it out.
 func (s diffSide) hides(key, value string) bool {
 	return s.hidden[key] || s.hidden[""] && !strings.Contains(value, "\n")
-}
-
-// name hides the parts of a setting's name that are hidden values, such as a document's name.
-func (d Diff) name(change meaning.Change) string {
-	name := change.Setting
-	for _, key := range change.Keys {
-		if !change.Inherent() && !d.showsKey(key) {
-			name = strings.ReplaceAll(name, key, scrub.Hidden)
-		}
-	}
-	return name
-}
-
-func (d Diff) showsKey(key string) bool {
-	if _, known := d.keys[key]; !known {
-		d.keys[key] = strings.Contains(d.text, key) || d.inConfig(key)
-	}
-	return d.keys[key]
 }
 
 // keyOf returns the key of a setting's line in a diff.
