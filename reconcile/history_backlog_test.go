@@ -2,6 +2,7 @@ package reconcile
 
 import (
 	"fmt"
+	"regexp"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -62,4 +63,46 @@ func TestHistory_AfterALongBacklog(t *testing.T) {
 	require.Len(t, settings, 2)
 	require.Contains(t, settings[0], "the other commits since "+correction[:12])
 	require.Contains(t, settings[1], "1009")
+}
+
+func TestAgent_LogsEachLeakOnce(t *testing.T) {
+	const cluster, patch = "clusters/prod/cluster.yaml", "clusters/prod/patch.yaml"
+	b := newBench(t, "prod")
+	push := func(text string) string {
+		b.write(patch, fmt.Sprintf("%s\n# %d\n", text, b.source.Len()))
+		return b.source.Push(b.files)
+	}
+	tune := func(times int) {
+		for range times {
+			push("machine: {}")
+		}
+	}
+	leak := func() string {
+		const leaking = "machine: {registries: {config: {r.test: {auth: {username: a, password: made9up4value}}}}}"
+		first := push(leaking)
+		push(leaking)
+		return first
+	}
+	b.write(cluster, b.read(cluster)+"  patches: {all: [{file: patch.yaml}]}\n")
+	tune(1)
+	_, err := New(b.config()).Once(t.Context())
+	require.NoError(t, err)
+
+	tune(3)
+	old := leak()
+	tune(clusterstate.MaxHistory)
+	recent := leak()
+	tune(3)
+	refused := leak()
+	b.run(nil)
+	b.until("prod", func(c ClusterReport) bool { return c.State != nil && c.State.Revision.Refused != nil })
+	tune(1)
+	b.until("prod", applied(b.source.Tip()))
+
+	var logged []string
+	for _, match := range regexp.MustCompile(`a commit has a plaintext secret.* commit=(\w+) .*patch.yaml`).FindAllStringSubmatch(b.log.String(), -1) {
+		logged = append(logged, match[1])
+	}
+	require.Equal(t, []string{old, recent, refused}, logged)
+	require.NotContains(t, b.log.String(), "made9up4value")
 }

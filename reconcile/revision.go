@@ -104,6 +104,7 @@ func (sr *selectedRevision) choose(ctx context.Context, state, latest *clusterst
 			return &problem{Reason: "GitUnavailable", Err: err}
 		}
 		sr.selection, sr.selectedFor = selection, span
+		sr.logLeaks()
 	}
 	if sr.selection.Good == nil {
 		return sr.refuse(ctx, state, head, sr.selection.Refused, &problem{Reason: "RevisionRefused",
@@ -111,6 +112,15 @@ func (sr *selectedRevision) choose(ctx context.Context, state, latest *clusterst
 	}
 	sr.good = sr.selection.Good
 	return nil
+}
+
+// logLeaks logs each commit that has added a plaintext secret. The status shows none that a later commit has removed.
+func (sr *selectedRevision) logLeaks() {
+	for _, leak := range sr.selection.Leaks {
+		sr.logOnce("leak "+leak.Commit, "logged", func() {
+			sr.log.Error("a commit has a plaintext secret; treat it as leaked and replace it", "commit", leak.Commit, "findings", strings.Join(leak.Findings, "; "))
+		})
+	}
 }
 
 // earlierCommits returns the last commits that changed the cluster's files, newest first.

@@ -78,6 +78,7 @@ func (b *backlog) readOutlines(from int) {
 	for n := from; n < len(b.commits); n++ {
 		commit := b.commits[n]
 		b.outlines[n] = outline{b.history.LoadToCompare(commit).frame(), b.history.Load(commit).Declared(b.cluster)}
+		b.history.secretsOf(commit) // Otherwise leaksIn would load the commit again.
 		if n == from || b.changesCluster(n) {
 			changes = append(changes, n)
 		}

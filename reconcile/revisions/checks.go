@@ -108,15 +108,7 @@ type contentChange struct {
 func (h *History) change(base, revision *gitsource.Revision) contentChange {
 	return oncePerStep(h, h.changes, base, revision, func() contentChange {
 		old, proposed := h.LoadToCompare(base), h.Load(revision)
-		secretsOf := func(c *Contents) []validate.Finding {
-			return h.searched.Find(c.Revision.Tree, h.config.Roots, c.Fleet).Findings
-		}
-		secrets := secretsOf(proposed)
-		if old != nil && len(secrets) > 0 {
-			for _, known := range secretsOf(old) {
-				secrets = slices.DeleteFunc(secrets, func(f validate.Finding) bool { return f.File == known.File && f.Message == known.Message })
-			}
-		}
+		secrets := h.addedSecrets(base, revision)
 		touched := map[string]bool{}
 		for cluster := range proposed.parts {
 			if old.Digest(cluster) != proposed.Digest(cluster) {
@@ -126,7 +118,7 @@ func (h *History) change(base, revision *gitsource.Revision) contentChange {
 		render := validate.ChangedClusters(old.only(touched), proposed.only(touched))
 		h.mu.Lock()
 		defer h.mu.Unlock()
-		h.reserve(len(touched) + len(render) + len(secrets))
-		return contentChange{touched: touched, render: render, secrets: validate.Stops(secrets)}
+		h.reserve(len(touched) + len(render) + len(secrets.All) + len(secrets.Clusters))
+		return contentChange{touched: touched, render: render, secrets: secrets}
 	})
 }

@@ -76,10 +76,11 @@ type History struct {
 	loaded   map[string]*Contents
 	verdicts map[step]func() validate.Stopped
 	changes  map[step]func() contentChange
+	secrets  map[step]func() []validate.Finding
 	// findings and keys hold results for single clusters.
 	findings map[[2]Digest][]validate.Finding
 	keys     map[Digest][]uint64
-	// cached counts the entries of the four caches above, and their findings.
+	// cached counts the entries of the five caches above, and their findings.
 	cached int
 	// rewound holds the clusters that have used their one rewind.
 	rewound map[string]bool
@@ -99,7 +100,7 @@ func New(config Config) *History {
 	}
 	return &History{
 		config: config, recentChanges: clusterstate.MaxHistory, loaded: map[string]*Contents{}, rewound: map[string]bool{},
-		verdicts: map[step]func() validate.Stopped{}, changes: map[step]func() contentChange{},
+		verdicts: map[step]func() validate.Stopped{}, changes: map[step]func() contentChange{}, secrets: map[step]func() []validate.Finding{},
 		findings: map[[2]Digest][]validate.Finding{}, keys: map[Digest][]uint64{},
 	}
 }
@@ -157,6 +158,7 @@ func (h *History) reserve(entries int) {
 	if h.cached += entries; h.cached > maxCached {
 		clear(h.verdicts)
 		clear(h.changes)
+		clear(h.secrets)
 		clear(h.findings)
 		clear(h.keys)
 		h.cached = entries

@@ -41,6 +41,8 @@ type Selection struct {
 	Verified string
 	// Steps are the commits after the position, oldest first. A long backlog has gaps before the changes that a history keeps.
 	Steps []Step
+	// Leaks are those of the commits since the previous selection, including commits without a step.
+	Leaks []Leak
 
 	// head is the newest commit that was validated, or empty, and findings are its findings.
 	head     string
@@ -124,10 +126,12 @@ func (h *History) Retrace(cluster string, base *gitsource.Revision, commits []*g
 // walk validates the commits after base, oldest first. It passes over those that cannot affect the result.
 func (h *History) walk(cluster string, base *gitsource.Revision, commits []*gitsource.Revision, last Selection, at Position) Selection {
 	result := Selection{Verified: h.verified(base.Commit)}
+	parent := base
 	if last.Good != nil && last.Good.Revision.Commit == base.Commit {
 		if n := slices.IndexFunc(commits, func(r *gitsource.Revision) bool { return r.Commit == last.head }); n >= 0 {
 			result = Selection{head: last.head, findings: last.findings, evidence: last.evidence, Ignored: last.Ignored, Verified: h.verified(last.head)}
 			result.Steps = slices.Clone(last.Steps[max(0, len(last.Steps)-n-1):])
+			parent = commits[n]
 			commits = commits[n+1:]
 		}
 	}
@@ -166,6 +170,7 @@ func (h *History) walk(cluster string, base *gitsource.Revision, commits []*gits
 		}
 	}
 	result.Good, result.Refused = h.Load(good), result.findings
+	result.Leaks = h.leaksIn(cluster, parent, commits)
 	return result
 }
 
