@@ -49,7 +49,7 @@ func (t *Tracer) withConflicting(origins []string, tip string) (reverts []string
 				return nil
 			}
 			others := slices.DeleteFunc(changed, func(file string) bool { return slices.Contains(files, file) })
-			if !isOrigin && (len(others) > 0 || len(t.editOf(commit).Management) > 0) {
+			if !isOrigin && (len(others) > 0 || t.mustStay(commit)) {
 				return nil
 			}
 			files = append(files, others...)

@@ -39,7 +39,7 @@ func (t *Tracer) withRevert(o origin) origin {
 }
 
 // withLaterEdits adds to causes the commits up to head that would make their revert conflict, such as a failed
-// correction. Both lists have the newest first. separable is false if one of those changes something that must stay.
+// correction. Both lists have the newest first. separable is false if they are too many, or one of those must stay.
 func (t *Tracer) withLaterEdits(causes []edit, head *gitsource.Revision) (reverted []edit, separable bool) {
 	_, commits := t.commitsBetween(causes[len(causes)-1].parent, head, maxSearch)
 	onTheWay := xslices.Map(commits, func(commit *gitsource.Revision) string { return commit.Commit })
@@ -55,10 +55,17 @@ func (t *Tracer) withLaterEdits(causes []edit, head *gitsource.Revision) (revert
 			reverted = slices.Insert(reverted, 0, e)
 		case slices.ContainsFunc(reverted, e.conflictsWith):
 			reverted = slices.Insert(reverted, 0, e)
-			separable = separable && len(e.Management) == 0
+			separable = separable && len(reverted) <= maxSuspects && !t.mustStay(commit)
 		}
 	}
 	return reverted, separable
+}
+
+// mustStay reports whether a commit has a change that must outlast the revert of an earlier one: a setting
+// such as a pause in any cluster, or the upgrade of another cluster.
+func (t *Tracer) mustStay(commit *gitsource.Revision) bool {
+	parent := t.parentOf(commit)
+	return parent == nil || len(t.editOf(commit).Management) > 0 || t.Commits.ManagesOthers(t.Cluster, parent, commit)
 }
 
 // conflictsWith counts any two versions, because their lines are usually adjacent.
