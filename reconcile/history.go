@@ -78,6 +78,24 @@ func (hk *historyKeeper) explainHolds(ctx context.Context, state *clusterstate.S
 	hk.tracer.ExplainHolds(state, in, func() ([]clusterstate.HistoryEntry, error) { return hk.secrets.readJournal(ctx) })
 }
 
+// revertText returns the words for a revert if the suspects are too many to list, or else "". It does not use the
+// published suspects, because the first pass after a backlog can already log a failure.
+func (hk *historyKeeper) revertText(ctx context.Context, state *clusterstate.State) string {
+	if state.Revision.Refused != nil {
+		return ""
+	}
+	entries := hk.recorded()
+	if hk.journal.epoch != hk.writer.writerEpoch() {
+		ctx, cancel := context.WithTimeout(ctx, journalTimeout)
+		defer cancel()
+		entries, _ = hk.secrets.readJournal(ctx) // record reports a history that cannot be read.
+	}
+	if suspects := hk.tracer.Suspects(entries); suspects != nil && suspects.TooManySince != "" {
+		return status.DescribeRevertSince(suspects.TooManySince)
+	}
+	return ""
+}
+
 // record updates the journal after a pass, and sends the notifications that follow from it.
 // They are sent first, so that a crash repeats a message instead of losing it. A failure is retried
 // after the next pass, and holds nothing up.

@@ -112,7 +112,7 @@ func (w *worker) store(ctx context.Context, state *clusterstate.State, plan core
 		// Start new waits now, not a polling interval later. One that precedes a call starts after it.
 		w.known.Update(plan.Next, w.clocks.Now())
 	}
-	w.reports.logChanges(plan)
+	w.reports.logChanges(plan, func() string { return w.history.revertText(ctx, plan.Next) })
 	w.decided = plan
 	w.revision.noteStored(plan.Next)
 	w.promotion.noteStored()

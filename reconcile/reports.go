@@ -194,8 +194,9 @@ func (rb *reportBoard) publishRefusals(commit string) {
 
 // logChanges logs how the stored decision differs from the last logged one. It does not compare
 // with the state that was read, which would miss the gate's writes and the status at startup.
-func (rb *reportBoard) logChanges(plan core.Plan) {
-	events.Log(rb.log, rb.name, events.Between(cmp.Or(rb.logged, &clusterstate.State{}), plan.Next, append(plan.ResolvedInWave, plan.Resolved)...))
+func (rb *reportBoard) logChanges(plan core.Plan, revertText func() string) {
+	changes := events.Between(cmp.Or(rb.logged, &clusterstate.State{}), plan.Next, append(plan.ResolvedInWave, plan.Resolved)...)
+	events.Log(rb.log, rb.name, events.WithRevertText(changes, rb.name, sync.OnceValue(revertText)))
 	rb.logged = plan.Next
 }
 

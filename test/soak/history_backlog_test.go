@@ -1,12 +1,16 @@
 package soak
 
 import (
+	"context"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/clusterstate"
@@ -69,6 +73,8 @@ func TestHistory_BacklogBlamesNoSingleCommit(t *testing.T) {
 					advice := "revert whichever commits are at fault, of those since " + commits[0][:12]
 					require.Contains(s.t, plain.Roots()[0].Remedy, advice)
 					require.NotContains(s.t, plain.Sync.Message+plain.Message+plain.Machines[0].Message, "revert the commit")
+					require.NotContains(s.t, plain.Awaited(), "revert the commit")
+					require.NotContains(s.t, s.hosts[0].process.log.String(), "revert the commit")
 
 					if count > clusterstate.MaxHistory {
 						settings := s.row(commits[count]).Changes.Settings
@@ -87,6 +93,34 @@ func TestHistory_BacklogBlamesNoSingleCommit(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestApply_BacklogBlamesNoSingleCommit(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 0, func(s *scenario) {
+		s.commit(tuning(3148))
+		s.requireApplied(clusterstate.ResultSuccess, "")
+		success := s.w.git.Tip()
+		for n := range 30 {
+			s.commit(tuning(4000+n) + "    " + model.SettingLocksOut + ": '1'\n")
+		}
+		var shown string
+		s.w.foreground = func(ctx context.Context, p *process) {
+			_, _, _ = s.w.planAndApply(ctx, p, func(report reconcile.ClusterReport) {
+				c := report.Status(time.Now())
+				shown += c.Message + c.Sync.Message + c.Awaited()
+				for _, m := range c.Machines {
+					shown += m.Message
+				}
+			})
+		}
+		run := s.hosts[0].start()
+		s.awaitEnd(run)
+		for name, text := range map[string]string{"the progress": shown, "the log": run.log.String()} {
+			assert.False(s.t, strings.Contains(text, "revert the commit"), name)
+			assert.True(s.t, strings.Contains(text, "of those since "+success[:12]), name)
+		}
+	}, withoutAgent, unreported)
 }
 
 func TestHistory_HoldIsTracedPastCommitsOfOthers(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/reconcile/report/status"
+	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/clusterstate"
 )
 
@@ -20,6 +21,8 @@ type bench struct {
 	history []clusterstate.HistoryEntry
 	notices *clusterstate.Notices
 	blocked bool
+	// suspects may be nil.
+	suspects *statefile.Suspects
 }
 
 func newBench(t *testing.T) *bench {
@@ -74,6 +77,7 @@ func (b *bench) expect(d time.Duration, want ...string) {
 		b.history = status.AdvanceHistory(b.history, &c, status.Applied{Files: applied}, b.now)
 		c.History, c.Sync.LastSuccessful = b.history, status.LastSuccess(b.history, c.Commit(applied), applied)
 		c.Freshness = &status.Freshness{ConfirmedAt: status.OptionalTime(b.now)}
+		c.Suspects = b.suspects
 		c.Assess()
 		notices, messages := Cluster(b.notices, Observation{Status: &c, State: b.state, Current: !b.blocked, Now: b.now})
 		stored, err := json.Marshal(notices)
@@ -102,6 +106,16 @@ func TestCommit_FailuresAreOneIncident(t *testing.T) {
 	b.machine("w-1", "Ready")
 	b.expect(time.Hour, "normal Resolved: prod: commit fix succeeded")
 	require.Empty(t, b.notices.Problems)
+}
+
+func TestCommit_BacklogBlamesNoSingleCommit(t *testing.T) {
+	b := newBench(t)
+	b.commit("newest")
+	b.suspects = &statefile.Suspects{TooManySince: "first"}
+	b.machine("w-1", "RolloutStopped")
+	b.expect(time.Hour, "high prod: one of the commits since first failed (RolloutStopped)")
+	b.refuse("typo", "unknown field")
+	b.expect(time.Hour, "high prod: commit typo failed (RevisionRefused)")
 }
 
 func TestCommit_FaultAfterSuccessIsAnnounced(t *testing.T) {

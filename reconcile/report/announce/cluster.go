@@ -106,6 +106,10 @@ func blameCommit(f *finding, c *status.ClusterStatus) {
 		}
 	}
 	f.wait, f.Title, f.context = 0, fmt.Sprintf("commit %.12s failed", commit.Hash), []string{describeCommit(commit)}
+	if success := c.TooManySuspectsSince(); success != "" && f.ID != status.RefusedID {
+		f.Title = fmt.Sprintf("one of the commits since %.12s failed", success)
+		f.context = nil
+	}
 }
 
 // lastDecided returns the newest applied commit that has succeeded or failed, or nil.

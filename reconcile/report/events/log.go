@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
+	"slices"
 	"strings"
 
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/problem/reason"
+	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/statefile/clusterstate"
 )
@@ -33,13 +35,31 @@ func Log(log *slog.Logger, cluster string, events []Event) {
 	}
 }
 
+// WithRevertText words the advice to revert a commit in the events' conditions as text returns it, unless that is "".
+// text is called only for a condition that has this advice.
+func WithRevertText(events []Event, cluster string, text func() string) []Event {
+	events = slices.Clone(events)
+	for n, e := range events {
+		message := e.To.Diagnose()
+		if info := reason.Status.Of(e.To.Reason); e.To.Diagnosis == diag.None && info.Is(reason.NeedsOperator) {
+			message = message.With(info.Remedies...)
+		}
+		if !strings.Contains(message.String(), remedy.Revert.Steps[0].Text) || text() == "" {
+			continue
+		}
+		events[n].To.SetMessage(message)
+		events[n].To.Message = message.Text(remedy.Renderer{Cluster: cluster, Machine: e.Machine, RevertText: text()})
+	}
+	return events
+}
+
 // LogStatus logs a Ready condition at the level of its reason, with the remedy if it needs a person.
 func LogStatus(log *slog.Logger, msg, cluster, machine string, c clusterstate.Condition, args ...any) {
 	info := reason.Status.Of(c.Reason)
 	args = append(args, "reason", c.Reason, "message", c.Message)
 	hasRemedy := c.Diagnosis != diag.None
-	if remedy := info.RemedyFor(cluster, machine); !hasRemedy && info.Is(reason.NeedsOperator) {
-		args = append(args, "remedy", remedy)
+	if !hasRemedy && info.Is(reason.NeedsOperator) {
+		args = append(args, "remedy", info.RemedyFor(cluster, machine))
 	}
 	log.Log(context.Background(), info.Severity.Level(), msg, args...)
 }

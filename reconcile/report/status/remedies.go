@@ -32,7 +32,7 @@ func (c *ClusterStatus) Renderer(name string) remedy.Renderer {
 		renderer.WatchedBranch = c.Branch.Name
 	}
 	if success := c.TooManySuspectsSince(); success != "" && c.Revision.Refused == nil {
-		renderer.RevertText = describeRevertSince(success)
+		renderer.RevertText = DescribeRevertSince(success)
 	}
 	return renderer
 }

@@ -73,6 +73,16 @@ func (c *ClusterStatus) TooManySuspectsSince() string {
 	return c.Suspects.TooManySince
 }
 
+// FailsOneOfManySince returns the last successful commit if the sync has failed, and any of the many commits
+// after it may be the cause. Otherwise it returns "".
+func (c *ClusterStatus) FailsOneOfManySince() string {
+	namesCommit := c.Revision.Refused != nil || c.Sync.Failed != nil
+	if c.Sync.Result != clusterstate.ResultFailure || namesCommit {
+		return ""
+	}
+	return c.TooManySuspectsSince()
+}
+
 // unlistedSuspects returns what a history has of the commits since the last success, if the agent lists no suspects
 // although there are several. That is so if they are too many.
 func (c *ClusterStatus) unlistedSuspects(history []clusterstate.HistoryEntry) (commits []string) {
@@ -189,10 +199,10 @@ func (c *ClusterStatus) describeRevert(p Problem, commits []string) string {
 	case len(suspects) == 1:
 		return fmt.Sprintf("revert the change of commit %.12s%s%s", suspects[0], c.quotedSubject(suspects[0]), c.byAuthors(suspects))
 	case c.TooManySuspectsSince() != "":
-		return describeRevertSince(c.TooManySuspectsSince())
+		return DescribeRevertSince(c.TooManySuspectsSince())
 	case len(c.unlistedSuspects(c.History)) > 0:
 		if success := LastSuccess(c.History, clusterstate.Commit{}, ""); success != nil {
-			return describeRevertSince(success.Hash)
+			return DescribeRevertSince(success.Hash)
 		}
 		return "revert whichever commits are at fault"
 	case c.Suspects != nil && !isHold(p) && len(p.Machines) > 0: // The newest commits have changed only other machines.
@@ -201,7 +211,8 @@ func (c *ClusterStatus) describeRevert(p Problem, commits []string) string {
 	return ""
 }
 
-func describeRevertSince(success string) string {
+// DescribeRevertSince returns the words for a revert if too many commits have followed a success to be listed.
+func DescribeRevertSince(success string) string {
 	return fmt.Sprintf("revert whichever commits are at fault, of those since %.12s", success)
 }
 

@@ -183,7 +183,12 @@ func printHealthAndSync(a *cli.App, c status.ClusterStatus) {
 	if last := c.Sync.LastReported; last != "" && last != sync.Result {
 		sync.Reason = "last reported as " + string(last)
 	}
-	fmt.Fprintf(a.Out, "  sync: %s for commit %s\n", a.Clean(describeResult(sync)), a.Clean(describeCommit(c.Sync.Attempted)))
+	if success := c.FailsOneOfManySince(); success != "" {
+		fmt.Fprintf(a.Out, "  sync: %s for one of the commits since %.12s\n", a.Clean(describeResult(sync)), a.Clean(success))
+		fmt.Fprintf(a.Out, "  newest commit: %s\n", a.Clean(describeCommit(c.Sync.Attempted)))
+	} else {
+		fmt.Fprintf(a.Out, "  sync: %s for commit %s\n", a.Clean(describeResult(sync)), a.Clean(describeCommit(c.Sync.Attempted)))
+	}
 	if held := c.Sync.Held; held != nil && held.Hash != c.Sync.Attempted.Hash {
 		fmt.Fprintf(a.Out, "  held commit: %s\n", a.Clean(describeCommit(*held)))
 	}

@@ -60,7 +60,7 @@ func FailedCommit(c status.ClusterStatus) Stop {
 		stop.Headline = fmt.Sprintf("commit %.12s is held on cluster %s, so commit %.12s failed too: %s", held.Hash, c.Name, c.Sync.Attempted.Hash, c.Sync.Reason)
 	} else if failed := c.Sync.Failed; failed != nil {
 		stop.Headline = fmt.Sprintf("commit %.12s failed on cluster %s: %s", failed.Hash, c.Name, c.Sync.Reason)
-	} else if success := c.TooManySuspectsSince(); success != "" && c.Revision.Refused == nil {
+	} else if success := c.FailsOneOfManySince(); success != "" {
 		stop.Headline = fmt.Sprintf("one of the commits since %.12s failed on cluster %s: %s", success, c.Name, c.Sync.Reason)
 	}
 	stop.Problem = status.Problem{Cause: c.Sync.Message}
