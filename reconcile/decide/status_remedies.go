@@ -7,6 +7,7 @@ import (
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/problem/remedy"
+	"ichor.maesh.dev/reconcile/engine/activity"
 	"ichor.maesh.dev/reconcile/engine/admit"
 	"ichor.maesh.dev/reconcile/engine/converge"
 	"ichor.maesh.dev/reconcile/engine/core"
@@ -55,6 +56,10 @@ func (d remedyCheck) feasible(r remedy.Remedy) remedy.Remedy {
 	m := d.In.Cluster.Machine(last.Command[3])
 	if m == nil {
 		return r
+	}
+	// A restore admits no other operation. A remedy with earlier steps may end it first.
+	if len(r.Steps) == 1 && r.Signs() && core.Restoring(d.Next) != nil {
+		return remedy.Remedy{}
 	}
 	r.Steps = withUnpause(r.Steps, m)
 	if awaits := d.gateOf(m.Metadata.Name, action, last.Command); awaits != "" {
@@ -165,6 +170,8 @@ func removalBlocked(d *steps.Decision, m *schema.TalosMachine) bool {
 	switch {
 	case d.Cluster.Reason == "Paused", d.In.Observes(), recordedFault(d.Next, core.ConditionNoQuorum) != nil:
 		return true
+	case activity.Exclusive(d.Next) != nil, isBeingRemoved(d.Next, name):
+		return true
 	case core.NodeIsReady(d.In, name):
 		return true // It runs, and only its Talos API is unreachable.
 	case core.Trying(d.Next, name):
@@ -172,6 +179,14 @@ func removalBlocked(d *steps.Decision, m *schema.TalosMachine) bool {
 	}
 	return core.IsControlPlane(m) && opplan.Refuses(d.In.Cluster, d.Next, d.In.Now,
 		schema.NodeOperation{MachineRef: schema.MachineRef{Name: name, UUID: m.Spec.UUID}, Action: schema.ActionRemove, Gone: true, Confirm: name})
+}
+
+// isBeingRemoved reports whether a machine's removal is under way, or waits for its turn.
+func isBeingRemoved(s *clusterstate.State, name string) bool {
+	return core.FindOperation(s, func(op *clusterstate.OperationState) bool {
+		advances := op.Phase == clusterstate.OperationRunning || op.Phase == clusterstate.OperationPending
+		return advances && op.Action == schema.ActionRemove && op.Target == name
+	}) != nil
 }
 
 // withRejoin puts the repair of a damaged etcd member before the remedies of a change that waits for its machine.
