@@ -23,6 +23,18 @@ type Change struct {
 	Management []string
 }
 
+// BundleSetting stands in Change.Management for the files of the secrets bundles.
+const BundleSetting = "the secrets bundle"
+
+// WithSecretsOf returns a change in which a cluster's bundle also changes the configs of some machines.
+func (c Change) WithSecretsOf(cluster *schema.TalosCluster, machines []string) Change {
+	if len(machines) > 0 {
+		c.Config = slices.Compact(slices.Sorted(slices.Values(slices.Concat(c.Config, machines))))
+		c.Files = append(slices.Clone(c.Files), beside(&cluster.Source, cluster.Spec.Secrets.File))
+	}
+	return c
+}
+
 // Machines returns the machines that the change affects.
 func (c Change) Machines() []string {
 	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(c.Config, c.Talos, c.Kubernetes))))
@@ -113,7 +125,7 @@ func (c *Contents) aspectsOf(cluster string) aspects {
 func (c *Contents) addCluster(a aspects, o *schema.TalosCluster) {
 	bundles := []string{beside(&o.Source, o.Spec.Secrets.File), beside(&o.Source, o.Spec.NextSecrets().File)}
 	a.management["the cluster's metadata"] = o.Metadata
-	a.management["the secrets bundle"] = c.contentIDs(bundles)
+	a.management[BundleSetting] = c.contentIDs(bundles)
 	a.management["spec.mode"] = o.Spec.Mode
 	a.management["spec.etcd"] = o.Spec.Etcd
 	a.management["spec.controlPlane.count"] = o.Spec.ControlPlane.Count

@@ -128,7 +128,8 @@ func (t *Tracer) changeBetween(from, to string) revisions.Change {
 	if t.changes == nil || len(t.changes) >= maxCachedChanges {
 		t.changes = map[[2]string]revisions.Change{}
 	}
-	t.changes[span] = t.Commits.LoadToCompare(later).ChangeSince(t.Commits.LoadToCompare(earlier), t.Cluster)
+	before, after := t.Commits.LoadToCompare(earlier), t.Commits.LoadToCompare(later)
+	t.changes[span] = t.withBundleChange(after.ChangeSince(before, t.Cluster), before, after)
 	return t.changes[span]
 }
 

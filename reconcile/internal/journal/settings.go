@@ -55,7 +55,7 @@ func (t *Tracer) bounded(lines []string) (shown []string, more int) {
 }
 
 // describeChanges returns what a commit has changed since the one that was applied before it.
-// It leaves out the settings, and so renders nothing.
+// It leaves out the settings, which need a rendering.
 func (t *Tracer) describeChanges(step revisions.Step) *clusterstate.Changes {
 	change := t.changeBetween(step.Base.Commit, step.Revision.Commit)
 	before, after := t.Commits.LoadToCompare(step.Base), t.Commits.Load(step.Revision)
