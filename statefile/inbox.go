@@ -132,13 +132,27 @@ func (i *Inbox) Read(ctx context.Context, wanted func(InboxFile) bool) (files []
 		files = files[:inboxMost]
 		slices.SortFunc(files, func(a, b InboxFile) int { return strings.Compare(a.Key, b.Key) })
 	}
-	files, err = parallel.Map(ctx, objectstore.AtOnce, files, func(ctx context.Context, file InboxFile) (InboxFile, error) {
-		if found, err := file.read(ctx, i.store, i.sizes); !found {
-			return InboxFile{}, err
+	files, err = i.fill(ctx, files)
+	return files, more, err
+}
+
+// fill returns some listed files with their content, and leaves out those that are gone. A signature
+// is written before its file is listed, so both can be read at once.
+func (i *Inbox) fill(ctx context.Context, files []InboxFile) (found []InboxFile, err error) {
+	var keys []string
+	for _, file := range files {
+		keys = append(keys, file.Key, file.Key+".sig")
+	}
+	objects, err := parallel.Map(ctx, objectstore.AtOnce, keys, i.readSmall)
+	if err != nil {
+		return nil, fmt.Errorf("reading the inbox: %w", err)
+	}
+	for n, file := range files {
+		if content, signature := objects[2*n], objects[2*n+1]; !content.missing {
+			found = append(found, file.with(content, signature))
 		}
-		return file, nil
-	})
-	return xslices.Filter(files, func(file InboxFile) bool { return file.Key != "" }), more, err
+	}
+	return found, nil
 }
 
 // ReadInbox lists a cluster's inbox, and reads the files that were submitted after a time.
@@ -151,46 +165,45 @@ func ReadInbox(ctx context.Context, store objectstore.Store, cluster string, aft
 	return inbox.Read(ctx, func(file InboxFile) bool { return file.Modified.After(after) })
 }
 
-// read fills a file in; false where it is gone again. sizes are those of the listing.
-func (f *InboxFile) read(ctx context.Context, store objectstore.Store, sizes map[string]int64) (bool, error) {
-	object, size, err := readSmall(ctx, store, f.Key, sizes[f.Key])
-	switch {
-	case errors.Is(err, objectstore.ErrNotFound):
-		return false, nil
-	case err != nil:
-		return false, fmt.Errorf("reading the inbox: %w", err)
-	case object == nil:
-		f.Problem = fmt.Sprintf("it has %d bytes; the limit is %d", size, inboxLargest)
-		return true, nil
+// inboxObject is the result of reading a file or a signature.
+type inboxObject struct {
+	// Object is nil if it is missing, or if its size exceeds inboxLargest.
+	*objectstore.Object
+	missing bool
+	size    int64
+}
+
+func (f InboxFile) with(content, signature inboxObject) InboxFile {
+	if content.Object == nil {
+		f.Problem = fmt.Sprintf("it has %d bytes; the limit is %d", content.size, inboxLargest)
+		return f
 	}
-	f.Data, f.Modified = object.Data, object.Modified
-	signature, size, err := readSmall(ctx, store, f.Key+".sig", sizes[f.Key+".sig"])
+	f.Data, f.Modified = content.Data, content.Modified
 	switch {
-	case errors.Is(err, objectstore.ErrNotFound):
-	case err != nil:
-		return false, fmt.Errorf("reading the inbox: %w", err)
-	case signature == nil:
-		f.Problem = fmt.Sprintf("its signature has %d bytes; the limit is %d", size, inboxLargest)
+	case signature.missing:
+	case signature.Object == nil:
+		f.Problem = fmt.Sprintf("its signature has %d bytes; the limit is %d", signature.size, inboxLargest)
 	default:
 		f.Signature = signature.Data
 	}
-	return true, nil
+	return f
 }
 
-// readSmall reads an object that the listing gave that size. It is nil where it is too large, which may be known without reading it;
-// then its size says so.
-func readSmall(ctx context.Context, store objectstore.Store, key string, listed int64) (*objectstore.Object, int64, error) {
-	if listed > inboxLargest {
-		return nil, listed, nil
+// readSmall reads an object, unless the listing shows that it is too large.
+func (i *Inbox) readSmall(ctx context.Context, key string) (inboxObject, error) {
+	if listed := i.sizes[key]; listed > inboxLargest {
+		return inboxObject{size: listed}, nil
 	}
-	object, err := store.Get(ctx, key, "")
+	object, err := i.store.Get(ctx, key, "")
 	switch {
-	case errors.Is(err, objectstore.ErrTooLarge): // it was replaced since
-		return nil, objectstore.MaxObject + 1, nil
+	case errors.Is(err, objectstore.ErrNotFound):
+		return inboxObject{missing: true}, nil
+	case errors.Is(err, objectstore.ErrTooLarge): // It was replaced after the listing.
+		return inboxObject{size: objectstore.MaxObject + 1}, nil
 	case err != nil:
-		return nil, 0, err
+		return inboxObject{}, err
 	case len(object.Data) > inboxLargest:
-		return nil, int64(len(object.Data)), nil
+		return inboxObject{size: int64(len(object.Data))}, nil
 	}
-	return object, int64(len(object.Data)), nil
+	return inboxObject{Object: object, size: int64(len(object.Data))}, nil
 }

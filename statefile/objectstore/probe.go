@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"ichor.maesh.dev/internal/helper/xslices"
@@ -195,7 +196,12 @@ func (p *probe) swap(ctx context.Context) (done bool, err error) {
 	} else if !errors.Is(err, ErrConflict) {
 		return true, err
 	}
-	after, err := p.store.Get(ctx, p.key, "")
+	// The last write has another key, so it need not wait for the read.
+	var after *Object
+	var reading sync.WaitGroup
+	reading.Go(func() { after, err = p.store.Get(ctx, p.key, "") })
+	absentErr := p.swapAbsent(ctx, etag)
+	reading.Wait()
 	if err != nil {
 		return true, err
 	}
@@ -203,7 +209,8 @@ func (p *probe) swap(ctx context.Context) (done bool, err error) {
 		return false, nil
 	}
 	p.result.StoreTime, p.result.LocalTime = after.Modified, time.Now()
-	return true, p.swapAbsent(ctx, etag)
+	p.result.Conditional = absentErr == nil
+	return true, absentErr
 }
 
 func (p *probe) swapAbsent(ctx context.Context, etag string) error {
@@ -216,7 +223,6 @@ func (p *probe) swapAbsent(ctx context.Context, etag string) error {
 	if !errors.Is(err, ErrConflict) {
 		return err
 	}
-	p.result.Conditional = true
 	return nil
 }
 

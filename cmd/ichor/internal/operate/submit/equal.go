@@ -28,7 +28,7 @@ func (p *preparer) readQueue(ctx context.Context) (err error) {
 		known = status.StatusOf(p.state, nil).Operations
 	}
 	var inInbox []status.QueuedOperation
-	p.inbox, err = ListInbox(ctx, p.store, p.target.Cluster.Name())
+	err = p.listErr
 	if err == nil {
 		inInbox, err = SignedIn(ctx, p.inbox, MayWait(known, p.request.At))
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"sync"
 	"time"
 
 	"k8s.io/utils/clock"
@@ -114,6 +115,7 @@ type preparer struct {
 	store   objectstore.Store   // nil without a state backend
 	state   *clusterstate.State // nil if the cluster has no state
 	inbox   *statefile.Inbox    // nil without a state backend
+	listErr error               // from the listing of inbox
 	queued  []status.QueuedOperation
 
 	// disks is what the machine's disks add to the plan of a reclaim or a removal.
@@ -265,7 +267,7 @@ func requestError(err error) error {
 	return failure.New(err, "")
 }
 
-// loadState reads the cluster's state, if there is a backend.
+// loadState reads the cluster's state and lists its inbox, if there is a backend.
 func (p *preparer) loadState(ctx context.Context) (err error) {
 	if p.State == nil {
 		return nil
@@ -274,6 +276,9 @@ func (p *preparer) loadState(ctx context.Context) (err error) {
 		return err
 	}
 	cluster := p.target.Cluster
+	var listing sync.WaitGroup
+	defer listing.Wait()
+	listing.Go(func() { p.inbox, p.listErr = ListInbox(ctx, p.store, cluster.Name()) })
 	sealer, err := access.FleetSealer(p.Workspace.Fleet, cluster.Object, p.IdentityFiles)
 	if err != nil {
 		p.warnf("cannot check the integrity of the state of %s: %s", cluster.Name(), err)
