@@ -8,6 +8,7 @@ import (
 	"crypto/sha256"
 	"encoding/json"
 	"maps"
+	"path"
 	"slices"
 
 	"ichor.maesh.dev/internal/secret/scrub"
@@ -19,21 +20,66 @@ import (
 type Reader func(fromFile string, ref schema.FileRef) (path string, data []byte, err error)
 
 // Publish tells a scrubber the public values of every cluster in some fleets, and forgets those of
-// an earlier call. A fleet may be nil.
+// an earlier call. A fleet may be nil. Most texts have no private value, so the values are collected
+// only on demand.
 func Publish(scrubber *scrub.Scrubber, fleets ...*schema.Fleet) {
-	values := New()
+	readers := map[*schema.Fleet]Reader{}
 	for _, fleet := range fleets {
 		if fleet != nil {
-			values.addFleet(fleet, func(string) bool { return true })
+			readers[fleet] = readPatches(fleet)
 		}
 	}
-	scrubber.SetPublic("fleet", values.List())
+	scrubber.SetPublicOnDemand("fleet", func() []string {
+		values := New()
+		for fleet, read := range readers {
+			values.addFleet(fleet, read, func(string) bool { return true })
+		}
+		return values.List()
+	})
+}
+
+// readPatches returns a Reader for a fleet's patch files that still works after its tree is changed or closed.
+func readPatches(fleet *schema.Fleet) Reader {
+	type file struct {
+		name string
+		data []byte
+		err  error
+	}
+	files := map[[2]string]file{}
+	read := func(from string, ref schema.FileRef) (string, []byte, error) {
+		key := [2]string{path.Dir(from), ref.File}
+		f, known := files[key]
+		if !known {
+			f.name, f.data, f.err = fleet.ReadRef(from, ref)
+			files[key] = f
+		}
+		return f.name, f.data, f.err
+	}
+	readAll := func(from string, patches []schema.Patch) {
+		for _, patch := range patches {
+			if patch.File != "" {
+				_, _, _ = read(from, schema.FileRef{File: patch.File}) // The result is kept.
+			}
+		}
+	}
+	for _, cluster := range fleet.Clusters {
+		readAll(cluster.Source.File, patchesOf(cluster))
+	}
+	for _, machine := range fleet.Machines {
+		readAll(machine.Source.File, machine.Spec.Patches)
+	}
+	return read
+}
+
+func patchesOf(cluster *schema.TalosCluster) []schema.Patch {
+	patches := cluster.Spec.Patches
+	return slices.Concat(patches.All, patches.ControlPlane, patches.Worker)
 }
 
 // OfCluster returns the public values of one cluster.
 func OfCluster(fleet *schema.Fleet, name string) []string {
 	values := New()
-	values.addFleet(fleet, func(cluster string) bool { return cluster == name })
+	values.addFleet(fleet, fleet.ReadRef, func(cluster string) bool { return cluster == name })
 	return values.List()
 }
 
@@ -66,15 +112,15 @@ func (v *Values) add(values ...string) {
 	}
 }
 
-func (v *Values) addFleet(fleet *schema.Fleet, includes func(cluster string) bool) {
+func (v *Values) addFleet(fleet *schema.Fleet, read Reader, includes func(cluster string) bool) {
 	for _, cluster := range fleet.Clusters {
 		if includes(cluster.Metadata.Name) {
-			v.AddCluster(cluster, fleet.ReadRef)
+			v.AddCluster(cluster, read)
 		}
 	}
 	for _, machine := range fleet.Machines {
 		if includes(machine.Spec.ClusterRef.Name) {
-			v.AddMachine(machine, fleet.ReadRef)
+			v.AddMachine(machine, read)
 		}
 	}
 	for _, backup := range fleet.Backups {
@@ -91,8 +137,7 @@ func (v *Values) AddCluster(cluster *schema.TalosCluster, read Reader) {
 	v.add(cluster.Metadata.Name, cluster.Source.File)
 	v.addFields(cluster.Spec)
 	v.addDefaults(release{cluster.Spec.ContractVersion(), cluster.Spec.KubernetesVersion})
-	patches := cluster.Spec.Patches
-	v.addFiles(cluster.Source.File, slices.Concat(patches.All, patches.ControlPlane, patches.Worker), read)
+	v.addFiles(cluster.Source.File, patchesOf(cluster), read)
 }
 
 // AddMachine is like AddCluster for a machine.

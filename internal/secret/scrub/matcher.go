@@ -54,8 +54,9 @@ func (x *index) longest(text string) int {
 
 // search finds the secrets in one text, from left to right.
 type search struct {
-	text                  string
-	keys, private, public *index
+	text          string
+	keys, private *index
+	public        *publicValues
 	// publicUntil is the furthest end of the public values that start before publicRead.
 	publicRead, publicUntil int
 }

@@ -12,6 +12,41 @@ type publicValues struct {
 	// uses counts how often the sources list each value.
 	uses  map[string]int
 	index index
+	// deferred has the sources of SetPublicOnDemand.
+	deferred map[string]func() *index
+}
+
+// longest returns the length of the longest public value that a text starts with, or 0. The caller holds p.mu.
+func (p *publicValues) longest(text string) int {
+	longest := p.index.longest(text)
+	for _, values := range p.deferred {
+		longest = max(longest, values().longest(text))
+	}
+	return longest
+}
+
+// SetPublicOnDemand is like [Scrubber.SetPublic] for values that are costly to list. It replaces its own
+// earlier call for the source. list is called at most once, when a text first has a private value, and
+// must not use the Scrubber.
+func (s *Scrubber) SetPublicOnDemand(source string, list func() []string) {
+	if s == nil {
+		return
+	}
+	p := s.publicValues()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.deferred == nil {
+		p.deferred = map[string]func() *index{}
+	}
+	p.deferred[source] = sync.OnceValue(func() *index {
+		values := &index{}
+		for _, value := range list() {
+			if len(value) >= MinLength {
+				values.add(value)
+			}
+		}
+		return values
+	})
 }
 
 // SetPublic replaces the public values of a source, such as a cluster's plain files. A private value

@@ -44,6 +44,21 @@ func TestScrubber_AValueIsPublicWhileASourceHasIt(t *testing.T) {
 	require.Equal(t, value, s.String(value))
 }
 
+func TestScrubber_ListsPublicValuesOnDemand(t *testing.T) {
+	s, calls := New(), 0
+	s.AddPrivate("vpn.example", "nas.example")
+	s.SetPublicOnDemand("fleet", func() []string {
+		calls++
+		return []string{"vpn.example"}
+	})
+	require.Equal(t, "nothing private", s.String("nothing private"))
+	require.Zero(t, calls)
+	require.Equal(t, "vpn.example (hidden)", s.Text("vpn.example nas.example"))
+	require.Equal(t, 1, calls)
+	s.SetPublicOnDemand("fleet", func() []string { return []string{"nas.example"} })
+	require.Equal(t, "(hidden) nas.example", s.String("vpn.example nas.example"))
+}
+
 func TestScrubber_HidesNothingInsideALongerAddress(t *testing.T) {
 	s := New()
 	s.AddPrivate("10.0.2.1", "fd00:1::1", "https://10.0.3.1", "10.0.4.1:500", "10.0.0.0/2")

@@ -100,7 +100,7 @@ func (s *Scrubber) String(text string) string {
 	public := s.publicValues()
 	public.mu.RLock()
 	defer public.mu.RUnlock()
-	found := search{text: text, keys: &s.keys.index, private: &s.private.index, public: &public.index}
+	found := search{text: text, keys: &s.keys.index, private: &s.private.index, public: public}
 	return found.replace()
 }
 
