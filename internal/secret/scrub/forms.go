@@ -48,7 +48,11 @@ func parts(secret string) []string {
 }
 
 func escaped(value string) []string {
-	all := []string{url.QueryEscape(value), url.PathEscape(value), lowerPercent(url.QueryEscape(value)), lowerPercent(url.PathEscape(value))}
+	query, path := url.QueryEscape(value), url.PathEscape(value)
+	all := []string{query, path, lowerPercent(query), lowerPercent(path)}
+	if !strings.ContainsFunc(value, needsQuoting) {
+		return all
+	}
 	if quoted, err := json.Marshal(value); err == nil {
 		all = append(all, string(quoted[1:len(quoted)-1]))
 	}
@@ -65,18 +69,29 @@ func escaped(value string) []string {
 	return append(all, strings.ReplaceAll(value, "'", "''"))
 }
 
+// needsQuoting reports whether a quoted string of JSON, Go or YAML may have a character in another form.
+func needsQuoting(r rune) bool {
+	switch r {
+	case '"', '\'', '\\', '<', '>', '&':
+		return true
+	}
+	return r < ' ' || r > '~'
+}
+
 // lowerPercent writes the digits of percent escapes in lower case, as some clients do.
 func lowerPercent(text string) string {
 	var out strings.Builder
-	for n := 0; n < len(text); n++ {
-		if text[n] == '%' && n+2 < len(text) {
-			out.WriteString(strings.ToLower(text[n : n+3]))
-			n += 2
-			continue
+	out.Grow(len(text))
+	for {
+		at := strings.IndexByte(text, '%')
+		if at < 0 || at+2 >= len(text) {
+			out.WriteString(text)
+			return out.String()
 		}
-		out.WriteByte(text[n])
+		out.WriteString(text[:at])
+		out.WriteString(strings.ToLower(text[at : at+3]))
+		text = text[at+3:]
 	}
-	return out.String()
 }
 
 // longValue is the length in bytes above which a value (a key) is looked for in its usual encodings only: an authority's key

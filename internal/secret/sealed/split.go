@@ -26,7 +26,8 @@ func (p piece) text() string { return p.line[p.from:p.to] }
 // split visits the piece, without any leading name, and then its own pieces.
 func (p piece) split(separators []string, visit func(piece)) {
 	visit(p)
-	if strings.Contains(p.text(), "=") && leadingName.MatchString(p.text()) {
+	// The expression is slow on base64, whose only "=" are its padding.
+	if strings.Contains(strings.TrimRight(p.text(), "="), "=") && leadingName.MatchString(p.text()) {
 		_, value, _ := strings.Cut(p.text(), "=")
 		p.from = p.to - len(strings.TrimLeft(value, " \t"))
 		visit(p)
