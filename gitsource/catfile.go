@@ -12,6 +12,7 @@ import (
 	"io"
 	"os/exec"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -185,6 +186,17 @@ type batchObject struct {
 	content io.Reader
 }
 
+// readHeader parses "NAME TYPE SIZE", and returns false for any other answer.
+func (o *batchObject) readHeader(header string) bool {
+	fields := strings.Fields(header)
+	if len(fields) < 3 {
+		return false
+	}
+	size, err := strconv.ParseInt(fields[2], 10, 64)
+	o.name, o.size = fields[0], size
+	return err == nil && size >= 0
+}
+
 // query passes some objects to use, in order, until one is missing or use fails.
 func (c *catFile) query(mode string, hashes []plumbing.Hash, use func(batchObject) error) (err error) {
 	if len(hashes) == 0 {
@@ -213,8 +225,7 @@ func (c *catFile) query(mode string, hashes []plumbing.Hash, use func(batchObjec
 		for _, hash := range batch {
 			o := batchObject{hash: hash, content: p.out}
 			header, _ := p.out.ReadString('\n') // Git exits if it cannot fetch a missing object.
-			var kind string
-			if _, err := fmt.Sscan(header, &o.name, &kind, &o.size); err != nil || o.size < 0 {
+			if !o.readHeader(header) {
 				c.git.offline = true // Do not wait for an unreachable server once per file.
 				return plumbing.ErrObjectNotFound
 			}

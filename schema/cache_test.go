@@ -1,6 +1,8 @@
 package schema
 
 import (
+	"crypto/sha1"
+	"fmt"
 	"testing"
 	"testing/fstest"
 
@@ -51,4 +53,30 @@ func TestLoad_CachedMatchesUncached(t *testing.T) {
 	require.Equal(t, EmptySchematic, empty.Clusters[0].Spec.Install.Schematic.ID)
 	custom := commit(map[string]string{"a/schematic.yaml": kernelArgs})
 	require.Equal(t, kernelArgsID, custom.Clusters[0].Spec.Install.Schematic.ID)
+}
+
+// gitTree identifies files as Git does.
+type gitTree struct{ fstest.MapFS }
+
+func (t gitTree) ContentID(name string) string {
+	data := t.MapFS[name].Data
+	return fmt.Sprintf("%x", sha1.Sum(fmt.Appendf(nil, "blob %d\x00%s", len(data), data)))
+}
+
+func TestLoad_SeededMatchesUncached(t *testing.T) {
+	files := func(machine, schematic string) fstest.MapFS {
+		return fstest.MapFS{
+			"cluster.yaml":   {Data: []byte(clusterYAML + "  install: {schematic: {file: schematic.yaml}}\n")},
+			"schematic.yaml": {Data: []byte(schematic)},
+			"1.yaml":         {Data: []byte(machineOf("prod", "m-1"))},
+			"2.yaml":         {Data: []byte(machineOf("prod", machine))},
+		}
+	}
+	cache, commit := &LoadCache{}, gitTree{files("m-2", "customization: {}\n")}
+	edited, _ := Load(files("m-3", kernelArgs), []string{"."}, Seeding(cache))
+	got, problems := Load(commit, []string{"."}, Cached(cache))
+	want, _ := Load(commit, []string{"."})
+	require.Empty(t, problems)
+	require.Equal(t, want, got)
+	require.Same(t, edited.Machines[0], got.Machines[0], "an unchanged file was decoded again")
 }

@@ -109,8 +109,8 @@ func (d *decoder) value(key, n *yaml.Node, into reflect.Value, form field, at st
 		into.Set(reflect.New(into.Type().Elem()))
 		into = into.Elem()
 	}
-	switch into.Interface().(type) {
-	case Duration, IntOrPercent, time.Time:
+	switch into.Addr().Interface().(type) { // A pointer spares the copy of the value.
+	case *Duration, *IntOrPercent, *time.Time:
 		d.scalar(n, into, form, at)
 		return
 	}
@@ -296,8 +296,8 @@ func (d *decoder) scalar(n *yaml.Node, into reflect.Value, form field, at string
 		return
 	}
 	var err error
-	switch into.Interface().(type) {
-	case time.Time:
+	switch into.Addr().Interface().(type) {
+	case *time.Time:
 		var read time.Time
 		text := n.Value
 		if !d.signed() {
@@ -306,12 +306,12 @@ func (d *decoder) scalar(n *yaml.Node, into reflect.Value, form field, at string
 		if read, err = parseTime(text); err == nil {
 			into.Set(reflect.ValueOf(read))
 		}
-	case Duration:
+	case *Duration:
 		var read Duration
 		if read, err = parseDuration(n); err == nil {
 			into.Set(reflect.ValueOf(read))
 		}
-	case IntOrPercent:
+	case *IntOrPercent:
 		var read IntOrPercent
 		if read, err = parseIntOrPercent(n); err == nil {
 			into.Set(reflect.ValueOf(read))

@@ -27,7 +27,6 @@ func (d *decoder) entries(n *yaml.Node, at string, depth int) ([]entry, bool) {
 		return nil, false
 	}
 	own := make([]entry, 0, len(n.Content)/2)
-	have := make(map[string]*yaml.Node, len(n.Content)/2)
 	var merges []*yaml.Node
 	var keys userfile.Keys
 	for i := 0; i+1 < len(n.Content); i += 2 {
@@ -43,12 +42,18 @@ func (d *decoder) entries(n *yaml.Node, at string, depth int) ([]entry, bool) {
 			d.problem(d.position(key), "a key in %s must be a string, not %s", orDocument(at), described(name))
 		default:
 			if added, problem := keys.Add(key, at); added {
-				have[name.Value] = key
 				own = append(own, entry{name.Value, key, value})
 			} else if problem != "" {
 				d.problem(d.position(key), "%s", problem)
 			}
 		}
+	}
+	if len(merges) == 0 {
+		return own, !d.over
+	}
+	have := make(map[string]*yaml.Node, len(own))
+	for _, e := range own {
+		have[e.name] = e.key
 	}
 	for _, merge := range merges {
 		own = d.merge(own, have, merge, at, depth)

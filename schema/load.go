@@ -66,6 +66,12 @@ func Cached(cache *LoadCache) LoadOption {
 	return func(l *loading) { l.cache = &cache.files }
 }
 
+// Seeding makes a Load of a working tree fill a cache, so that a [Cached] Load of a revision decodes
+// only the files that differ. The same rules apply to both.
+func Seeding(cache *LoadCache) LoadOption {
+	return func(l *loading) { l.seeds = &cache.files }
+}
+
 // Decode decodes the documents of a single file. It follows no references and consults no other
 // file to attribute problems to a cluster.
 func Decode(file string, data []byte) (*Fleet, []Problem) {
@@ -92,8 +98,8 @@ type loading struct {
 	wanted func(name string) bool
 	// mentioning is empty if every file is decoded.
 	mentioning []string
-	// cache may be nil.
-	cache *filecache.Cache[fileRead]
+	// cache and seeds may be nil.
+	cache, seeds *filecache.Cache[fileRead]
 }
 
 // trouble is a problem before it is known to whom it belongs.
@@ -273,7 +279,10 @@ func (l *loading) unreadFiles(referred map[string]bool) map[string][]string {
 		return unread
 	}
 	for _, ref := range l.refs {
-		if info, err := lstat(l.fleet.Tree, ref.to); ref.patch && (err != nil || !info.Mode().IsRegular()) {
+		if !ref.patch {
+			continue
+		}
+		if info, err := lstat(l.fleet.Tree, ref.to); err != nil || !info.Mode().IsRegular() {
 			add(ref.from, l.fleet.ClusterFor(ref.from, ""))
 		}
 	}

@@ -13,6 +13,7 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
+	"ichor.maesh.dev/internal/file/filecache"
 	"ichor.maesh.dev/internal/file/userfile"
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/yaml/yamlnode"
@@ -52,6 +53,7 @@ func (l *loading) readFiles(names []string) {
 			reader := newFileReader(l.fleet.Tree)
 			reader.watch = l.watch
 			reader.mentioning = l.mentioning
+			reader.seeds = l.seeds
 			for j := range work {
 				j.read <- l.cache.Get(l.fleet.Tree, j.name, func() (fileRead, bool) { return reader.file(j.name) })
 			}
@@ -118,6 +120,8 @@ type fileReader struct {
 	watch   func(name string, content []byte)
 	// mentioning is empty if every file is decoded.
 	mentioning []string
+	// seeds may be nil.
+	seeds *filecache.Cache[fileRead]
 	// schematics caches IDs by file, because many machines share one.
 	schematics map[string]func() (SchematicRef, error)
 	// usedSchematic is set if the current file's objects depend on a schematic file.
@@ -148,6 +152,9 @@ func (r *fileReader) file(name string) (read fileRead, selfContained bool) {
 	}
 	r.usedSchematic = false
 	read = r.documents(name, data)
+	if !r.usedSchematic {
+		r.seeds.Seed(name, data, read)
+	}
 	return read, !r.usedSchematic
 }
 

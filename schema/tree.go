@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"path"
+	"slices"
 	"strings"
 
 	"ichor.maesh.dev/internal/text/printable"
@@ -28,6 +30,15 @@ func (f *Fleet) ReadRef(fromFile string, ref FileRef) (name string, data []byte,
 		return name, nil, fmt.Errorf("cannot read %s, referenced by %s: %w", printable.Text(name), printable.Text(fromFile), err)
 	}
 	return name, data, nil
+}
+
+// PrefetchReferences announces that most referenced files will be read, which saves requests to Git.
+func (f *Fleet) PrefetchReferences() {
+	if tree, can := f.Tree.(prefetcher); can {
+		names := slices.Concat(slices.Collect(maps.Values(f.references))...)
+		slices.Sort(names)
+		tree.Prefetch(slices.Compact(names))
+	}
 }
 
 // MeantRef suggests a correction for a reference to a missing file: the same path resolved from the

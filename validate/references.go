@@ -23,6 +23,7 @@ type reference struct {
 
 // findReferences looks up every file that the fleet refers to. The same file is looked up once.
 func findReferences(set *typeSet, f *schema.Fleet) []*object {
+	f.PrefetchReferences()
 	var found []*object
 	problems := map[[2]string]string{}
 	add := func(kind string, k key, source *schema.Source, field, file string) {

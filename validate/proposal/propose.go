@@ -120,7 +120,7 @@ func numbered[T any](objects []*T, of func(*T) *part) (ids []nth, found map[nth]
 // mergeObjects merges the objects of one kind: in the order of the branch, then what only the base has.
 func mergeObjects[T any](m *merge, fork, base, branch []*T, of func(*T) *part) []*T {
 	equal := func(a, b *T) bool {
-		if a == nil || b == nil {
+		if a == b || a == nil || b == nil {
 			return a == b
 		}
 		x, y := *a, *b

@@ -3,6 +3,9 @@
 package filecache
 
 import (
+	"crypto/sha1"
+	"encoding/hex"
+	"fmt"
 	"io/fs"
 	"sync"
 )
@@ -53,6 +56,22 @@ func (c *Cache[T]) Get(tree fs.FS, name string, derive func() (result T, keep bo
 		c.put(name, &entry[T]{id: id, result: result, used: true})
 	}
 	return result
+}
+
+// Seed keeps the result for a file that was read outside Git. Get returns it for a revision that has
+// the same content under that name.
+func (c *Cache[T]) Seed(name string, content []byte, result T) {
+	if c != nil {
+		c.put(name, &entry[T]{id: blobID(content), result: result})
+	}
+}
+
+// blobID returns the name that Git gives a file's content. It matches none in a SHA-256 repository.
+func blobID(content []byte) string {
+	sum := sha1.New()
+	fmt.Fprintf(sum, "blob %d\x00", len(content))
+	sum.Write(content)
+	return hex.EncodeToString(sum.Sum(nil))
 }
 
 // Has reports whether Get would return a kept result.

@@ -51,3 +51,14 @@ func TestCache_SweepDropsUnusedResults(t *testing.T) {
 	require.False(t, derives(c, tree, "a", true))
 	require.True(t, derives(c, tree, "b", true))
 }
+
+func TestCache_SeedMatchesGitsBlobName(t *testing.T) {
+	const hello = "ce013625030ba8dba906f756967f9e9ca394464a" // echo hello | git hash-object --stdin
+	c := &Cache[int]{}
+	c.Seed("a", []byte("hello\n"), 1)
+	c.Seed("b", []byte("edited\n"), 2)
+	tree := ids{"a": hello, "b": hello, "c": hello}
+	require.False(t, derives(c, tree, "a", true))
+	require.True(t, derives(c, tree, "b", true))
+	require.True(t, derives(c, tree, "c", true))
+}

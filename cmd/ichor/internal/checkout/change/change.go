@@ -3,6 +3,7 @@ package change
 
 import (
 	"fmt"
+	"slices"
 
 	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/schema"
@@ -62,6 +63,9 @@ func load(path string, saved []string, base func(*Repository) (*Base, error), op
 	if c.Base, err = base(repo); err != nil {
 		c.Close()
 		return nil, err
+	}
+	if c.Base != nil {
+		options = append(slices.Clip(options), schema.Seeding(&repo.decoded))
 	}
 	fleet, problems := repo.Load(options...)
 	c.Proposal = proposal.Proposal{Fleet: fleet, Problems: problems}

@@ -28,7 +28,7 @@ type Repository struct {
 	Close    func() error
 	// tracker finds the working tree's clusters in commits.
 	tracker *relocation.Tracker
-	// decoded has the files of the last commit that was read. Commits have most files in common.
+	// decoded has the files that were read last. The working tree and its commits have most files in common.
 	decoded schema.LoadCache
 }
 
