@@ -454,6 +454,9 @@ func (c *clusterPlan) bundles(before *schema.TalosCluster) (old, proposed *secre
 	if before == nil {
 		return proposed, proposed, true, false, nil
 	}
+	if c.hasSameBundles(before) {
+		return proposed, proposed, true, false, nil
+	}
 	old, err = reconcile.OpenBundle(c.change.Base, before, c.options.Identities)
 	if err != nil {
 		if c.bundleChanged(before) {
@@ -499,6 +502,17 @@ func (c *clusterPlan) bundleChanged(before *schema.TalosCluster) bool {
 	_, was, errBefore := c.change.Base.ReadRef(before.Source.File, before.Spec.Secrets)
 	_, is, errAfter := c.change.Proposed.ReadRef(after.Source.File, after.Spec.Secrets)
 	return errBefore != nil || errAfter != nil || string(was) != string(is)
+}
+
+// hasSameBundles reports whether opening the base's bundle would give the proposed one again.
+func (c *clusterPlan) hasSameBundles(before *schema.TalosCluster) bool {
+	after := c.change.Proposed.Cluster(c.name)
+	if before.Spec.ID != after.Spec.ID || c.bundleChanged(before) {
+		return false
+	}
+	_, was, _ := c.change.Base.ReadRef(before.Source.File, before.Spec.NextSecrets()) // An unreadable next bundle is ignored.
+	_, is, _ := c.change.Proposed.ReadRef(after.Source.File, after.Spec.NextSecrets())
+	return string(was) == string(is)
 }
 
 // clean makes a text from elsewhere fit to be shown.

@@ -7,6 +7,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"sync"
 
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/text/plural"
@@ -42,22 +43,30 @@ var configSources = []reflect.Type{
 	reflect.TypeFor[schema.PatchesSpec](), reflect.TypeFor[[]schema.Patch](), reflect.TypeFor[*schema.SchematicRef](),
 }
 
-// fieldsOf yields the index and place of each field of a struct that is written in YAML.
-func fieldsOf(t reflect.Type, at place) func(yield func(int, place) bool) {
-	return func(yield func(int, place) bool) {
-		for n := range t.NumField() {
-			field := t.Field(n)
-			name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
-			if name == "-" || !field.IsExported() {
-				continue
-			}
-			inner := at.field(cmp.Or(name, field.Name))
-			inner.configSource = inner.configSource || slices.Contains(configSources, field.Type)
-			if !yield(n, inner) {
-				return
-			}
+// writtenField is a field of a struct that is written in YAML.
+type writtenField struct {
+	index                int
+	name                 string
+	configSource, isPath bool
+}
+
+// fieldsByType caches writtenFields, because every document is searched for references.
+var fieldsByType sync.Map
+
+func writtenFields(t reflect.Type) (fields []writtenField) {
+	if known, ok := fieldsByType.Load(t); ok {
+		return known.([]writtenField)
+	}
+	for n := range t.NumField() {
+		field := t.Field(n)
+		name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
+		if name != "-" && field.IsExported() {
+			fields = append(fields, writtenField{index: n, name: cmp.Or(name, field.Name),
+				configSource: slices.Contains(configSources, field.Type), isPath: field.Tag.Get("is") == "path"})
 		}
 	}
+	fieldsByType.Store(t, fields)
+	return fields
 }
 
 // compareFields returns the differences between two documents of one kind.
@@ -143,8 +152,10 @@ func (w *walker) compareScalars(at place, was, is reflect.Value) {
 func (w *walker) compareMappings(at place, was, is reflect.Value, t reflect.Type) {
 	count := len(w.edits)
 	if t.Kind() == reflect.Struct {
-		for n, inner := range fieldsOf(t, at) {
-			w.compare(inner, fieldOf(was, n), fieldOf(is, n))
+		for _, field := range writtenFields(t) {
+			inner := at.field(field.name)
+			inner.configSource = inner.configSource || field.configSource
+			w.compare(inner, fieldOf(was, field.index), fieldOf(is, field.index))
 		}
 	} else {
 		before, after := entries(was), entries(is)

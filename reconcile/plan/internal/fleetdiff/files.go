@@ -20,7 +20,7 @@ type reference struct {
 
 // references returns the files that a document names, and those that Ichor looks for beside them.
 func (d document) references() []reference {
-	found := referencesIn(d.value, place{})
+	found := referencesIn(d.value, false)
 	switch object := d.value.Addr().Interface().(type) {
 	case *schema.TalosCluster:
 		found = append(found, reference{file: object.Spec.NextSecrets().File})
@@ -30,18 +30,19 @@ func (d document) references() []reference {
 	return found
 }
 
-func referencesIn(v reflect.Value, at place) (found []reference) {
+func referencesIn(v reflect.Value, configSource bool) (found []reference) {
 	switch v = indirect(v); v.Kind() {
 	case reflect.Slice:
 		for _, element := range items(v) {
-			found = append(found, referencesIn(element, at)...)
+			found = append(found, referencesIn(element, configSource)...)
 		}
 	case reflect.Struct:
-		for n, inner := range fieldsOf(v.Type(), at) {
-			if field := v.Field(n); v.Type().Field(n).Tag.Get("is") != "path" {
-				found = append(found, referencesIn(field, inner)...)
-			} else if !field.IsZero() {
-				found = append(found, reference{field.String(), inner.configSource})
+		for _, field := range writtenFields(v.Type()) {
+			inSource := configSource || field.configSource
+			if value := v.Field(field.index); !field.isPath {
+				found = append(found, referencesIn(value, inSource)...)
+			} else if !value.IsZero() {
+				found = append(found, reference{value.String(), inSource})
 			}
 		}
 	default:

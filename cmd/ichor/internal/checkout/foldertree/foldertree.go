@@ -49,17 +49,34 @@ func filesOf(root *os.Root) tree { return root.FS().(tree) }
 
 // Open implements fs.FS.
 func (t *Tree) Open(name string) (fs.File, error) {
-	if folder := path.Dir(name); folder != "." && fs.ValidPath(name) && !strings.Contains(name, `\`) {
-		if in := t.folder(folder); in != nil {
-			// Without O_NONBLOCK, os makes four more system calls to set and clear it.
-			if file, err := in.OpenFile(path.Base(name), os.O_RDONLY|syscall.O_NONBLOCK, 0); err == nil {
-				return file, nil
-			}
-			// A link may lead out of the folder and still not out of the tree, another goroutine may have closed the folder, or there
-			// is no such file: the whole path tells.
+	if in := t.parent(name); in != nil {
+		// Without O_NONBLOCK, os makes four more system calls to set and clear it.
+		if file, err := in.OpenFile(path.Base(name), os.O_RDONLY|syscall.O_NONBLOCK, 0); err == nil {
+			return file, nil
 		}
+		// A link may lead out of the folder and still not out of the tree, another goroutine may have closed the folder, or there
+		// is no such file: the whole path tells.
 	}
 	return t.tree.Open(name)
+}
+
+// Lstat implements fs.ReadLinkFS. Like Open, it leaves every failure to the whole path.
+func (t *Tree) Lstat(name string) (fs.FileInfo, error) {
+	if in := t.parent(name); in != nil {
+		if info, err := in.Lstat(path.Base(name)); err == nil {
+			return info, nil
+		}
+	}
+	return t.tree.Lstat(name)
+}
+
+// parent returns the open folder that has a name, or nil if the whole path must be used.
+func (t *Tree) parent(name string) *os.Root {
+	folder := path.Dir(name)
+	if folder == "." || !fs.ValidPath(name) || strings.Contains(name, `\`) {
+		return nil
+	}
+	return t.folder(folder)
 }
 
 // ReadDir implements fs.ReadDirFS. A directory that was opened in a root stats every entry that it
