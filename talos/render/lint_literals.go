@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/internal/text/printable"
+	"ichor.maesh.dev/internal/yaml/yamlnode"
 	"ichor.maesh.dev/schema"
 )
 
@@ -43,5 +44,5 @@ func isStringField(t reflect.Type, keys []string) bool {
 	case t.Kind() == reflect.Map:
 		return isStringField(t.Elem(), keys[1:])
 	}
-	return t.Kind() == reflect.Struct && isStringField(yamlFields(t)[keys[0]], keys[1:])
+	return t.Kind() == reflect.Struct && isStringField(yamlnode.FieldTypes(t)[keys[0]], keys[1:])
 }

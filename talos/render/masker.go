@@ -14,6 +14,7 @@ import (
 	"ichor.maesh.dev/internal/file/userfile"
 	"ichor.maesh.dev/internal/secret/cleartext"
 	"ichor.maesh.dev/internal/secret/sealed"
+	"ichor.maesh.dev/internal/yaml/yamlnode"
 	"ichor.maesh.dev/talos/machineconfig/canonical"
 )
 
@@ -178,7 +179,7 @@ func isField(t reflect.Type, keys []string) bool {
 	case t.Kind() == reflect.Map:
 		return len(keys) > 1 && isField(t.Elem(), keys[1:])
 	}
-	return t.Kind() == reflect.Struct && isField(yamlFields(t)[keys[0]], keys[1:])
+	return t.Kind() == reflect.Struct && isField(yamlnode.FieldTypes(t)[keys[0]], keys[1:])
 }
 
 // isIdentity says whether a top-level field names the document.

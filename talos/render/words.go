@@ -258,7 +258,7 @@ func under(above, key string) string {
 }
 
 func unknownKeysOf(kind reflect.Type, node *yaml.Node, above string, budget *int) []unknownField {
-	known := yamlFields(kind)
+	known := yamlnode.FieldTypes(kind)
 	if known == nil {
 		return nil
 	}
@@ -279,21 +279,6 @@ func unknownKeysOf(kind reflect.Type, node *yaml.Node, above string, budget *int
 		found = append(found, unknownField{above: above, key: key.Value, hint: hint, spot: spotOf(key), hasValue: userfile.HasValue(value), mapping: node})
 	}
 	return found
-}
-
-// yamlFields gives the fields of a struct by their names in YAML; nil where it takes any name.
-func yamlFields(kind reflect.Type) map[string]reflect.Type {
-	fields := map[string]reflect.Type{}
-	for _, field := range reflect.VisibleFields(kind) {
-		name, options, _ := strings.Cut(field.Tag.Get("yaml"), ",")
-		switch {
-		case strings.Contains(options, "inline") && field.Type.Kind() == reflect.Map:
-			return nil
-		case name != "" && name != "-":
-			fields[name] = field.Type
-		}
-	}
-	return fields
 }
 
 // nearestField gives the field that was probably meant; none when two are equally near.

@@ -5,6 +5,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/siderolabs/talos/pkg/machinery/config"
 	coreconfig "github.com/siderolabs/talos/pkg/machinery/config/config"
@@ -73,6 +74,18 @@ var sections = []section{
 	{"network.defaultDHCP", "RunDefaultDHCPOperators", false},
 }
 
+// accessorIndexes has the method of config.Provider for each section, because a lookup by name is slow.
+var accessorIndexes = sync.OnceValue(func() (indexes []int) {
+	for _, section := range sections {
+		method, found := reflect.TypeFor[config.Provider]().MethodByName(section.accessor)
+		if !found {
+			panic("config.Provider has no method " + section.accessor)
+		}
+		indexes = append(indexes, method.Index)
+	}
+	return indexes
+})
+
 // readElsewhere lists the accessors that return only the old form of a setting.
 var readElsewhere = []string{
 	"machine.sysctls", "machine.sysfs", "machine.udev", "machine.install.image", "machine.install.disk",
@@ -86,10 +99,10 @@ func Of(c config.Provider) Settings {
 		return nil
 	}
 	s := Settings{}
-	accessors, controlPlane := reflect.ValueOf(c), c.Machine().Type().IsControlPlane()
-	for _, section := range sections {
+	accessors, controlPlane := reflect.ValueOf(&c).Elem(), c.Machine().Type().IsControlPlane()
+	for n, section := range sections {
 		if controlPlane || !section.controlPlane {
-			s.add(path{name: section.kind}, accessors.MethodByName(section.accessor).Call(nil)[0], false)
+			s.add(path{name: section.kind}, accessors.Method(accessorIndexes()[n]).Call(nil)[0], false)
 		}
 	}
 	if controlPlane {
