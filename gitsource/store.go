@@ -14,7 +14,6 @@ import (
 	"github.com/go-git/go-billy/v5"
 	"github.com/go-git/go-billy/v5/osfs"
 	"github.com/go-git/go-git/v5/plumbing"
-	"github.com/go-git/go-git/v5/plumbing/cache"
 	"github.com/go-git/go-git/v5/plumbing/object"
 	"github.com/go-git/go-git/v5/storage/filesystem"
 
@@ -27,8 +26,6 @@ const (
 	// cachedEntries and cachedCommits bound what the store keeps decoded.
 	cachedEntries = 200_000
 	cachedCommits = 50_000
-	// objectCache bounds what go-git keeps of the pack, in bytes.
-	objectCache = 16 << 20
 )
 
 // brokenCacheError says that the clone can't be read: it is thrown away at the next poll.
@@ -101,7 +98,7 @@ func (s *store) reopenLocked() {
 	if _, err := os.Stat(filepath.Join(s.folder, "objects", "pack")); err != nil {
 		return
 	}
-	s.storage = filesystem.NewStorageWithOptions(cloneFS{osfs.New(s.folder, osfs.WithBoundOS()), &s.loose}, cache.NewObjectLRU(objectCache),
+	s.storage = filesystem.NewStorageWithOptions(cloneFS{osfs.New(s.folder, osfs.WithBoundOS()), &s.loose}, newPackCache(),
 		filesystem.Options{MaxOpenDescriptors: 64})
 }
 
