@@ -5,9 +5,13 @@ import (
 	"maps"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/support/fleettest"
 	"ichor.maesh.dev/test/support/storetest"
 )
@@ -118,4 +122,42 @@ func TestAgent_RefusesAForgedStateAtStart(t *testing.T) {
 	later := b.until("prod", func(c ClusterReport) bool { return c.Passes.Count > first.Passes.Count+1 })
 	require.Equal(t, "StateForged", later.Ready.Reason)
 	require.Equal(t, forged, store.Snapshot()["prod/state.json"])
+}
+
+// Earlier releases recorded a commit with a mistyped bundle as applied.
+func TestAgent_DoesNotFallBackToAMistypedBundle(t *testing.T) {
+	b := newBench(t, "prod")
+	bundle := fleettest.Bundle()
+	b.write("clusters/prod/secrets.age", b.key.EncryptBundle(bundle))
+	b.write("clusters/prod/cluster.yaml", fleettest.Cluster("prod", fleettest.ID(bundle), "10.0.0.10", 1))
+	original := maps.Clone(b.files)
+	b.source.Push(original)
+	_, err := New(b.config()).Once(t.Context())
+	require.NoError(t, err)
+
+	plain, err := bundle.Marshal()
+	require.NoError(t, err)
+	other := fleettest.Bundle().SealingMaterial().EncryptionSecret
+	b.write("clusters/prod/secrets.age", b.key.Encrypt(strings.Replace(string(plain), bundle.SealingMaterial().EncryptionSecret, other, 1)))
+	mistyped := b.source.Push(b.files)
+	state, err := statefile.OpenCluster(b.store, statefile.Options{Name: "prod", Sealer: fleettest.Sealer(bundle), WriterID: "earlier"})
+	require.NoError(t, err)
+	_, err = state.TakeOver(t.Context())
+	require.NoError(t, err)
+	require.NoError(t, state.Swap(t.Context(), func(s *clusterstate.State) error {
+		s.Revision.Applied = mistyped
+		return nil
+	}))
+
+	// The correction has the right secrets but another CA, so the agent tries the applied commit's bundle.
+	otherCA, err := bundle.GenerateNext(secretbundle.AuthorityTalos, time.Now())
+	require.NoError(t, err)
+	b.write("clusters/prod/secrets.age", b.key.EncryptBundle(otherCA))
+	b.source.Push(b.files)
+	b.run(nil)
+	blocked := b.until("prod", func(c ClusterReport) bool { return c.Passes.Count > 1 })
+	require.Equal(t, bundle.Fingerprint(), blocked.State.Cluster.BundleFingerprint)
+	require.Equal(t, "WrongBundle", blocked.Ready.Reason)
+
+	b.until("prod", applied(b.source.Push(original)))
 }

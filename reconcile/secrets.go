@@ -127,9 +127,13 @@ func (sb *secretsBundle) dropUnconfirmed(replacement *secretbundle.Bundle) {
 	if sb.inUse != nil || sb.checkSameCluster(replacement) == nil {
 		return
 	}
+	state := sb.knownState()
+	if state != nil && sb.checkOwnerOf(state) == nil {
+		return
+	}
 	sb.declared = nil
 	// A handle that has authenticated the state has the right key, and may be its writer.
-	if sb.knownState() == nil {
+	if state == nil {
 		sb.store = nil
 	}
 }
