@@ -130,9 +130,10 @@ func (m *masker) walk(node, shadow *yaml.Node, keys []string, from origin) {
 	}
 	switch node.Kind {
 	case yaml.MappingNode:
+		besideSecret := from != plainFiles && sealed.MayHaveCutSecret(node, true)
 		for n := 0; n+1 < len(node.Content); n += 2 {
 			key := node.Content[n].Value
-			m.key(node.Content[n], node.Content[n+1], keys, from)
+			m.key(node.Content[n], node.Content[n+1], keys, from, besideSecret)
 			if len(keys) == 0 && (key == "apiVersion" || key == "kind") {
 				continue
 			}
@@ -150,14 +151,16 @@ func (m *masker) walk(node, shadow *yaml.Node, keys []string, from origin) {
 }
 
 // key treats a key like a value if it may be part of one. In a config, a missing value has become an empty one.
-func (m *masker) key(key, value *yaml.Node, above []string, from origin) {
+func (m *masker) key(key, value *yaml.Node, above []string, from origin, besideSecret bool) {
 	name, rest, _ := strings.Cut(key.Value, ":")
 	if rest != "" && cleartext.IsSecretVariable(name, rest) {
 		m.hideSecret(key, from)
 		return
 	}
 	hasValue := value.Kind != yaml.ScalarNode || value.Value != "" && userfile.HasValue(value)
-	if len(value.Content) == 0 && userfile.MayBeValue(key.Value, hasValue) && !isField(m.document, append(above, key.Value)) {
+	mayEndSecret := besideSecret && !sealed.SuggestsSecret(key.Value)
+	mayBeValue := mayEndSecret || userfile.MayBeValue(key.Value, hasValue)
+	if len(value.Content) == 0 && mayBeValue && !isField(m.document, append(above, key.Value)) {
 		m.scalar(key, key, []string{sealed.KeyName}, from)
 		return
 	}
