@@ -34,6 +34,8 @@ type clusterView struct {
 	Sync                   status.Sync
 	Freeze                 *clusterstate.Freeze
 	HealthBadge, SyncBadge badge
+	// FailedSince is the last successful commit if any of the many after it may have failed.
+	FailedSince string
 	// Held explains why approved control planes are not installed.
 	Held       excerpt
 	Conditions excerpt
@@ -94,6 +96,7 @@ func (s *Site) clusterPage(p *page, r *http.Request, c *status.ClusterStatus) {
 		Filter: filter{"Filter machines", r.URL.Query().Get("q")}, Etcd: newEtcdView(c), Lock: c.Lock, Waiting: c.Waiting,
 		Danger: offered(subject{cluster: c}, schema.TargetCluster),
 	}
+	v.FailedSince = c.FailsOneOfManySince()
 	v.ByApply = c.Freshness != nil && c.Freshness.ByApply
 	v.Problems, v.MoreProblems = problemRows(c, p.now)
 	v.Talos, v.Kubernetes = c.Versions()

@@ -10,6 +10,7 @@ import (
 
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/report/status"
+	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/support/holdfixture"
 )
@@ -71,4 +72,12 @@ func TestPages_NameTheCommitThatChangedTheCluster(t *testing.T) {
 		Changes: &clusterstate.Changes{Machines: "w-1", Settings: []string{"machine.sysctls.vm.max_map_count: 1024"}},
 	}}
 	require.Contains(t, f.get(t, "/clusters/edge/history").text(), "machines: w-1 machine.sysctls.vm.max_map_count: 1024 Landed 711570397f71 Alice 3h00m ago 2h00m ago")
+}
+
+func TestPages_BlameNoSingleCommitOfABacklog(t *testing.T) {
+	c := failing("edge")
+	c.Revision.Refused = nil
+	c.Sync.Result = clusterstate.ResultFailure
+	c.Suspects = &statefile.Suspects{TooManySince: holdfixture.Held.Hash}
+	require.Contains(t, newFixture(c).get(t, "/clusters/edge").text(), "Failed commit One of those since 711570397f71 Newest commit")
 }
