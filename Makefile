@@ -17,7 +17,8 @@ KUBERNETES := v1.36.3
 # The compiler, the linters and the tests allocate heavily and keep little, so fewer collections save CPU.
 export GOGC := 400
 # Every program is linked without debug information, so the compiler need not write it.
-export GOFLAGS := $(filter-out -gcflags=%,$(shell go env GOFLAGS)) -gcflags=all=-dwarf=false
+# -trimpath makes releases reproducible, and lets every checkout use the same build cache.
+export GOFLAGS := $(filter-out -gcflags=% -trimpath,$(shell go env GOFLAGS)) -gcflags=all=-dwarf=false -trimpath
 # These targets measure the product, so they keep Go's default.
 bench test-dist test-talos: GOGC := 100
 # The linters analyze every dependency.
@@ -70,8 +71,6 @@ RERUN_PROGRAMS := PATH="$$PATH:$(CURDIR)/bin/run-$(shell date +%s)-$$$$"
 
 BINDIR ?= $(if $(PREFIX),$(PREFIX)/bin,$(or $(shell go env GOBIN),$(shell go env GOPATH | cut -d '$(if $(filter Windows_NT,$(OS)),;,:)' -f 1)/bin))
 PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64
-# -trimpath makes releases reproducible. DISTFLAGS= reuses the build cache of the other targets.
-DISTFLAGS ?= -trimpath
 MAINTAINER ?= Ichor maintainers
 SOURCE_DATE_EPOCH ?= $(shell git log -1 --format=%ct 2>/dev/null || date +%s)
 # The workflows that `ichor init` writes download RELEASE_URL/VERSION/ARCHIVE.
@@ -91,10 +90,10 @@ install: ## install ichor into Go's bin directory, PREFIX/bin or BINDIR
 
 dist: ## archives, Debian packages, an OCI image and checksums in dist/, for PLATFORMS
 	for platform in $(PLATFORMS); do \
-	  GOOS=$${platform%/*} GOARCH=$${platform#*/} go build $(DISTFLAGS) $(STAMP) -o bin/$$platform/ichor ./cmd/ichor || exit 1; \
+	  GOOS=$${platform%/*} GOARCH=$${platform#*/} go build $(STAMP) -o bin/$$platform/ichor ./cmd/ichor || exit 1; \
 	done
 	for platform in $(filter linux/%,$(PLATFORMS)); do \
-	  GOOS=linux GOARCH=$${platform#*/} go build $(DISTFLAGS) $(STAMP) -o bin/$$platform/talossim ./cmd/talossim || exit 1; \
+	  GOOS=linux GOARCH=$${platform#*/} go build $(STAMP) -o bin/$$platform/talossim ./cmd/talossim || exit 1; \
 	done
 	go build -C deploy/packager -o ../../bin/packager .
 	rm -rf dist
