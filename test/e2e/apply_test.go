@@ -12,7 +12,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -212,8 +211,8 @@ sed '/^-/d; s/^.//' ../upgrade.diff > clusters/prod/cluster.yaml; ichor validate
 func TestLong_ApplyPrintsLittle(t *testing.T) {
 	t.Parallel()
 	l := newLaptop(newWorld(t, "127.0.166.111", 3, 1)).brief()
-	// A scheduled snapshot would add a line, so the next one is half a day away.
-	schedule := fmt.Sprintf("30 %d * * *", (time.Now().UTC().Hour()+12)%24)
+	// A scheduled snapshot would add a line.
+	schedule := fmt.Sprintf("30 %d * * *", distantHour())
 	l.run(0, `ichor init fleet --cluster prod --endpoint https://127.0.166.110:6443 --vip-link enp1s0 --talos-version v1.13.6 --kubernetes-version v1.35.2 \
 --control-plane cp-1=127.0.166.111 --control-plane cp-2=127.0.166.112 --control-plane cp-3=127.0.166.113 --worker w-1=127.0.166.114 \
 --approve --backup-to nas --backup-schedule '`+schedule+`' --save-config --commit; cd fleet`)

@@ -32,7 +32,7 @@ spec:
   clusterRef: {name: prod}
   schedule: "30 %d * * *"
   destination: {directory: prod}
-`, (time.Now().UTC().Hour()+12)%24)
+`, distantHour())
 	r.push()
 	startAgent := func(name string, flags ...string) { r.agent = r.startAgent(name, append(r.signing(), flags...)...) }
 	stored := backupIs("stored", func(b *clusterstate.BackupState) bool { return b.Ready.Status && !b.LastSuccess.IsZero() })
@@ -125,3 +125,6 @@ func (w *world) upload(dir, prefix string) {
 		return err
 	}))
 }
+
+// distantHour returns the hour in UTC that is half a day away, for a schedule that must not fire during a test.
+func distantHour() int { return (time.Now().UTC().Hour() + 12) % 24 }

@@ -11,7 +11,6 @@ import (
 	"runtime"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 	"sigs.k8s.io/yaml"
@@ -103,7 +102,7 @@ spec:
   schedule: "30 %[1]d * * *"
   drill: {schedule: "45 %[1]d * * *"}
   destination: {s3: {endpoint: %q, region: %s, bucket: %s, prefix: %s, addressing: path, credentials: {file: s3.age}}}
-`, (time.Now().UTC().Hour()+12)%24, w.bucket.Endpoint, s3gateway.Region, bucketName, snapshotsAt)
+`, distantHour(), w.bucket.Endpoint, s3gateway.Region, bucketName, snapshotsAt)
 }
 
 // backUp adds a backup to the fleet, and waits until its first snapshot has passed a drill.

@@ -227,7 +227,7 @@ spec:
   clusterRef: {name: prod}
   schedule: "30 %d * * *"
   destination: {s3: {endpoint: %q, region: %s, bucket: %s, prefix: %s, addressing: path}}
-`, (time.Now().UTC().Hour()+12)%24, r.bucket.Endpoint, s3gateway.Region, bucketName, snapshotsAt)
+`, distantHour(), r.bucket.Endpoint, s3gateway.Region, bucketName, snapshotsAt)
 	r.push()
 	r.agent = r.startAgent("one", slices.Concat(r.signing(), agentFlags, []string{"--backup-destination", "s3://" + bucketName + "/" + snapshotsAt})...)
 	r.awaitState("the cluster Ready", ready)
