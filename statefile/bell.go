@@ -24,7 +24,7 @@ func ring(ctx context.Context, store objectstore.Store, cluster string) error {
 		SchemaVersion int    `json:"schemaVersion"`
 		Cluster       string `json:"cluster"`
 		Nonce         string `json:"nonce"`
-	}{1, cluster, objectstore.NewNonce()})
+	}{bellVersion, cluster, objectstore.NewNonce()})
 	if err != nil {
 		return fmt.Errorf("encoding %s: %w", bellKey, err)
 	}

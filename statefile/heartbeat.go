@@ -190,7 +190,7 @@ func (l *Lease) publish(ctx context.Context) error {
 		}
 	}
 	report := p.report()
-	data, err := json.Marshal(progressRecord{clusterstate.SchemaVersion, l.record.Token, mergeProgress(p.inherited, report), report.Branch, report.Announced, report.Runner})
+	data, err := json.Marshal(progressRecord{progressVersion, l.record.Token, mergeProgress(p.inherited, report), report.Branch, report.Announced, report.Runner})
 	if err != nil || bytes.Equal(data, p.written) {
 		return err
 	}

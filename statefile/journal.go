@@ -35,7 +35,7 @@ func (c *Cluster) LoadJournal(ctx context.Context) (clusterstate.Journal, error)
 	if err := json.Unmarshal(record.Content, &history); err != nil {
 		return clusterstate.Journal{}, &StateForgedError{Key: c.historyKey(), Why: "it is not a history: " + err.Error()}
 	}
-	if history.SchemaVersion > clusterstate.SchemaVersion {
+	if history.SchemaVersion > historyVersion {
 		return clusterstate.Journal{}, fmt.Errorf("%s was %w", c.historyKey(), ErrNewerSchema)
 	}
 	return history.Journal, nil
@@ -43,7 +43,7 @@ func (c *Cluster) LoadJournal(ctx context.Context) (clusterstate.Journal, error)
 
 // StoreJournal replaces the journal. The write is unconditional, because no call to a machine depends on it.
 func (c *Cluster) StoreJournal(ctx context.Context, journal clusterstate.Journal) error {
-	content, err := json.Marshal(historyRecord{clusterstate.SchemaVersion, journal})
+	content, err := json.Marshal(historyRecord{historyVersion, journal})
 	if err != nil {
 		return err
 	}

@@ -13,7 +13,6 @@ import (
 	"k8s.io/utils/clock"
 
 	"ichor.maesh.dev/internal/helper/sleep"
-	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/objectstore"
 )
 
@@ -246,7 +245,7 @@ func (l *Lease) take(ctx context.Context, start Instant, token uint64, cond obje
 // write writes a record and finds out what became of it. On errLostRace the record that stands there instead was taken over.
 func (l *Lease) write(ctx context.Context, start Instant, holder string, token uint64, cond objectstore.If) error {
 	record := &leaseRecord{
-		SchemaVersion: clusterstate.SchemaVersion, Shard: l.opts.Shard, Holder: holder, Token: token, Generation: 1,
+		SchemaVersion: leaseVersion, Shard: l.opts.Shard, Holder: holder, Token: token, Generation: 1,
 		Nonce: objectstore.NewNonce(), RenewedAt: start.Wall.UTC(),
 	}
 	if l.record != nil {
@@ -350,7 +349,7 @@ func (r *leaseRecord) status() *LeaseStatus {
 
 func decodeLease(key string, data []byte) (*leaseRecord, error) {
 	var record leaseRecord
-	if err := decodeVersioned(key, data, &record); err != nil {
+	if err := decodeVersioned(key, data, leaseVersion, &record); err != nil {
 		return nil, err
 	}
 	if key != leaseKey(record.Shard) || record.Nonce == "" {
@@ -360,15 +359,15 @@ func decodeLease(key string, data []byte) (*leaseRecord, error) {
 }
 
 // decodeVersioned decodes an object that isn't sealed and has a schemaVersion of its own.
-func decodeVersioned(key string, data []byte, into any) error {
+func decodeVersioned(key string, data []byte, supported int, into any) error {
 	var version struct {
 		SchemaVersion int `json:"schemaVersion"`
 	}
 	if err := json.Unmarshal(data, &version); err != nil {
 		return fmt.Errorf("cannot read %s (%w); stop all agents and remove it", key, err)
 	}
-	if version.SchemaVersion > clusterstate.SchemaVersion {
-		return fmt.Errorf("%s has schemaVersion %d: %w; this ichor supports %d", key, version.SchemaVersion, ErrNewerSchema, clusterstate.SchemaVersion)
+	if version.SchemaVersion > supported {
+		return fmt.Errorf("%s has schemaVersion %d: %w; this ichor supports %d", key, version.SchemaVersion, ErrNewerSchema, supported)
 	}
 	if err := decodeStrict(data, into); err != nil {
 		return fmt.Errorf("cannot read %s (%w); stop all agents and remove it", key, err)
@@ -392,7 +391,7 @@ func AgreeShards(ctx context.Context, store objectstore.Store, shards int) error
 	}
 	there, err := ReadShards(ctx, store)
 	if errors.Is(err, objectstore.ErrNotFound) {
-		data, err := json.Marshal(shardsRecord{SchemaVersion: clusterstate.SchemaVersion, Shards: shards})
+		data, err := json.Marshal(shardsRecord{SchemaVersion: shardsVersion, Shards: shards})
 		if err != nil {
 			return fmt.Errorf("encoding the number of shards: %w", err)
 		}
@@ -432,7 +431,7 @@ func ReadShards(ctx context.Context, store objectstore.Store) (int, error) {
 		return 0, fmt.Errorf("reading the number of shards: %w", err)
 	}
 	var record shardsRecord
-	if err := decodeVersioned(shardsKey, object.Data, &record); err != nil {
+	if err := decodeVersioned(shardsKey, object.Data, shardsVersion, &record); err != nil {
 		return 0, err
 	}
 	if record.Shards < 1 || record.Shards > MaxShards {

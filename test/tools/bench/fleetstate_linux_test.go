@@ -42,7 +42,7 @@ func (f *fleet) writeStore(b *testing.B) {
 				StartedAt:     at, FinishedAt: at.Add(time.Minute),
 			})
 		}
-		f.putRecord(b, c, "history.json", 1, map[string]any{"schemaVersion": clusterstate.SchemaVersion, "entries": entries})
+		f.putRecord(b, c, "history.json", 1, map[string]any{"schemaVersion": 1, "entries": entries})
 	}
 	for n := range f.inbox {
 		at := f.moment(n, f.inbox).Add(-40 * day)
