@@ -15,7 +15,6 @@ import (
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/talos"
 )
@@ -234,7 +233,7 @@ func changed(before, after *recovery.Marker) string {
 
 func TestAWriteOfTheMarkerIsNamedByWhatIsNewInIt(t *testing.T) {
 	at := func(change func(*recovery.Marker)) *recovery.Marker {
-		m := &recovery.Marker{ID: "recover:1", Phase: recovery.PhaseLeaving, Driver: clusterstate.Writer{ID: "a", Epoch: 1},
+		m := &recovery.Marker{ID: "recover:1", Phase: recovery.PhaseLeaving, Driver: recovery.Driver{ID: "a", Epoch: 1},
 			Intents: []recovery.Intent{{Nonce: "n1", Action: recovery.ActLeave, Machine: "cp-1"}}}
 		if change != nil {
 			change(m)
@@ -249,7 +248,7 @@ func TestAWriteOfTheMarkerIsNamedByWhatIsNewInIt(t *testing.T) {
 		"intent reboot cp-2": {at(nil), at(func(m *recovery.Marker) {
 			m.Intents = append(m.Intents, recovery.Intent{Nonce: "n2", Action: recovery.ActReboot, Machine: "cp-2"})
 		})},
-		"outcome leave cp-1": {at(nil), at(func(m *recovery.Marker) { m.Intents[0].Outcome = clusterstate.OutcomeOK })},
+		"outcome leave cp-1": {at(nil), at(func(m *recovery.Marker) { m.Intents[0].Outcome = recovery.OutcomeOK })},
 		"noted in leaving":   {at(nil), at(func(m *recovery.Marker) { m.Problem = "something"; m.Began = time.Now() })},
 	} {
 		require.Equal(t, name, changed(test.before, test.after))

@@ -13,7 +13,6 @@ import (
 
 	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/kube"
-	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/connection"
@@ -136,8 +135,11 @@ func (r *Run) do(ctx context.Context, a *action) error {
 			r.calls[record.Nonce] = callTimes{begun: begun, ended: r.passed()}
 			return err
 		},
-		Record: func(ctx context.Context, outcome clusterstate.Outcome, message string) error {
-			return r.writeOutcome(ctx, record.Nonce, outcome, message)
+		Record: func(ctx context.Context, result intent.Result) error {
+			if result.Withdrawn {
+				result.Message = notSent + result.Message
+			}
+			return r.writeOutcome(ctx, record.Nonce, Outcome(result.Outcome), result.Message)
 		},
 		Unsent: func() {
 			r.unsent = append(r.unsent, record.Nonce)
@@ -268,7 +270,7 @@ func (r *Run) send(ctx context.Context, s Session, a *action) error {
 func (r *Run) settleUnsent() {
 	for n := range r.marker.Intents {
 		if i := &r.marker.Intents[n]; i.Outcome == "" && slices.Contains(r.unsent, i.Nonce) {
-			i.Outcome, i.Message, i.OutcomeAt = clusterstate.OutcomeRefused, clusterstate.WithdrawnMessage("the store did not acknowledge its intent"), r.now()
+			i.Outcome, i.Message, i.OutcomeAt = OutcomeRefused, notSent+"the store did not acknowledge its intent", r.now()
 		}
 	}
 }
@@ -293,7 +295,7 @@ func (r *Run) writeIntent(ctx context.Context, a *action, record Intent) error {
 	})
 }
 
-func (r *Run) writeOutcome(ctx context.Context, nonce string, outcome clusterstate.Outcome, message string) error {
+func (r *Run) writeOutcome(ctx context.Context, nonce string, outcome Outcome, message string) error {
 	return r.write(ctx, func(m *Marker) error {
 		i := m.find(nonce)
 		if i == nil {

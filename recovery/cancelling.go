@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/internal/helper/fact"
-	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 )
 
@@ -95,7 +94,7 @@ func (d *decision) rejoin(name string, members []talos.EtcdMember) nextStep {
 		return step
 	}
 	seen, last := d.Seen[name], d.m.last(ActLeave, name)
-	undecided := last != nil && last.BootID == seen.BootID && last.Outcome != clusterstate.OutcomeOK && !neverSent(last)
+	undecided := last != nil && last.BootID == seen.BootID && last.Outcome != OutcomeOK && !neverSent(last)
 	if undecided && seen.Etcd.Data != fact.No && d.certainly(last) < d.Timing.Again {
 		return wait("%s was asked to leave etcd and may still do so; waiting up to %s", name, d.Timing.Again)
 	}

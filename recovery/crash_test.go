@@ -7,7 +7,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/support/crashmatrix"
 )
 
@@ -127,7 +126,7 @@ func (c scenario) require(t *testing.T, s *stage, m *Marker) {
 	}
 	begun := map[string]int{}
 	for _, i := range m.Intents {
-		if i.Action == ActReset && i.Outcome != clusterstate.OutcomeRefused {
+		if i.Action == ActReset && i.Outcome != OutcomeRefused {
 			begun[i.Machine]++
 		}
 	}

@@ -15,7 +15,6 @@ import (
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/recovery/restorecheck"
-	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/render"
 )
@@ -150,9 +149,6 @@ func stop(format string, args ...any) nextStep { return nextStep{Stop: diag.Newf
 // none says that a step has nothing to say.
 func (s nextStep) none() bool { return s == nextStep{} }
 
-// neverSent says that the call of an intent was not made for certain.
-func neverSent(i *Intent) bool { return clusterstate.Intent{Message: i.Message}.Withdrawn() }
-
 type decision struct {
 	input
 	m *Marker
@@ -210,7 +206,7 @@ func decide(in input) nextStep {
 func (d *decision) progressing() bool {
 	return slices.ContainsFunc(d.m.Intents, func(i Intent) bool {
 		advances := i.Action == ActLeave || i.Action == ActReset || i.Action == ActRecover || i.Action == ActReboot
-		return advances && i.Outcome != clusterstate.OutcomeRefused && d.since(&i) < d.Timing.Recover
+		return advances && i.Outcome != OutcomeRefused && d.since(&i) < d.Timing.Recover
 	})
 }
 
@@ -288,7 +284,7 @@ func (d *decision) act(kind ActionKind, name string, facts map[string]string, wh
 	}
 	if last := d.m.last(kind, name); last != nil && !d.earlier(last) {
 		a.Attempt = last.Attempt
-		if last.Outcome != clusterstate.OutcomeRefused && !d.died(last) {
+		if last.Outcome != OutcomeRefused && !d.died(last) {
 			a.Attempt++
 		}
 	}
@@ -408,7 +404,7 @@ func (d *decision) configured(name string) nextStep {
 func (d *decision) configure(name string) nextStep {
 	seen := d.Seen[name]
 	last := d.m.last(ActConfig, name)
-	if last != nil && last.Outcome == clusterstate.OutcomeOK && d.since(last) < d.Timing.Trace {
+	if last != nil && last.Outcome == OutcomeOK && d.since(last) < d.Timing.Trace {
 		// The config's hostname or address can change the fingerprint without a reboot.
 		return wait("%s received its config; waiting for it to leave maintenance mode", name)
 	}
@@ -420,12 +416,12 @@ func (d *decision) configure(name string) nextStep {
 	}
 	again := d.Timing.Config
 	switch {
-	case last.Outcome == clusterstate.OutcomeRefused && !neverSent(last):
+	case last.Outcome == OutcomeRefused && !neverSent(last):
 		return stop("%s rejected its config: %s", name, last.Message)
 	case last.Attempt >= maxConfigs && d.since(last) > again:
 		return stop("%s received its config %d times but is still in maintenance mode", name, last.Attempt).
 			With(remedy.Do("check its console"))
-	case last.Outcome != clusterstate.OutcomeOK:
+	case last.Outcome != OutcomeOK:
 		again = d.Timing.Retry // nothing tells whether it arrived, and twice does no harm
 	}
 	if d.since(last) < again {
@@ -445,7 +441,7 @@ func (d *decision) reset(name, reason, why string, most int) nextStep {
 	}
 	if last.BootID == seen.BootID {
 		switch {
-		case last.Outcome == clusterstate.OutcomeRefused && !neverSent(last):
+		case last.Outcome == OutcomeRefused && !neverSent(last):
 			return stop("%s rejected the reset: %s", name, last.Message)
 		case neverSent(last) && d.since(last) >= d.Timing.Retry:
 		case d.certainly(last) < d.Timing.Again:

@@ -13,7 +13,6 @@ import (
 	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/problem/remedy"
-	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/connection"
 	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
@@ -110,11 +109,11 @@ func (d *decision) downgrade(name string, components ...render.Component) nextSt
 	if last := d.m.last(ActDowngrade, name); last != nil && last.Facts[factComponents] == scope && !d.earlier(last) {
 		attempts = last.Attempt
 		switch {
-		case last.Outcome == clusterstate.OutcomeRefused && !neverSent(last):
+		case last.Outcome == OutcomeRefused && !neverSent(last):
 			return stop("%s rejected Kubernetes %s: %s", name, d.m.Downgrade, last.Message)
 		case d.since(last) < d.Timing.Retry:
 			return wait("waiting for the config of %s to show Kubernetes %s", name, d.m.Downgrade)
-		case last.Outcome == clusterstate.OutcomeOK && attempts >= maxConfigs:
+		case last.Outcome == OutcomeOK && attempts >= maxConfigs:
 			return stop("%s accepted Kubernetes %s, but its config does not show it", name, d.m.Downgrade).
 				With(remedy.Do("check what else changes its config"))
 		}

@@ -19,7 +19,7 @@ const defaultDrain = 15 * time.Minute
 // continues if the drain is impossible; undrained then has the reason.
 func (d *decision) drainStep(name string) (step nextStep, undrained string) {
 	e := d.m.Drains[name]
-	if drain.Over(e) {
+	if drain.Over(e.evacuation()) {
 		return nextStep{}, ""
 	}
 	k := d.Kubernetes
@@ -67,7 +67,7 @@ func (d *decision) drainStep(name string) (step nextStep, undrained string) {
 
 // uncordonStep returns the next step to uncordon a machine that has joined.
 func (d *decision) uncordonStep(name string) nextStep {
-	if !drain.CordonPending(d.m.Drains[name]) || d.Kubernetes == nil {
+	if !drain.CordonPending(d.m.Drains[name].evacuation()) || d.Kubernetes == nil {
 		return nextStep{}
 	}
 	if k := d.Kubernetes; k.Problem != "" {
@@ -108,20 +108,20 @@ func (d *decision) onNode(kind ActionKind, name string, node kube.Node, why stri
 func (m *Marker) LeftCordons() map[string]clusterstate.Evacuation {
 	left := map[string]clusterstate.Evacuation{}
 	for name, e := range m.Drains {
-		if drain.CordonPending(e) {
-			left[name] = *e
+		if drain.CordonPending(e.evacuation()) {
+			left[name] = *e.evacuation()
 		}
 	}
 	return left
 }
 
 // drainOf gives what is kept of a machine's drain, made where there is nothing yet.
-func (m *Marker) drainOf(name string, now time.Time) *clusterstate.Evacuation {
+func (m *Marker) drainOf(name string, now time.Time) *Drain {
 	if m.Drains[name] == nil {
 		if m.Drains == nil {
-			m.Drains = map[string]*clusterstate.Evacuation{}
+			m.Drains = map[string]*Drain{}
 		}
-		m.Drains[name] = &clusterstate.Evacuation{Owner: m.ID, Since: now}
+		m.Drains[name] = &Drain{Owner: m.ID, Since: now}
 	}
 	return m.Drains[name]
 }
@@ -134,7 +134,7 @@ func (r *Run) onKubernetes(ctx context.Context, a *action) error {
 	if err := r.Fence.Check(ctx); err != nil {
 		return err
 	}
-	note := func(change func(*clusterstate.Evacuation)) error {
+	note := func(change func(*Drain)) error {
 		return r.write(ctx, func(m *Marker) error {
 			e := m.drainOf(a.Machine, r.now())
 			e.Node, e.NodeUID = a.Node.Name, a.Node.UID
@@ -146,7 +146,7 @@ func (r *Run) onKubernetes(ctx context.Context, a *action) error {
 		r.drainStarts[a.Machine] = r.passed()
 	}
 	// noteFirst is for a write that a call follows: the lease may expire during it.
-	noteFirst := func(change func(*clusterstate.Evacuation)) error {
+	noteFirst := func(change func(*Drain)) error {
 		if err := note(change); err != nil {
 			return err
 		}
@@ -155,7 +155,7 @@ func (r *Run) onKubernetes(ctx context.Context, a *action) error {
 	r.progress(a.Why)
 	switch a.Kind {
 	case ActCordon:
-		if err := noteFirst(func(e *clusterstate.Evacuation) { e.Cordoned, e.Lifted = true, false }); err != nil {
+		if err := noteFirst(func(e *Drain) { e.Cordoned, e.Lifted = true, false }); err != nil {
 			return err
 		}
 		return r.Kubernetes.Cordon(ctx, a.Node, r.marker.ID)
@@ -166,10 +166,10 @@ func (r *Run) onKubernetes(ctx context.Context, a *action) error {
 		if _, err := r.Kubernetes.Uncordon(ctx, a.Node, r.marker.ID); err != nil {
 			return err
 		}
-		return note(func(e *clusterstate.Evacuation) { e.Lifted = true })
+		return note(func(e *Drain) { e.Lifted = true })
 	}
 	if r.marker.Drains[a.Machine] == nil {
-		if err := noteFirst(func(*clusterstate.Evacuation) {}); err != nil {
+		if err := noteFirst(func(*Drain) {}); err != nil {
 			return err
 		}
 	}
@@ -183,7 +183,7 @@ func (r *Run) onKubernetes(ctx context.Context, a *action) error {
 	}
 	r.drains[a.Machine] = left
 	if left.Done() {
-		return note(func(e *clusterstate.Evacuation) { e.Drained = true })
+		return note(func(e *Drain) { e.Drained = true })
 	}
 	return nil
 }

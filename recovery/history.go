@@ -73,7 +73,7 @@ func (r *Revisions) AddDestination(ctx context.Context, d *backup.Destination) e
 // RaiseAbove moves a resumed restore above a revision that another restore has used in the
 // meantime. Once the target was told to recover, the revision can no longer change.
 func (m *Marker) RaiseAbove(used int64) error {
-	recovering := slices.ContainsFunc(m.Intents, func(i Intent) bool { return i.Action == ActRecover && i.Outcome != clusterstate.OutcomeRefused })
+	recovering := slices.ContainsFunc(m.Intents, func(i Intent) bool { return i.Action == ActRecover && i.Outcome != OutcomeRefused })
 	if m.Snapshot.Raised == 0 || used <= m.Snapshot.Raised || recovering {
 		return nil
 	}

@@ -9,7 +9,6 @@ import (
 	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/problem/remedy"
-	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 )
 
@@ -122,7 +121,7 @@ func (d *decision) stranger(name, reference string) bool {
 func (d *decision) removed(name string) bool {
 	id := hexID(d.Seen[name].Etcd.MemberID)
 	return slices.ContainsFunc(d.m.Intents, func(i Intent) bool {
-		return i.Action == ActRemoveMember && i.Facts[factMember] == id && i.Outcome == clusterstate.OutcomeOK
+		return i.Action == ActRemoveMember && i.Facts[factMember] == id && i.Outcome == OutcomeOK
 	})
 }
 

@@ -11,7 +11,6 @@ import (
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 )
 
@@ -107,7 +106,7 @@ func (d *decision) leave(name string, members []talos.EtcdMember) nextStep {
 	case seen.Etcd.Data != fact.Yes:
 		return wait("%s is leaving etcd; cannot tell yet whether its data is deleted: %s", name, cmp.Or(seen.Problem, seen.Etcd.ServiceMessage, "it is stopping"))
 	case last == nil:
-	case last.Outcome == clusterstate.OutcomeOK && d.since(last) < d.Timing.Again, d.since(last) < d.growing(last.Attempt), last.Outcome == "" && d.since(last) < d.Timing.Again:
+	case last.Outcome == OutcomeOK && d.since(last) < d.Timing.Again, d.since(last) < d.growing(last.Attempt), last.Outcome == "" && d.since(last) < d.Timing.Again:
 		return wait("%s was asked to leave etcd: %s", name, cmp.Or(last.Message, seen.Etcd.ServiceMessage, "in progress"))
 	case last.Attempt >= maxLeaves && !d.died(last) && !d.earlier(last):
 		why := diag.New(cmp.Or(last.Message, "no reason given"))

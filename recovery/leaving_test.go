@@ -10,7 +10,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/internal/helper/fact"
-	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/crashmatrix"
@@ -225,7 +224,7 @@ func TestAHolderThatIsLeftAloneWithoutAQuorumIsWipedAllTheSame(t *testing.T) {
 			seen := map[string]Seen{}
 			with(seen, "cp-2", talos.ModeConfigured, fact.Yes)
 			for _, left := range []string{"cp-1", "cp-3"} {
-				m.Intents = append(m.Intents, Intent{Action: ActLeave, Machine: left, Outcome: clusterstate.OutcomeOK, At: long, OutcomeAt: long})
+				m.Intents = append(m.Intents, Intent{Action: ActLeave, Machine: left, Outcome: OutcomeOK, At: long, OutcomeAt: long})
 				with(seen, left, talos.ModeConfigured, fact.No)
 			}
 			m.Intents[1].Facts = map[string]string{factLast: "yes"}
@@ -277,7 +276,7 @@ func with(seen map[string]Seen, name string, mode talos.Mode, data fact.Fact) {
 
 func TestLeave_RemovedMemberNamesItsWipe(t *testing.T) {
 	m := &Marker{Phase: PhaseLeaving, Began: time.Now(), Holder: "cp-1", Machines: []Machine{{Name: "cp-1"}, {Name: "cp-2", Endpoint: "10.0.0.2:50000"}},
-		Intents: []Intent{{Action: ActLeave, Machine: "cp-2", Outcome: clusterstate.OutcomeUnknown, Attempt: maxLeaves, At: time.Now()}}}
+		Intents: []Intent{{Action: ActLeave, Machine: "cp-2", Outcome: OutcomeUnknown, Attempt: maxLeaves, At: time.Now()}}}
 	seen := map[string]Seen{}
 	with(seen, "cp-1", talos.ModeConfigured, fact.Yes)
 	with(seen, "cp-2", talos.ModeConfigured, fact.Yes)

@@ -59,8 +59,8 @@ type Marker struct {
 	// restore.
 	Operation string `json:"operation,omitempty"`
 	// Driver is the process allowed to act. A process that finds another driver stops.
-	Driver clusterstate.Writer `json:"driver"`
-	Began  time.Time           `json:"began"`
+	Driver Driver    `json:"driver"`
+	Began  time.Time `json:"began"`
 	// Resumed is when an operator last resumed the operation or reran the command, and Pause is the
 	// pause that this ended. Timeouts count from Resumed, or else from Began, so a crash does not
 	// extend them.
@@ -93,7 +93,7 @@ type Marker struct {
 	// Intents are the calls started so far, oldest first.
 	Intents []Intent `json:"intents,omitempty"`
 	// Drains holds the progress of the drain before each machine's reboot, by name.
-	Drains map[string]*clusterstate.Evacuation `json:"drains,omitempty"`
+	Drains map[string]*Drain `json:"drains,omitempty"`
 	// Recovered is set once the target's etcd answered.
 	Recovered *Recovered `json:"recovered,omitempty"`
 	// Survivors is set once the Kubernetes API of that etcd answered.
@@ -240,12 +240,12 @@ type Intent struct {
 	Facts   map[string]string `json:"facts,omitempty"`
 	Attempt int               `json:"attempt"`
 	// Driver and Epoch identify the process that makes the call.
-	Driver    string               `json:"driver"`
-	Epoch     uint64               `json:"epoch"`
-	At        time.Time            `json:"at"`
-	Outcome   clusterstate.Outcome `json:"outcome,omitempty"`
-	Message   string               `json:"message,omitempty"`
-	OutcomeAt time.Time            `json:"outcomeAt,omitzero"`
+	Driver    string    `json:"driver"`
+	Epoch     uint64    `json:"epoch"`
+	At        time.Time `json:"at"`
+	Outcome   Outcome   `json:"outcome,omitempty"`
+	Message   string    `json:"message,omitempty"`
+	OutcomeAt time.Time `json:"outcomeAt,omitzero"`
 }
 
 // ErrOtherRestore means that the marker belongs to a kind of restore that this program cannot
@@ -330,7 +330,7 @@ func (m *Marker) begin(i Intent) {
 	if len(same) >= keptIntents {
 		drop := same[0]
 		for _, n := range same {
-			if m.Intents[n].Outcome == clusterstate.OutcomeRefused {
+			if m.Intents[n].Outcome == OutcomeRefused {
 				drop = n
 				break
 			}
@@ -353,7 +353,7 @@ func (m *Marker) Leave(names []string) error {
 			continue
 		}
 		begun := slices.ContainsFunc(m.Intents, func(i Intent) bool {
-			return i.Action == ActRecover && i.Machine == name && i.Outcome != clusterstate.OutcomeRefused
+			return i.Action == ActRecover && i.Machine == name && i.Outcome != OutcomeRefused
 		})
 		if name == m.Target && begun {
 			return fmt.Errorf("cannot exclude %s: it was asked to recover etcd and could come back with that data, "+

@@ -12,7 +12,6 @@ import (
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/problem/remedy"
-	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 )
 
@@ -93,7 +92,7 @@ func (d *decision) survived(name string) bool {
 	}
 	for _, i := range d.m.Intents {
 		fresh := i.Action == ActReset || i.Action == ActConfig
-		if fresh && i.Machine == name && i.Outcome != clusterstate.OutcomeRefused && seen.BootID != "" && i.BootID != seen.BootID {
+		if fresh && i.Machine == name && i.Outcome != OutcomeRefused && seen.BootID != "" && i.BootID != seen.BootID {
 			return false
 		}
 	}
@@ -172,9 +171,9 @@ func (d *decision) kubelet(s SurvivingKubelet) nextStep {
 		return d.act(ActRestart, name, nil, "restarting the kubelet on "+name+" to refresh its caches")
 	case last.BootID != seen.BootID:
 		return nextStep{}
-	case last.Outcome == clusterstate.OutcomeRefused && d.since(last) >= d.Timing.Retry:
+	case last.Outcome == OutcomeRefused && d.since(last) >= d.Timing.Retry:
 		return d.act(ActRestart, name, nil, fmt.Sprintf("%s did not restart its kubelet (%s); retrying", name, last.Message))
-	case last.Outcome == clusterstate.OutcomeRefused:
+	case last.Outcome == OutcomeRefused:
 		return wait("%s did not restart its kubelet: %s", name, last.Message)
 	}
 	service := kubeletOf(seen.Services)

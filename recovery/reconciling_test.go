@@ -9,7 +9,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/test/model"
 )
@@ -91,7 +90,7 @@ func TestKilledWhileItReconcilesNoKubeletIsRestartedTwice(t *testing.T) {
 			require.NoError(t, err, s.said)
 			s.requireWhole(m)
 			for _, name := range survivors {
-				if last := m.last(ActRestart, name); last.Outcome == clusterstate.OutcomeOK {
+				if last := m.last(ActRestart, name); last.Outcome == OutcomeOK {
 					continue // it was seen to be done
 				}
 				// Its process died over the call: it may have been made or not, and isn't made again.
@@ -181,7 +180,7 @@ func TestAMachineThatRebootsMeanwhileNeedsNoRestart(t *testing.T) {
 	for r.marker.last(ActRestart, "w-1") == nil {
 		require.NoError(t, r.step(ctx))
 	}
-	require.Equal(t, clusterstate.OutcomeRefused, r.marker.last(ActRestart, "w-1").Outcome)
+	require.Equal(t, OutcomeRefused, r.marker.last(ActRestart, "w-1").Outcome)
 	s.machines["w-1"].BootUp()
 	m, err := r.Go(ctx)
 	require.NoError(t, err, s.said)

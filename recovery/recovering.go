@@ -10,7 +10,6 @@ import (
 	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/problem/remedy"
-	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 )
 
@@ -29,7 +28,7 @@ func service(services []talos.Service) string {
 // effective gives the newest recovery on the target that it did not refuse, or nil.
 func (d *decision) effective() *Intent {
 	for n := range slices.Backward(d.m.Intents) {
-		if i := &d.m.Intents[n]; i.Action == ActRecover && i.Machine == d.m.Target && i.Outcome != clusterstate.OutcomeRefused {
+		if i := &d.m.Intents[n]; i.Action == ActRecover && i.Machine == d.m.Target && i.Outcome != OutcomeRefused {
 			return i
 		}
 	}
@@ -97,17 +96,17 @@ func (d *decision) send(after string) nextStep {
 	name := d.m.Target
 	seen := d.Seen[name]
 	up, tried := d.m.last(ActUpload, name), d.m.last(ActRecover, name)
-	if tried != nil && tried.Attempt >= maxRecoveries && tried.Outcome != clusterstate.OutcomeRefused && !d.died(tried) && !d.earlier(tried) {
+	if tried != nil && tried.Attempt >= maxRecoveries && tried.Outcome != OutcomeRefused && !d.died(tried) && !d.earlier(tried) {
 		return stop("%s did not recover etcd after %d attempts%s", name, tried.Attempt, cmp.Or(after, "; check its console"))
 	}
-	if tried != nil && tried.Outcome == clusterstate.OutcomeRefused && !d.mayRetry(tried) {
+	if tried != nil && tried.Outcome == OutcomeRefused && !d.mayRetry(tried) {
 		return wait("%s cannot recover etcd yet: %s", name, tried.Message)
 	}
 	facts := map[string]string{"data": "absent"}
 	if d.uploaded(up) {
 		return d.act(ActRecover, name, facts, name+" has the snapshot and is recovering etcd from it")
 	}
-	if up != nil && up.Outcome != clusterstate.OutcomeOK && up.BootID == seen.BootID && d.since(up) < d.Timing.Retry {
+	if up != nil && up.Outcome != OutcomeOK && up.BootID == seen.BootID && d.since(up) < d.Timing.Retry {
 		return wait("cannot upload the snapshot to %s: %s", name, cmp.Or(up.Message, "the upload was interrupted"))
 	}
 	return d.act(ActUpload, name, facts, "uploading the snapshot to "+name)
@@ -121,7 +120,7 @@ func (d *decision) mayRetry(refused *Intent) bool {
 
 // uploaded says whether the target holds the snapshot, whole, for this process to use.
 func (d *decision) uploaded(up *Intent) bool {
-	if up == nil || up.Outcome != clusterstate.OutcomeOK || up.Driver != d.m.Driver.ID || up.Epoch != d.m.Driver.Epoch ||
+	if up == nil || up.Outcome != OutcomeOK || up.Driver != d.m.Driver.ID || up.Epoch != d.m.Driver.Epoch ||
 		up.BootID != d.Seen[d.m.Target].BootID {
 		return false
 	}
@@ -135,7 +134,7 @@ func (d *decision) restoring(begun *Intent) nextStep {
 	seen := d.Seen[name]
 	etcd := seen.Etcd
 	// A second call would cancel the pull or the restore of an accepted one.
-	untouched := begun.Outcome != clusterstate.OutcomeOK && (etcd.Service != "" || seen.Problem == "") && service(seen.Services) == begun.Facts[factService]
+	untouched := begun.Outcome != OutcomeOK && (etcd.Service != "" || seen.Problem == "") && service(seen.Services) == begun.Facts[factService]
 	switch {
 	case untouched && d.certainly(begun) < d.Timing.Trace:
 		return wait("%s was asked to recover etcd; waiting for its etcd service to react", name)

@@ -6,13 +6,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 )
 
 func TestMayRetry_RefusedRecovery(t *testing.T) {
 	waiting := []talos.Service{{ID: "etcd", State: "Waiting"}}
-	refused := &Intent{Nonce: "1", Machine: "cp-1", Outcome: clusterstate.OutcomeRefused, Facts: map[string]string{factService: service(waiting)}}
+	refused := &Intent{Nonce: "1", Machine: "cp-1", Outcome: OutcomeRefused, Facts: map[string]string{factService: service(waiting)}}
 	mayRetry := func(age time.Duration, services []talos.Service) bool {
 		d := decision{input: input{Timing: DefaultTiming(), Calls: map[string]callAges{"1": {Begun: age}},
 			Seen: map[string]Seen{"cp-1": {Observation: talos.Observation{Services: services}}}}}

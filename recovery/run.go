@@ -22,7 +22,6 @@ import (
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/recovery/restorecheck"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/render"
@@ -136,7 +135,7 @@ func (r *Run) now() time.Time { return r.Clock.Now().UTC().Round(0).Truncate(tim
 func (r *Run) Begin(ctx context.Context, marker *Marker) error {
 	next := marker.clone()
 	next.SchemaVersion, next.Kind = markerVersion, markerKind
-	next.Driver = clusterstate.Writer{ID: objectstore.NewNonce(), Epoch: marker.Driver.Epoch + 1, Since: r.now()}
+	next.Driver = Driver{ID: objectstore.NewNonce(), Epoch: marker.Driver.Epoch + 1, Since: r.now()}
 	next.Problem = ""
 	if next.Began.IsZero() {
 		next.Phase, next.Began = PhaseConfiguring, r.now()

@@ -10,7 +10,6 @@ import (
 	"github.com/stretchr/testify/require"
 	"k8s.io/utils/clock"
 
-	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -98,7 +97,7 @@ func TestRun_RechecksLeaseBeforeEachCall(t *testing.T) {
 			return
 		}
 		for _, intent := range m.Intents {
-			require.Contains(t, []clusterstate.Outcome{clusterstate.OutcomeOK, clusterstate.OutcomeRefused}, intent.Outcome)
+			require.Contains(t, []Outcome{OutcomeOK, OutcomeRefused}, intent.Outcome)
 		}
 		m, _, err = s.run(0)
 		require.NoError(t, err, s.said)

@@ -6,7 +6,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 )
 
@@ -23,7 +22,7 @@ func TestACallOfADriverWhoseClockWasAheadHoldsNothingUpForThatLong(t *testing.T)
 		"a reset of which nothing is seen is asked for again": {PhaseConfiguring, ActReset, func(in *input) { in.holds("cp-2", 2) }, ActReset, ""},
 		"a recovery that left no trace is sent again": {PhaseRecovering, ActRecover, func(in *input) {
 			in.Marker.Intents[0].Machine, in.Marker.Intents[0].Facts = "cp-1", map[string]string{factService: service(nil)}
-			in.Marker.Intents[0].Outcome = clusterstate.OutcomeUnknown
+			in.Marker.Intents[0].Outcome = OutcomeUnknown
 		}, ActUpload, ""},
 		"the API server of one that left is not waited for any more": {PhaseLeaving, ActLeave, func(in *input) {
 			in.Marker.Holder, in.Marker.Machines = "cp-3", in.Marker.Machines[1:]
@@ -34,7 +33,7 @@ func TestACallOfADriverWhoseClockWasAheadHoldsNothingUpForThatLong(t *testing.T)
 		t.Run(name, func(t *testing.T) {
 			in := stopping(test.phase)
 			in.Driven, in.Marker.Wipe = 11*time.Minute, []string{"cp-1", "cp-2", "cp-3"}
-			in.begun(test.kind, "cp-2", 1, clusterstate.OutcomeOK, "")
+			in.begun(test.kind, "cp-2", 1, OutcomeOK, "")
 			in.Marker.Intents[0].Driver, in.Marker.Intents[0].At = "before", in.Now.Add(5*time.Hour)
 			test.spoil(in)
 			step := decide(*in)
@@ -60,7 +59,7 @@ func TestAClockThatIsSetForwardHasNothingDoneTwice(t *testing.T) {
 		"a wipe": {PhaseConfiguring, ActReset, 7 * time.Minute, "to wipe its EPHEMERAL partition", func(in *input) { in.holds("cp-2", 2) }},
 		"a recovery": {PhaseRecovering, ActRecover, 50 * time.Second, "was asked to recover", func(in *input) {
 			in.Marker.Intents[0].Machine, in.Marker.Intents[0].Facts = "cp-1", map[string]string{factService: service(nil)}
-			in.Marker.Intents[0].Outcome = clusterstate.OutcomeUnknown
+			in.Marker.Intents[0].Outcome = OutcomeUnknown
 		}},
 		"a leave that is cancelled": {PhaseCancelling, ActLeave, 7 * time.Minute, "may still do so", func(in *input) {
 			in.Marker.Holder, in.Marker.Wipe, in.Marker.Intents[0].Outcome, in.Marker.Intents[0].Machine = "cp-3", nil, "", "cp-1"
@@ -80,7 +79,7 @@ func TestAClockThatIsSetForwardHasNothingDoneTwice(t *testing.T) {
 				decided := func(passed time.Duration) nextStep {
 					in := stopping(test.phase)
 					in.Marker.Wipe = []string{"cp-1", "cp-2", "cp-3"}
-					in.begun(test.kind, "cp-2", 1, clusterstate.OutcomeOK, "")
+					in.begun(test.kind, "cp-2", 1, OutcomeOK, "")
 					in.Marker.Intents[0].Nonce = "n"
 					test.spoil(in)
 					in.Marker.Intents[0].At = in.Now.Add(-passed - 9*time.Minute) // the clock was set forward since
@@ -97,7 +96,7 @@ func TestAClockThatIsSetForwardHasNothingDoneTwice(t *testing.T) {
 // TestAResumeClearsWhatWasTriedBeforeItAndNothingAfterIt: whatever the clocks of the drivers before and after it said.
 func TestAResumeClearsWhatWasTriedBeforeItAndNothingAfterIt(t *testing.T) {
 	noon := time.Date(2026, 11, 30, 12, 0, 0, 0, time.UTC)
-	m := &Marker{Began: noon.Add(-time.Hour), Drains: map[string]*clusterstate.Evacuation{"w-1": {Since: noon.Add(-time.Hour)}}}
+	m := &Marker{Began: noon.Add(-time.Hour), Drains: map[string]*Drain{"w-1": {Since: noon.Add(-time.Hour)}}}
 	earlier := func(n int) bool { return (&decision{m: m}).earlier(&m.Intents[n]) }
 	for n := range 3 {
 		m.begin(Intent{Action: ActReset, Machine: "cp-1", Nonce: string(rune('a' + n)), Attempt: n + 1, At: noon.Add(5 * time.Hour)})

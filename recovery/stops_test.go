@@ -16,7 +16,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/internal/helper/fact"
-	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 )
 
@@ -24,7 +23,7 @@ import (
 func stopping(phase Phase) *input {
 	now := time.Date(2026, 11, 30, 3, 0, 0, 0, time.UTC)
 	in := &input{Now: now, Driven: time.Minute, Timing: DefaultTiming(), Seen: map[string]Seen{}, Marker: &Marker{Phase: phase, Began: now, Target: "cp-1",
-		Driver: clusterstate.Writer{ID: "me", Epoch: 1}}}
+		Driver: Driver{ID: "me", Epoch: 1}}}
 	for _, name := range []string{"cp-1", "cp-2", "cp-3"} {
 		in.Marker.Machines = append(in.Marker.Machines, Machine{Name: name, Endpoint: "host-of-" + name, UUID: "uuid-of-" + name})
 		in.Seen[name] = Seen{Observation: talos.Observation{Mode: talos.ModeConfigured, UUID: "uuid-of-" + name, Stage: "running", BootID: "boot-2", Hostname: name}}
@@ -40,7 +39,7 @@ func (in *input) see(name string, change func(o *talos.Observation)) {
 }
 
 // begun notes a call of this process, eleven minutes ago and in this boot, and gives it.
-func (in *input) begun(kind ActionKind, machine string, attempt int, outcome clusterstate.Outcome, message string) *Intent {
+func (in *input) begun(kind ActionKind, machine string, attempt int, outcome Outcome, message string) *Intent {
 	in.Driven = max(in.Driven, 11*time.Minute)
 	in.Marker.Intents = append(in.Marker.Intents, Intent{Action: kind, Machine: machine, BootID: "boot-2", Attempt: attempt, Driver: "me", Epoch: 1,
 		At: in.Now.Add(-11 * time.Minute), Outcome: outcome, Message: message})
@@ -94,47 +93,47 @@ var stops = []struct {
 	}, "cp-2 shows the fingerprint 1f3a, and no spec.fingerprint is declared"},
 	{"a config that is refused", PhaseConfiguring, func(in *input) {
 		in.maintenance("cp-2")
-		in.begun(ActConfig, "cp-2", 1, clusterstate.OutcomeRefused, "unknown field")
+		in.begun(ActConfig, "cp-2", 1, OutcomeRefused, "unknown field")
 	}, "cp-2 rejected its config: unknown field"},
 	{"a config that is taken in vain", PhaseConfiguring, func(in *input) {
 		in.maintenance("cp-2")
-		in.begun(ActConfig, "cp-2", maxConfigs, clusterstate.OutcomeOK, "")
+		in.begun(ActConfig, "cp-2", maxConfigs, OutcomeOK, "")
 	}, "cp-2 received its config 3 times but is still in maintenance mode; check its console"},
 	{"a reset that is refused", PhaseConfiguring, func(in *input) {
 		in.holds("cp-2", 0x2a)
 		in.Marker.Wipe = []string{"cp-2"}
-		in.begun(ActReset, "cp-2", 1, clusterstate.OutcomeRefused, "it is locked")
+		in.begun(ActReset, "cp-2", 1, OutcomeRefused, "it is locked")
 	}, "cp-2 rejected the reset: it is locked"},
 	{"resets that change nothing", PhaseConfiguring, func(in *input) {
 		in.holds("cp-2", 0x2a)
 		in.Marker.Wipe = []string{"cp-2"}
-		in.begun(ActReset, "cp-2", maxResets, clusterstate.OutcomeOK, "")
+		in.begun(ActReset, "cp-2", maxResets, OutcomeOK, "")
 	}, "cp-2 was reset 5 times but still has etcd data; check its console"},
 	{"a member that never leaves", PhaseLeaving, func(in *input) {
 		in.Marker.Holder = "cp-3"
 		members := []talos.EtcdMember{{ID: 2, Name: "cp-2"}, {ID: 3, Name: "cp-3"}}
 		in.holds("cp-2", 2, members...)
 		in.holds("cp-3", 3, members...)
-		in.begun(ActLeave, "cp-2", maxLeaves, clusterstate.OutcomeUnknown, "unhealthy cluster")
+		in.begun(ActLeave, "cp-2", maxLeaves, OutcomeUnknown, "unhealthy cluster")
 	}, "cp-2 did not leave etcd after 8 attempts: unhealthy cluster"},
 	{"recoveries that leave no trace", PhaseRecovering, func(in *input) {
-		in.begun(ActRecover, "cp-1", maxRecoveries, clusterstate.OutcomeUnknown, "").Facts = map[string]string{factService: "not there"}
+		in.begun(ActRecover, "cp-1", maxRecoveries, OutcomeUnknown, "").Facts = map[string]string{factService: "not there"}
 	}, "cp-1 did not recover etcd after 5 attempts; check its console"},
 	{"recoveries that fail each time", PhaseRecovering, func(in *input) {
-		in.begun(ActRecover, "cp-1", maxRecoveries, clusterstate.OutcomeOK, "").Facts = map[string]string{factService: "Preparing since long ago"}
+		in.begun(ActRecover, "cp-1", maxRecoveries, OutcomeOK, "").Facts = map[string]string{factService: "Preparing since long ago"}
 		in.see("cp-1", func(o *talos.Observation) { o.Etcd.Service, o.Etcd.ServiceMessage = "Failed", "no such file" })
 	}, "cp-1 did not recover etcd after 5 attempts; its etcd service reports: no such file"},
 	{"a target that joined the old etcd", PhaseRecovering, func(in *input) {
-		in.begun(ActRecover, "cp-1", 1, clusterstate.OutcomeOK, "")
+		in.begun(ActRecover, "cp-1", 1, OutcomeOK, "")
 		in.holds("cp-1", 0x2a, talos.EtcdMember{ID: 0x2a, Name: "cp-1"}, talos.EtcdMember{ID: 0x2b, Name: "old"})
 	}, "cp-1 is member 2a of an etcd that was not recovered from the snapshot (it has 2 members): another control plane still runs the old etcd; find it, and " +
 		"power it off or wipe it"},
 	{"recoveries that come to nothing", PhaseRecovering, func(in *input) {
 		for range maxBroken {
-			reset := in.begun(ActReset, "cp-1", 1, clusterstate.OutcomeOK, "")
+			reset := in.begun(ActReset, "cp-1", 1, OutcomeOK, "")
 			reset.BootID, reset.Facts = "boot-1", map[string]string{"reason": "broken"}
 		}
-		in.begun(ActRecover, "cp-1", 3, clusterstate.OutcomeOK, "")
+		in.begun(ActRecover, "cp-1", 3, OutcomeOK, "")
 		in.see("cp-1", func(o *talos.Observation) {
 			o.Etcd.Data, o.Etcd.Service, o.Etcd.ServiceMessage = fact.Yes, "Failed", "expected sha256 [1], got [2]\n"
 		})
@@ -146,28 +145,28 @@ var stops = []struct {
 	{"a learner that can't be removed", PhaseJoining, func(in *input) {
 		joined(in, talos.EtcdMember{ID: 0x63, Name: "cp-2", Learner: true})
 		in.Unjoined = map[string]time.Duration{"63": 13 * time.Minute}
-		in.begun(ActRemoveMember, "cp-1", maxRemovals, clusterstate.OutcomeRefused, "").Facts = map[string]string{factMember: "63"}
+		in.begun(ActRemoveMember, "cp-1", maxRemovals, OutcomeRefused, "").Facts = map[string]string{factMember: "63"}
 	}, "member 63 did not finish joining within 12m0s, and 5 attempts to remove it failed, which blocks other joins; check cp-2"},
 	{"a reboot that does not come", PhaseJoining, func(in *input) {
 		joined(in)
 		in.see("cp-2", func(o *talos.Observation) { o.Etcd.Service = "Finished" })
-		in.begun(ActReboot, "cp-2", 1, clusterstate.OutcomeOK, "")
+		in.begun(ActReboot, "cp-2", 1, OutcomeOK, "")
 	}, "cp-2 did not reboot as requested; power-cycle it"},
 	{"reboots that change nothing", PhaseJoining, func(in *input) {
 		joined(in)
 		in.see("cp-2", func(o *talos.Observation) { o.Etcd.Service, o.Etcd.ServiceMessage = "Failed", "failed to join" })
-		in.begun(ActReboot, "cp-2", maxReboots, clusterstate.OutcomeOK, "").BootID = "boot-1"
+		in.begun(ActReboot, "cp-2", maxReboots, OutcomeOK, "").BootID = "boot-1"
 	}, "cp-2 was rebooted 3 times but still fails to join etcd: failed to join"},
 	{"a downgrade that is rejected", PhaseRecovering, func(in *input) {
-		downgraded(in, 1, clusterstate.OutcomeRefused)
+		downgraded(in, 1, OutcomeRefused)
 	}, "cp-1 rejected Kubernetes v1.35.4: too old"},
 	{"downgrades that change nothing", PhaseRecovering, func(in *input) {
-		downgraded(in, maxConfigs, clusterstate.OutcomeOK)
+		downgraded(in, maxConfigs, OutcomeOK)
 	}, "cp-1 accepted Kubernetes v1.35.4, but its config does not show it; check what else changes its config"},
 }
 
 // downgraded notes a downgrade of the target, which still has the newer API server.
-func downgraded(in *input, attempt int, outcome clusterstate.Outcome) {
+func downgraded(in *input, attempt int, outcome Outcome) {
 	newer, err := configloader.NewFromBytes([]byte("version: v1alpha1\nmachine: {}\ncluster: {apiServer: {image: 'a:v1.36.2'}}"))
 	if err != nil {
 		panic(err)
@@ -257,7 +256,7 @@ func literal(t *testing.T, of ast.Expr) string {
 func TestConfigure_WaitsWhenFingerprintChangesAfterConfig(t *testing.T) {
 	for _, problem := range []string{"", "the new fingerprint is not trusted"} {
 		in := stopping(PhaseConfiguring)
-		in.begun(ActConfig, "cp-2", 1, clusterstate.OutcomeOK, "").At = in.Now.Add(-time.Second)
+		in.begun(ActConfig, "cp-2", 1, OutcomeOK, "").At = in.Now.Add(-time.Second)
 		in.Seen["cp-2"] = Seen{ConfigProblem: problem, Observation: talos.Observation{Mode: talos.ModeMaintenance, UUID: "uuid-of-cp-2", Fingerprint: "renewed"}}
 		require.Contains(t, decide(*in).Wait.String(), "waiting for it to leave maintenance mode")
 	}

@@ -85,7 +85,7 @@ func TestLong_ARecoveryOutlivesItsSnapshot(t *testing.T) {
 
 	node := b.farm.Node("cp-1")
 	live := recovery.Marker{SchemaVersion: 1, Kind: "recover-cluster", Phase: recovery.PhaseRecovering, ID: recovery.NewID(), Operation: "0123456789abcdef",
-		Cluster: recovery.Cluster{Name: "prod", ID: owner.ClusterID}, Driver: clusterstate.Writer{ID: "agent", Epoch: 3}, Began: time.Now().Add(-2 * time.Hour).UTC(),
+		Cluster: recovery.Cluster{Name: "prod", ID: owner.ClusterID}, Driver: recovery.Driver{ID: "agent", Epoch: 3}, Began: time.Now().Add(-2 * time.Hour).UTC(),
 		Snapshot: recovery.Snapshot{Name: first.Name, SHA256: first.SHA256, Revision: 51, Keys: 50}, Target: "cp-1", Wipe: []string{"cp-1"}, Pinned: agents,
 		Machines: []recovery.Machine{{Name: "cp-1", Endpoint: node.Address(), UUID: node.UUID()}}}
 	content, err := json.Marshal(live)

@@ -229,7 +229,11 @@ func (g *Gate) send(ctx context.Context, d *checkedCall, started statefile.Insta
 			return nil
 		},
 		Send: func(ctx context.Context) error { return d.spec.send(ctx, d.delivery) },
-		Record: func(ctx context.Context, outcome clusterstate.Outcome, message string) error {
+		Record: func(ctx context.Context, result intent.Result) error {
+			outcome, message := result.Outcome, result.Message
+			if result.Withdrawn {
+				message = clusterstate.WithdrawnMessage(message)
+			}
 			level := slog.LevelInfo
 			if outcome != clusterstate.OutcomeOK {
 				level = slog.LevelWarn

@@ -33,7 +33,7 @@ type Call struct {
 	// Classify maps the result of Send to an outcome. Most calls use [Classify].
 	Classify func(error) clusterstate.Outcome
 	// Record stores the outcome in the intent.
-	Record func(ctx context.Context, outcome clusterstate.Outcome, message string) error
+	Record func(context.Context, Result) error
 	// Unsent reports that the call was not sent. The caller must withdraw the intent if it later finds
 	// it without an outcome: a failed write can still arrive, and no other process can know.
 	Unsent func()
@@ -44,6 +44,15 @@ type Call struct {
 	SendTimeout, RecordTimeout, WithdrawTimeout time.Duration
 	Clocks                                      statefile.Clocks
 	Scrubber                                    *scrub.Scrubber
+}
+
+// Result is what became of a call.
+type Result struct {
+	Outcome clusterstate.Outcome
+	// Withdrawn is set if the call was not sent. It then counts as refused.
+	Withdrawn bool
+	// Message is the call's error, or why it was not sent. It has no secrets.
+	Message string
 }
 
 // Classify returns what the result of a Talos call proves.
@@ -83,7 +92,7 @@ func (c Call) Do(ctx context.Context) error {
 	if err != nil {
 		message = c.Scrubber.Text(err.Error())
 	}
-	if err := c.record(ctx, c.RecordTimeout, outcome, message); err != nil {
+	if err := c.record(ctx, c.RecordTimeout, Result{Outcome: outcome, Message: message}); err != nil {
 		return fmt.Errorf("%s was sent (%s), but its outcome could not be written: %w", c.Name, outcome, err)
 	}
 	return nil
@@ -91,14 +100,15 @@ func (c Call) Do(ctx context.Context) error {
 
 func (c Call) withdraw(ctx context.Context, why string) error {
 	defer c.Unsent()
-	if err := c.record(ctx, c.WithdrawTimeout, clusterstate.OutcomeRefused, clusterstate.WithdrawnMessage(c.Scrubber.Text(why))); err != nil {
+	result := Result{Outcome: clusterstate.OutcomeRefused, Withdrawn: true, Message: c.Scrubber.Text(why)}
+	if err := c.record(ctx, c.WithdrawTimeout, result); err != nil {
 		return fmt.Errorf("withdrawing its intent: %w", err)
 	}
 	return nil
 }
 
-func (c Call) record(ctx context.Context, timeout time.Duration, outcome clusterstate.Outcome, message string) error {
+func (c Call) record(ctx context.Context, timeout time.Duration, result Result) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), timeout)
 	defer cancel()
-	return c.Record(ctx, outcome, message)
+	return c.Record(ctx, result)
 }

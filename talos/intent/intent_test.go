@@ -56,13 +56,13 @@ func TestDo(t *testing.T) {
 					Check:  func() error { return step("check") },
 					Send:   func(ctx context.Context) error { return errors.Join(step("send"), ctx.Err()) },
 					Unsent: func() { _ = step("unsent") },
-					Record: func(ctx context.Context, outcome clusterstate.Outcome, message string) error {
+					Record: func(ctx context.Context, result Result) error {
 						require.NoError(t, ctx.Err())
-						require.NotContains(t, message, "s3cret-value")
-						if outcome == clusterstate.OutcomeRefused && (clusterstate.Intent{Message: message}).Withdrawn() {
+						require.NotContains(t, result.Message, "s3cret-value")
+						if result.Outcome == clusterstate.OutcomeRefused && result.Withdrawn {
 							return step("withdrawn")
 						}
-						return step(string(outcome))
+						return step(string(result.Outcome))
 					},
 					MaxAge: 30 * time.Second, SendTimeout: time.Second, RecordTimeout: time.Second, WithdrawTimeout: time.Second,
 					Classify: Classify, Clocks: statefile.SystemClocks(), Scrubber: scrub.New("s3cret-value"),
