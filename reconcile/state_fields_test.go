@@ -56,7 +56,7 @@ var unredacted = map[string]string{
 	"LeftCordon":       "Machine",
 	"Lock":             "Holder",
 	"MachineState": "UUID Role Address Hostname BootID MemberID TalosVersion Kubernetes ConfigDigest ConfigSentFor ConfigSentTo " +
-		"TakenFrom StaleMember PersistentDigest StagedDigest Withheld LeftWaiting PreviousSettings PreviousSchematic FailedVolumes PreviousAddress InstalledOn HeldCommit HeldImages UntestedPaths",
+		"TakenFrom StaleMember PersistentDigest StagedDigest Withheld RebootHold PreviousSettings PreviousSchematic FailedVolumes PreviousAddress InstalledOn HeldCommit HeldImages UntestedPaths",
 	"ManifestSync": "Acknowledged",
 	"NodeMetadata": "Owned",
 	"NodeUpgrade":  "Machine Image Version Schematic PreviousTitle Pulled Config ConfigFrom SettingsFrom Operation Phase BootID DrainSettings Reason",

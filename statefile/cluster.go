@@ -1,7 +1,6 @@
 package statefile
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -270,45 +269,4 @@ func (c *Cluster) copyState() (*clusterstate.State, error) {
 		return nil, fmt.Errorf("copying the state of %s: %w", c.opts.Name, err)
 	}
 	return state, nil
-}
-
-// What a state may hold that is read without its seal, which may be anybody's: an empty entry of three bytes becomes a kilobyte in memory. The
-// largest of an agent's holds a tenth of it.
-const (
-	mostEntries = 20_000
-	mostFields  = 1_000_000
-)
-
-// decodeState opens the object of a state.
-func decodeState(sealer *Sealer, key string, data []byte) (*Record, *clusterstate.State, error) {
-	record, err := DecodeRecord(sealer, key, data)
-	if err != nil {
-		return nil, nil, err
-	}
-	if !record.Checked && (bytes.Count(record.Content, []byte("{")) > mostEntries || bytes.Count(record.Content, []byte(",")) > mostFields) {
-		return nil, nil, fmt.Errorf("%s is too large to read without authentication (more than %d entries)", key, mostEntries)
-	}
-	var version struct {
-		SchemaVersion int `json:"schemaVersion"`
-	}
-	if err := json.Unmarshal(record.Content, &version); err != nil {
-		return nil, nil, fmt.Errorf("%s is not a valid state: %w", key, err)
-	}
-	switch {
-	case version.SchemaVersion > clusterstate.SchemaVersion:
-		return nil, nil, fmt.Errorf("%s has schemaVersion %d: %w; this ichor supports %d and will not modify it",
-			key, version.SchemaVersion, ErrNewerSchema, clusterstate.SchemaVersion)
-	case version.SchemaVersion < 1:
-		return nil, nil, fmt.Errorf("%s is not a valid state: its schemaVersion is %d", key, version.SchemaVersion)
-	}
-	var state clusterstate.State
-	if err := decodeStrict(record.Content, &state); err != nil {
-		// A field that is not known here would be lost by rewriting, and with it what it protects.
-		return nil, nil, fmt.Errorf("%s has content that this ichor does not recognize (%w): %w", key, err, ErrNewerSchema)
-	}
-	if hole := state.Hole(); hole != "" {
-		return nil, nil, fmt.Errorf("%s is not a valid state: the entry for %s is null", key, hole)
-	}
-	state.Migrate()
-	return record, &state, nil
 }

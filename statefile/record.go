@@ -47,6 +47,8 @@ type Record struct {
 	Content json.RawMessage
 	// Checked reports whether the MAC was verified. It is false if no key was available.
 	Checked bool
+	// migrated is set for a state whose Content has an earlier format.
+	migrated bool
 }
 
 type recordHeader struct {

@@ -61,7 +61,8 @@ func (c *Cluster) Create(ctx context.Context, state *clusterstate.State, events 
 }
 
 // TakeOver makes this process the writer with the next epoch, replacing any other, and returns the
-// state. It returns [*StateRolledBackError] if the audit log is ahead of the state.
+// state. Its write migrates a state of an earlier format. It returns [*StateRolledBackError] if the
+// audit log is ahead of the state.
 func (c *Cluster) TakeOver(ctx context.Context) (*clusterstate.State, error) {
 	leave, err := c.enter(ctx)
 	if err != nil {
@@ -191,6 +192,9 @@ func (c *Cluster) ready(ctx context.Context) error {
 // commit stamps and writes a state, and adopts it when it is known to be written. When it was lost, what stands there instead is read
 // and adopted, and the error is errLostRace, or says that another is the writer.
 func (c *Cluster) commit(ctx context.Context, next *clusterstate.State, generation uint64, cond objectstore.If, events []Event) error {
+	if err := c.keepOriginal(ctx); err != nil {
+		return err
+	}
 	now := c.opts.Clock.Now().UTC()
 	if now.After(next.Latest) {
 		next.Latest = now

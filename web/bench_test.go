@@ -158,7 +158,7 @@ func ready(name string) clusterstate.Condition {
 
 // prod is a cluster of three control planes and a worker that is down.
 func prod() reconcile.ClusterReport {
-	s := &clusterstate.State{SchemaVersion: 1, Cluster: clusterstate.ClusterIdentity{Name: "prod", ID: "1f3a9c0d2b4e6f78"},
+	s := &clusterstate.State{SchemaVersion: clusterstate.SchemaVersion, Cluster: clusterstate.ClusterIdentity{Name: "prod", ID: "1f3a9c0d2b4e6f78"},
 		Revision: clusterstate.RevisionState{Observed: "7d1e5ca0c0ffee", Applied: "7d1e5ca0c0ffee"},
 		Ready:    clusterstate.Condition{Type: "Ready", Reason: "MachinesNotReady", Message: "3 of 4 machines are Ready; not: w-1"},
 		Machines: map[string]*clusterstate.MachineState{}}

@@ -22,7 +22,7 @@ func TestStoredHistory(t *testing.T) {
 	clock := testclock.NewFakeClock(noon)
 	writer, err := statefile.OpenCluster(store, statefile.Options{Name: "prod", Sealer: sealer, WriterID: "agent", Clock: clock})
 	require.NoError(t, err)
-	require.NoError(t, writer.Create(t.Context(), &clusterstate.State{SchemaVersion: 1, Cluster: clusterstate.ClusterIdentity{Name: "prod"}}))
+	require.NoError(t, writer.Create(t.Context(), &clusterstate.State{SchemaVersion: clusterstate.SchemaVersion, Cluster: clusterstate.ClusterIdentity{Name: "prod"}}))
 	s := newStored(store, clock, nil)
 	s.limit = time.Hour
 	read := func() []clusterstate.HistoryEntry {

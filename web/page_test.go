@@ -20,7 +20,7 @@ func hostile(what string) string {
 }
 
 func hostileReport() reconcile.Report {
-	s := &clusterstate.State{SchemaVersion: 1, Cluster: clusterstate.ClusterIdentity{Name: hostile("prod"), ID: hostile("id")},
+	s := &clusterstate.State{SchemaVersion: clusterstate.SchemaVersion, Cluster: clusterstate.ClusterIdentity{Name: hostile("prod"), ID: hostile("id")},
 		Revision: clusterstate.RevisionState{Observed: hostile("observed"), Applied: hostile("applied"), Problem: hostile("problem"),
 			NotYet: []string{hostile("notyet")}, Refused: &clusterstate.RefusedRevision{Commit: hostile("commit"), Findings: []string{hostile("finding")}}},
 		Ready:  clusterstate.Condition{Reason: hostile("reason"), Message: hostile("message")},

@@ -37,7 +37,7 @@ func newPile(t *testing.T) *pile {
 	cluster.Spec.ID = "1f3a9c0d2b4e6f78"
 	now := time.Date(2026, 11, 30, 12, 0, 0, 0, time.UTC)
 	return &pile{t: t, alice: alice, in: core.Input{Cluster: core.Cluster{Object: cluster, Commit: "c1"}, Now: now, Timing: core.DefaultTiming(),
-		State:      &clusterstate.State{SchemaVersion: 1, Origin: clusterstate.OriginNew, OperationsFrom: "c0", Writer: clusterstate.Writer{ID: "a", Epoch: 1}},
+		State:      &clusterstate.State{SchemaVersion: clusterstate.SchemaVersion, Origin: clusterstate.OriginNew, OperationsFrom: "c0", Writer: clusterstate.Writer{ID: "a", Epoch: 1}},
 		Operations: &core.Operations{Commit: "c1", Nonce: "n", Refused: map[string]*operation.Refusal{}, Signers: decidetest.SignersOf(t, alice.Line("alice", `namespaces="ichor-operation@prod"`))}}}
 }
 

@@ -135,7 +135,7 @@ func foreignLock(d *steps.Decision) bool {
 // recordObservations stores the facts that later passes need if a machine is unreachable.
 func recordObservations(d *steps.Decision) {
 	d.Next.AgentOn, d.Next.Observing = agentOn(d), d.In.Observes()
-	admit.TrackLeftForFreeze(d)
+	admit.TrackFreezeHolds(d)
 	d.Next.Freeze = d.In.CurrentFreeze(d.Next)
 	converge.TrackRemovedMembers(d)
 	converge.TrackExclusions(d)
@@ -157,7 +157,7 @@ func recordObservations(d *steps.Decision) {
 		converge.TrackStaged(d.Next, name, seen.Config)
 		converge.TrackDrift(d, name, seen)
 		converge.TrackWithheld(d, name, seen)
-		admit.TrackLeftWaiting(d, name, seen)
+		admit.TrackRebootHold(d, name, seen)
 		if d.Etcd.IsVoter(name) {
 			memory.ConfigSentAt = time.Time{}
 		}

@@ -22,10 +22,9 @@ const (
 
 // Handover is the wait for a changed controller manager to lead, before the last working one changes.
 type Handover struct {
-	Machine string `json:"machine"`
-	Commit  string `json:"commit"`
-	// Phase may be empty in a stored record.
-	Phase HandoverPhase `json:"phase,omitempty"`
+	Machine string        `json:"machine"`
+	Commit  string        `json:"commit"`
+	Phase   HandoverPhase `json:"phase"`
 	// Since starts the deadline. It is the beginning of the wait, or the last release.
 	Since time.Time `json:"since,omitzero"`
 	// Releases counts the times that Machine's lease was released, last at ReleasedAt.

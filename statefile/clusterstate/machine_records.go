@@ -52,3 +52,15 @@ type NodeMetadata struct {
 	// InSync reports that the Node had all of them when it was last read.
 	InSync bool `json:"inSync,omitempty"`
 }
+
+// RebootHold is what a reboot was waiting for when the state was migrated. Installing a newer Ichor
+// reboots no machine, so the wait continues even if today's rules would end it.
+type RebootHold string
+
+// The holds. A signed operation passes each of them.
+const (
+	NoHold           RebootHold = ""
+	HoldForMember    RebootHold = "member"
+	HoldForBootEntry RebootHold = "bootEntry"
+	HoldForFreeze    RebootHold = "freeze"
+)

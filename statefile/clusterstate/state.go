@@ -11,7 +11,7 @@ import (
 )
 
 // SchemaVersion is the version of the state's format that this program reads and writes.
-const SchemaVersion = 1
+const SchemaVersion = 2
 
 // State is everything that the agent persists about one cluster. See docs/dev/formats.md for each
 // field.
@@ -60,9 +60,6 @@ type State struct {
 	Trial *Trial `json:"trial,omitempty"`
 	// FirstWorker ran the most workloads when the pending change began, and gets it before the other workers.
 	FirstWorker string `json:"firstWorker,omitempty"`
-	// Workloads and Changed are a stored form of Trial that is only read. The next decision converts them.
-	Workloads []*WorkloadCheck `json:"workloads,omitempty"`
-	Changed   []string         `json:"changed,omitempty"`
 	// Handover is set while the last working controller manager waits for a changed one.
 	Handover *Handover `json:"handover,omitempty"`
 	// Operations lists the signed operations in the order first seen. Finished ones are kept until
@@ -210,8 +207,9 @@ type MachineState struct {
 	// Removed is set by a removal: the machine is not configured again until Git drops it or
 	// approves it again.
 	Removed bool `json:"removed,omitempty"`
-	// RemovalCreated is spec.createdAt of that removal. A stored removal may lack it.
+	// RemovalCreated is spec.createdAt of that removal. It is known only if RemovalDated is set.
 	RemovalCreated time.Time `json:"removalCreated,omitzero"`
+	RemovalDated   bool      `json:"removalDated,omitempty"`
 	// StaleMember is the ID of its member in an etcd that a restore has replaced without it, if that is known.
 	StaleMember string `json:"staleMember,omitempty"`
 	// PersistentDigest is the digest of the config for the next boot, as Ichor last left it.
@@ -222,8 +220,8 @@ type MachineState struct {
 	Unproved *UnprovedChange `json:"unproved,omitempty"`
 	// Withheld is the digest of a config that waited for its reboot while the machine was last healthy.
 	Withheld string `json:"withheld,omitempty"`
-	// LeftWaiting is set while only an operation may reboot the machine, because an earlier release held that back.
-	LeftWaiting EarlierWait `json:"leftWaiting,omitempty"`
+	// RebootHold is set while the agent may not start the reboot that the machine waits for.
+	RebootHold RebootHold `json:"rebootHold,omitempty"`
 	// PreviousSettings is the settings digest of the config with which the machine was healthy before its last
 	// change. It is kept until the machine has that config again, or gets another Talos image.
 	PreviousSettings string `json:"previousSettings,omitempty"`
@@ -462,11 +460,8 @@ func (s *State) Hole() string {
 	}) {
 		return "a flight"
 	}
-	if slices.Contains(s.Workloads, nil) {
-		return "a workload check"
-	}
 	if t := s.Trial; t != nil {
-		if hole := cmp.Or(emptyIn("the changed machine", t.Machines), emptyIn("the suspect", t.Suspects)); hole != "" {
+		if hole := emptyIn("the changed machine", t.Machines); hole != "" {
 			return hole
 		}
 	}

@@ -33,8 +33,6 @@ type Trial struct {
 	Findings []Finding `json:"findings,omitempty"`
 	// Sent has the commits that a hold is about, or may be about.
 	Sent []SentCommit `json:"sent,omitempty"`
-	// Suspects is ignored. It is declared because a stored state may have it.
-	Suspects map[string]*Suspect `json:"suspects,omitempty"`
 	// Unread is set while the workloads cannot be read.
 	Unread *Unread `json:"unread,omitempty"`
 	// Stranding is set while the labels and taints in Git would leave a workload without a Node.
@@ -45,10 +43,12 @@ type Trial struct {
 type SentCommit struct {
 	Commit string `json:"commit"`
 	// Awaiting has the machines that have not been sent a part since, by its Kubernetes component or
-	// else its kind. The manifests, which belong to no machine, have one empty name.
+	// else its kind.
 	Awaiting map[string][]string `json:"awaiting,omitempty"`
-	// Settings is ignored. It is declared because a stored state may have it.
-	Settings string `json:"settings,omitempty"`
+	// AwaitsManifests is set until the commit's manifests are synced, if it changes them.
+	AwaitsManifests bool `json:"awaitsManifests,omitempty"`
+	// Unsurveyed is set if it is not known what the machines lacked. Each then counts as awaiting every part.
+	Unsurveyed bool `json:"unsurveyed,omitempty"`
 }
 
 // TrialPhase is the phase of a whole change.
@@ -119,8 +119,6 @@ type TrialMachine struct {
 	Probe *PodProbe `json:"probe,omitempty"`
 	// PassedHold is set while the machine takes a change that a hold has let through.
 	PassedHold bool `json:"passedHold,omitempty"`
-	// Missed is ignored. It is declared because a stored state may have it.
-	Missed map[PartKind][]string `json:"missed,omitempty"`
 }
 
 // PodProbe says when a probe pod last started on a changed machine. It is empty until one has.
@@ -151,8 +149,6 @@ type Part struct {
 	// From and To are images for a version, and digests otherwise. From is absent if it is not known.
 	From string `json:"from,omitempty"`
 	To   string `json:"to,omitempty"`
-	// Previous is no longer used.
-	Previous string `json:"previous,omitempty"`
 	// Commit is the latest one for which Ichor has planned a call with To.
 	Commit string `json:"commit,omitempty"`
 	// Lines has a digest of each setting that the configs have changed, in the order of those configs, unless there are many.
@@ -204,7 +200,7 @@ type Finding struct {
 	Symptom Symptom `json:"symptom"`
 	// Pods are those that failed on Machine when it was first seen and have not worked since, unless there were many.
 	Pods []string `json:"pods,omitempty"`
-	// On has the unchanged machine on which the pods fail, if any. A stored finding may have several.
+	// On has the unchanged machines on which the pods fail, if any.
 	On      []string     `json:"on,omitempty"`
 	Message string       `json:"message"`
 	Phase   FindingPhase `json:"phase"`
@@ -226,8 +222,6 @@ type Finding struct {
 	Refused bool `json:"refused,omitempty"`
 	// Kernel has the changed kernel settings that were seen in effect on Machine during the failure, with keyed digests of their values.
 	Kernel map[string]string `json:"kernel,omitempty"`
-	// Amended is ignored. It is declared because a stored state may have it.
-	Amended bool `json:"amended,omitempty"`
 }
 
 // Symptom is how a finding shows.
@@ -260,14 +254,6 @@ const (
 
 // Reported reports whether the finding has outlasted a timeout.
 func (p FindingPhase) Reported() bool { return p != FindingNoticed && p != FindingOpen }
-
-// Suspect is ignored. It is declared because a stored state may have it.
-type Suspect struct {
-	// Declared identifies each kind of part that Git declared for the machine.
-	Declared map[PartKind]string `json:"declared,omitempty"`
-	// Corrections are the kinds that Git has changed since, and that the machine does not run yet.
-	Corrections []PartKind `json:"corrections,omitempty"`
-}
 
 // Unread is a failure to read the workloads.
 type Unread struct {

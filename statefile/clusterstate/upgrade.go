@@ -97,10 +97,8 @@ type NodeUpgrade struct {
 	// Installs counts the installs that may have started. Confirmed means that the last succeeded.
 	Installs  int  `json:"installs,omitempty"`
 	Confirmed bool `json:"confirmed,omitempty"`
-	// Failures counts refused calls. With DrainSettings, it counts failed drains too.
+	// Failures counts refused calls.
 	Failures int `json:"failures,omitempty"`
-	// DrainSettings are those with which a drain failed. They are only read, from a stored state.
-	DrainSettings string `json:"drainSettings,omitempty"`
 	// Reason and Stopped are set once the upgrade has failed.
 	Reason  string `json:"reason,omitempty"`
 	Stopped string `json:"stopped,omitempty"`

@@ -328,42 +328,6 @@ func TestDrainRetry_NoCordonAfterAFreezeWhileBlocked(t *testing.T) {
 	})
 }
 
-// storeAsRelease moves the count of failed drains into the flight, where a stored state may have it.
-func storeAsRelease(state *clusterstate.State, failures int) {
-	settings := state.Machines["w-1"].FailedDrain.Settings
-	state.Machines["w-1"].FailedDrain = nil
-	if r := state.Rollout; r != nil {
-		r.Failures = failures
-		return
-	}
-	state.Upgrade.Node.Failures, state.Upgrade.Node.DrainSettings = failures, settings
-}
-
-// Installing a newer Ichor must not reboot a machine at which an earlier one has given up.
-func TestDrainRetry_KeepsTheStopOfAnEarlierRelease(t *testing.T) {
-	eachDrainingChange(t, func(s *scenario, change func(*scenario)) {
-		release := s.holdDrain("w-1")
-		change(s)
-		s.awaitStatus("w-1", "^DrainFailed")
-		s.awaitCordons()
-		s.editState(func(state *clusterstate.State) {
-			storeAsRelease(state, 3)
-			if r := state.Rollout; r != nil {
-				r.Phase, r.Stopped = "drain", "w-1 was not rebooted after 3 attempts"
-			} else {
-				state.Upgrade.Node.Stopped = "could not drain w-1 (attempt 3 of 3)"
-			}
-		})
-		release()
-		s.sleep(time.Hour)
-		require.Equal(s.t, 1, s.cordonsOf("w-1"))
-		require.Zero(s.t, s.rebootsOf("w-1"))
-
-		s.retryAsPrinted("w-1")
-		s.awaitRebootWithin(10 * time.Minute)
-	})
-}
-
 func TestDrainRetry_AgentKilled(t *testing.T) {
 	t.Parallel()
 	for name, change := range drainingChanges {

@@ -122,13 +122,10 @@ func TestFreeze_LetsARevertThrough(t *testing.T) {
 	}
 }
 
-// The edited state is that of a release which held a revert's reboot back for a freeze.
-func TestFreeze_KeepsTheRevertThatAnOlderReleaseLeftWaiting(t *testing.T) {
+// The migration sets this hold for a release which held a revert's reboot back for a freeze.
+func TestFreeze_KeepsTheRevertThatAnOlderReleaseRebootHold(t *testing.T) {
 	t.Parallel()
-	for policy, wait := range map[string]string{
-		"automatic": "at the end of a freeze (work resumes at 2027-01-04 00:00Z)",
-		"window":    "in a maintenance window (the next opens at 2027-01-04 00:00Z, after the freeze)",
-	} {
+	for _, policy := range []string{"automatic", "window"} {
 		t.Run(policy, func(t *testing.T) {
 			play(t, 1, 0, func(s *scenario) {
 				s.commit(fileWith(liveKey))
@@ -145,7 +142,7 @@ func TestFreeze_KeepsTheRevertThatAnOlderReleaseLeftWaiting(t *testing.T) {
 				s.push("the policy")
 				s.editState(func(state *clusterstate.State) {
 					state.Freeze = nil
-					state.Machines["cp-1"].Ready.Message = "cp-1 has a config change that needs a reboot; it reboots " + wait
+					state.Machines["cp-1"].RebootHold = clusterstate.HoldForFreeze
 				})
 				s.sleep(30 * time.Minute)
 				require.Len(t, s.calls("reboot"), 1)
@@ -153,7 +150,7 @@ func TestFreeze_KeepsTheRevertThatAnOlderReleaseLeftWaiting(t *testing.T) {
 				s.cluster.reboots = "automatic" // The next step drops the window.
 				s.shortenFreeze()
 				s.requireSuccess()
-				require.Empty(t, s.state().Machines["cp-1"].LeftWaiting)
+				require.Empty(t, s.state().Machines["cp-1"].RebootHold)
 			}, unreported)
 		})
 	}

@@ -260,7 +260,7 @@ func TestJoiners_TheirOutageReleasesNoEtcdSettings(t *testing.T) {
 	}
 }
 
-// The stored message is that of a release which changed no control plane until all had joined.
+// The migration sets this hold for a release which changed no control plane until all had joined.
 func TestJoiners_NewerIchorStartsNoWaitingReboot(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
@@ -276,14 +276,14 @@ func TestJoiners_NewerIchorStartsNoWaitingReboot(t *testing.T) {
 		s.hosts[0].process.kill("for an upgrade")
 		s.commit(fileWith(liveKey))
 		s.editState(func(state *clusterstate.State) {
-			state.Machines["cp-1"].Ready.Message = "waiting: control planes are changed only while etcd is healthy, but cp-2 is not a member"
+			state.Machines["cp-1"].RebootHold = clusterstate.HoldForMember
 		})
 		s.sleep(time.Hour)
 		require.Empty(t, s.having(liveKey))
-		require.Contains(t, s.describeMachines(), "an earlier release of Ichor has held the reboot of cp-1 back")
+		require.Contains(t, s.describeMachines(), "the reboot of cp-1 was on hold when Ichor was upgraded")
 
 		s.awaitOperation(s.typed("ichor node reboot cp-1"), clusterstate.OperationCompleted)
 		require.Contains(t, s.having(liveKey), "cp-1")
-		require.Empty(t, s.state().Machines["cp-1"].LeftWaiting)
+		require.Empty(t, s.state().Machines["cp-1"].RebootHold)
 	}, unreported)
 }

@@ -42,7 +42,7 @@ func scene(t *testing.T, keys *Keys) (*World, *process) {
 // put lets a process write a state.
 func put(t *testing.T, w *World, p *process, s *clusterstate.State) {
 	t.Helper()
-	s.SchemaVersion = 1
+	s.SchemaVersion = clusterstate.SchemaVersion
 	content, err := json.Marshal(s)
 	require.NoError(t, err)
 	data, err := statefile.EncodeRecord(w.clusters[0].keys.Sealer, "prod/state.json", 1, objectstore.NewNonce(), content)

@@ -166,7 +166,7 @@ func TestReuse_RemovalOutsideGitHoldsTheName(t *testing.T) {
 	})
 }
 
-func TestReuse_EarlierReleaseRemovalStays(t *testing.T) {
+func TestReuse_UndatedRemovalStays(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 2, func(s *scenario) {
 		m := s.machine("w-1")
@@ -177,7 +177,10 @@ func TestReuse_EarlierReleaseRemovalStays(t *testing.T) {
 		s.push("prune")
 		s.sleep(time.Minute)
 		s.hosts[0].process.kill("for an upgrade")
-		s.editState(func(state *clusterstate.State) { state.Machines["w-1"].RemovalCreated = time.Time{} })
+		s.editState(func(state *clusterstate.State) {
+			state.Machines["w-1"].RemovalCreated = time.Time{}
+			state.Machines["w-1"].RemovalDated = false
+		})
 		s.sleep(10 * time.Minute)
 		require.False(s.t, s.isConfigured(m))
 	})

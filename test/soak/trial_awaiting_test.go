@@ -67,12 +67,14 @@ func TestTrial_SignedUpgradeWithoutARequestIsHeld(t *testing.T) {
 	}, withoutAgent, manualReboots)
 }
 
-func TestTrial_ConvertedHoldProtectsAnUnreachableMachine(t *testing.T) {
+func TestTrial_UnsurveyedHoldProtectsAnUnreachableMachine(t *testing.T) {
 	tryChange(t, 2, func(s *scenario) {
 		s.requireApplied(clusterstate.ResultSuccess, "")
 		s.commitToWorkers(sysctl(model.SettingLosesDevice))
 		s.requireApplied(clusterstate.ResultFailure, "WorkloadsRegressed")
-		s.editState(func(state *clusterstate.State) { state.Trial.Sent = nil }) // A stored trial may lack the lists.
+		s.editState(func(state *clusterstate.State) {
+			state.Trial.Sent = []clusterstate.SentCommit{{Commit: state.Trial.Commit, Unsurveyed: true}}
+		})
 		s.power(false, "w-2")
 		s.apply(nil)
 		s.power(true, "w-2")

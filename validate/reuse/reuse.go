@@ -19,6 +19,7 @@ func RecordRemoval(record *clusterstate.MachineState, created time.Time) {
 	record.Removed = true
 	record.MemberID = ""
 	record.RemovalCreated = created.UTC()
+	record.RemovalDated = !created.IsZero()
 }
 
 // StillRemoved reports whether a declaration is that of a removed machine, and not of its
@@ -33,7 +34,7 @@ func StillRemoved(record *clusterstate.MachineState, m *schema.TalosMachine) boo
 	if !m.Spec.Approved || m.Spec.ApprovalDecision == nil {
 		return true
 	}
-	if record.RemovalCreated.IsZero() {
+	if !record.RemovalDated {
 		return true // No approval is known to be later.
 	}
 	return !m.Spec.ApprovalDecision.At.After(record.RemovalCreated)

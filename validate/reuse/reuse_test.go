@@ -31,7 +31,7 @@ func removalAt(created time.Time) []*schema.TalosOperation {
 func TestStillRemoved(t *testing.T) {
 	recorded := &clusterstate.MachineState{UUID: "a"}
 	RecordRemoval(recorded, hour(3))
-	ofEarlierRelease := &clusterstate.MachineState{UUID: "a", Removed: true}
+	undated := &clusterstate.MachineState{UUID: "a", Removed: true}
 	for name, test := range map[string]struct {
 		record   *clusterstate.MachineState
 		uuid     string
@@ -42,7 +42,7 @@ func TestStillRemoved(t *testing.T) {
 		"an approval in the same second":        {recorded, "a", 3, true},
 		"a later approval":                      {recorded, "a", 4, false},
 		"other hardware":                        {recorded, "b", 1, false},
-		"a removal at an unknown time":          {ofEarlierRelease, "a", 4, true},
+		"a removal at an unknown time":          {undated, "a", 4, true},
 	} {
 		m := declared("w-1", test.uuid, schema.RoleWorker, hour(test.approved))
 		require.Equal(t, test.want, StillRemoved(test.record, m), name)

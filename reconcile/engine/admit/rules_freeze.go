@@ -55,7 +55,7 @@ func RebootsInFreeze(d *steps.Decision, name string) bool {
 	if isNew(d, name) || core.FlightOf(d.Next, name).Rollback != nil {
 		return true
 	}
-	return Returns(d, name) && d.Next.Machines[name].LeftWaiting != clusterstate.ForFreeze
+	return Returns(d, name) && d.Next.Machines[name].RebootHold != clusterstate.HoldForFreeze
 }
 
 // CalendarWait is [core.Input.CalendarWait] for the reboot that a machine's config needs.

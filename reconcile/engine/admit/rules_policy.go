@@ -15,10 +15,9 @@ import (
 func checkManualReboots(d *steps.Decision, r Request) Verdict {
 	name := r.Machine
 	manual := d.In.Cluster.Object.Spec.Rollout.RebootPolicy() == schema.RebootsManual
-	// A stored state may have a failing machine that waits without a StagedDigest. Upgrading
-	// Ichor must not reboot it.
-	stagedByOlderRelease := d.Next.Machines[name].StagedDigest == ""
-	if (manual || stagedByOlderRelease) && core.NeedsRepair(d.In, d.Next, name) {
+	// A failing machine is rebooted only for a config that Ichor has staged as its repair.
+	stagedByOthers := d.Next.Machines[name].StagedDigest == ""
+	if (manual || stagedByOthers) && core.NeedsRepair(d.In, d.Next, name) {
 		return stopf("it is failing (%s)", core.Unhealthy(d.In, d.Next, name)).
 			With(remedy.Run("ichor node reboot %s --skip-drain", name).As("reboot it"))
 	}

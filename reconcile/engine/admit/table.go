@@ -31,7 +31,7 @@ const (
 	CanaryFirst
 	StagedTooEarly
 	TwoVoters
-	LeftWaiting
+	RebootHold
 	LastManager
 	ManagerUnproved
 	SignedRebootFirst
@@ -84,7 +84,7 @@ var checks = map[Reason]func(*steps.Decision, Request) Verdict{
 	CanaryFirst:          checkCanary,
 	StagedTooEarly:       checkStaging,
 	TwoVoters:            checkTwoVoters,
-	LeftWaiting:          checkLeftWaiting,
+	RebootHold:           checkRebootHold,
 	LastManager:          checkLastManager,
 	ManagerUnproved:      checkHandover,
 	SignedRebootFirst:    checkSignedReboots,
@@ -143,18 +143,18 @@ func (r Reason) OfWorkloads() bool { return slices.Contains(workloadRules, r) }
 var rulesOf = map[Step][]Reason{
 	Queue:            {UnsafeConfig, ForeignConfig, AlarmFirst, UpgradeFirst, Obstacle},
 	Try:              slices.Concat(startRules, []Reason{LastManager, SignedRebootFirst}),
-	Stage:            slices.Concat(startRules, []Reason{CanaryFirst, StagedTooEarly, TwoVoters, LeftWaiting, LastManager}),
+	Stage:            slices.Concat(startRules, []Reason{CanaryFirst, StagedTooEarly, TwoVoters, RebootHold, LastManager}),
 	KeepStaged:       {FailedElsewhere, ManagerUnproved, UpgradeFirst, SharedFiles, StagedTooEarly, TwoVoters, CanaryFirst},
 	Config:           slices.Concat(configRules, workloadRules, []Reason{OutOfTurn}),
 	SendTry:          {FailedElsewhere},
 	SendStaged:       {FailedElsewhere, CanaryFirst},
-	Reboot:           slices.Concat([]Reason{BootEntryInDoubt, LeftWaiting, EtcdPortClosed, SharedFiles, ManualReboots, Calendar}, configRules, []Reason{NoAddressAtBoot, UnfitToReboot}, workloadRules, []Reason{OutOfTurn}),
+	Reboot:           slices.Concat([]Reason{BootEntryInDoubt, RebootHold, EtcdPortClosed, SharedFiles, ManualReboots, Calendar}, configRules, []Reason{NoAddressAtBoot, UnfitToReboot}, workloadRules, []Reason{OutOfTurn}),
 	LiveReturn:       returnRules,
-	ReturnWithReboot: slices.Concat([]Reason{BootEntryInDoubt, LeftWaiting, EtcdPortClosed, ManualReboots, Calendar}, returnRules, []Reason{NoAddressAtBoot, UnfitToReboot}),
+	ReturnWithReboot: slices.Concat([]Reason{BootEntryInDoubt, RebootHold, EtcdPortClosed, ManualReboots, Calendar}, returnRules, []Reason{NoAddressAtBoot, UnfitToReboot}),
 	OwnReboot:        {BootEntryInDoubt, EtcdPortClosed},
 	RequestedReboot:  {BootEntryInDoubt, NoAddressAtBoot, UnfitToReboot},
 	StagedConfig:     workloadRules,
-	Talos:            slices.Concat([]Reason{Postponed}, clusterRules, []Reason{LeftWaiting, ReturnFirst, EtcdPortClosed, NoAddressAtBoot, UnfitToInstall}, workloadRules),
+	Talos:            slices.Concat([]Reason{Postponed}, clusterRules, []Reason{RebootHold, ReturnFirst, EtcdPortClosed, NoAddressAtBoot, UnfitToInstall}, workloadRules),
 	SignedTalos:      slices.Concat([]Reason{UpgradeInFlight, NoAddressAtBoot, UnfitToInstall}, workloadRules, []Reason{ImageRefused}),
 	InstalledTalos:   clusterRules,
 	SecondDrain:      {Postponed},
@@ -218,7 +218,7 @@ var waivedBy = map[core.Exception][]Reason{
 	Started:      slices.Concat([]Reason{VersionReverted, SignedRebootFirst}, startRules, workloadRules),
 	Override:     workloadRules,
 	RiskyBoot:    {BootEntryInDoubt, NoAddressAtBoot},
-	SignedReboot: {WorkersDown, StagedTooEarly, LeftWaiting, Frozen, JoinerFailed},
+	SignedReboot: {WorkersDown, StagedTooEarly, RebootHold, Frozen, JoinerFailed},
 	EndpointMove: {Replacing},
 	Restore:      slices.Concat([]Reason{VersionReverted}, startRules, workloadRules),
 

@@ -14,7 +14,7 @@ import (
 // endedBy returns who can end the objection of a rule.
 func endedBy(d *steps.Decision, r Request, v Verdict) core.Awaited {
 	switch v.Reason {
-	case ManualReboots, Calendar, Frozen, SharedFiles, Postponed, Unlisted, RunEnding, FailedElsewhere, VersionReverted, Replacing, LeftWaiting:
+	case ManualReboots, Calendar, Frozen, SharedFiles, Postponed, Unlisted, RunEnding, FailedElsewhere, VersionReverted, Replacing, RebootHold:
 		return core.Person
 	case StagedTooEarly, TwoVoters, ManagerUnproved, UnsafeConfig, ForeignConfig, AlarmFirst, ImageRefused, NoAddressAtBoot, BootEntryInDoubt, EtcdPortClosed:
 		return core.Person
@@ -130,7 +130,7 @@ var exitOf = map[Reason]remedy.Remedy{
 	Postponed:          changeCalendar,
 	StagedTooEarly:     changeCalendar,
 	TwoVoters:          core.SeeStatus,
-	LeftWaiting:        core.SeeStatus,
+	RebootHold:         core.SeeStatus,
 	Unlisted:           remedy.Apply,
 	RunEnding:          remedy.Apply,
 	FailedElsewhere:    remedy.Revert,

@@ -32,7 +32,7 @@ func LostStateRemedies(controlPlanes ...string) []remedy.Remedy {
 // bootstrap plans a new cluster's only Bootstrap call, on the earliest approved control plane. Every
 // guard must hold in this pass's observations; anything unknown blocks it.
 func bootstrap(d *steps.Decision) steps.Result {
-	core.ReleaseLock(d.Next, core.LockBootstrap) // A stored state may hold it between two calls.
+	core.ReleaseLock(d.Next, core.LockBootstrap) // It is needed only during a call.
 	started := core.AwaitsEtcd(d.Next)
 	if started && !d.Next.Bootstrap.Wait.Since.IsZero() {
 		trackBootstrapWait(d)

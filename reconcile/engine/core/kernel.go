@@ -32,8 +32,8 @@ func KernelProblems(in *Input, before *clusterstate.KernelBaseline, seen Seen) (
 	}
 	for _, name := range checkedSettings(in, seen) {
 		works := seen.Kernel[name]
-		newlyFailed := works == fact.No && !listsSetting(before.Failed, name)
-		unloaded := works == fact.Unknown && listsSetting(before.Loaded, name)
+		newlyFailed := works == fact.No && !slices.Contains(before.Failed, StoredSetting(name))
+		unloaded := works == fact.Unknown && slices.Contains(before.Loaded, StoredSetting(name))
 		if newlyFailed || unloaded {
 			problems = append(problems, health.Problem{Component: kernelPrefix + name, Message: describeSetting(name)})
 		}
@@ -48,11 +48,6 @@ func StoredSetting(name string) string {
 		return fmt.Sprintf("module #%.8x", sha256.Sum256([]byte(name)))
 	}
 	return name
-}
-
-// listsSetting also accepts plain names, which a stored state may have.
-func listsSetting(stored []string, name string) bool {
-	return slices.Contains(stored, StoredSetting(name)) || slices.Contains(stored, name)
 }
 
 // checkedSettings omits those that the user ignores, such as one that the kernel accepts only once per boot.

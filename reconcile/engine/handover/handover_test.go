@@ -34,11 +34,7 @@ func TestTransitions(t *testing.T) {
 		"the last release is awaited":  {`{"phase":"releasing","releases":4}`, facts{lease: lease{state: electing}}, "waiting"},
 		"the old one always wins":      {`{"phase":"waiting","releases":4}`, old, "failed"},
 		"a late proof":                 {`{"phase":"failed","lost":2}`, changed, "proved"},
-		"older record, in progress":    {`{"releases":7,"releasedAt":"2026-01-01T00:00:00Z"}`, old, "releasing"},
-		"older record, failed":         {`{"releases":12,"failed":true}`, old, "failed"},
-		"older record, next commit":    {`{"failed":true}`, old, "releasing"},
-		"older record, earlier commit": {`{"commit":"earlier","lost":2,"failed":true}`, old, "releasing"},
-		"older record, changed leads":  {`{"releases":1,"leader":"b"}`, changed, "proved"},
+		"a new commit after a failure": {`{"commit":"earlier","phase":"failed","lost":2,"failed":true}`, old, "releasing"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			state := &clusterstate.State{Handover: &clusterstate.Handover{Machine: "a"}}

@@ -40,9 +40,6 @@ func Track(d *steps.Decision) {
 	if h == nil {
 		return
 	}
-	if h.Phase == "" {
-		convert(h)
-	}
 	switch {
 	case obsolete(d, h):
 		d.Next.Handover = nil
@@ -51,17 +48,6 @@ func Track(d *steps.Decision) {
 	case h.Phase != clusterstate.HandoverQueued:
 		d.In.RequestKubernetes() // Await may be reached only after this pass has read the Nodes.
 	}
-}
-
-// convert gives a phase to a record from a release that stored none.
-func convert(h *clusterstate.Handover) {
-	if h.Failed && h.Lost+h.Releases > 0 {
-		h.Phase = clusterstate.HandoverFailed
-		return
-	}
-	h.Phase = clusterstate.HandoverQueued
-	// That release emptied the holder, so the old leader often won again through no fault of the others.
-	h.Releases = min(h.Releases, 1)
 }
 
 func obsolete(d *steps.Decision, h *clusterstate.Handover) bool {

@@ -137,13 +137,6 @@ func rename(s *clusterstate.State, old, name string) {
 			}
 		}
 	}
-	for _, c := range s.Workloads {
-		to(&c.Machine)
-		to(&c.From)
-	}
-	for n := range s.Changed {
-		to(&s.Changed[n])
-	}
 	if h := s.Handover; h != nil {
 		to(&h.Machine)
 	}

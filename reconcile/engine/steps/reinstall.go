@@ -55,7 +55,7 @@ func removedAt(s *clusterstate.State, name string) time.Time {
 func (d *Decision) ApproveAgain(name string) remedy.Remedy {
 	record := d.In.Record(name)
 	seen, _ := d.In.Observed(name)
-	removed := record.Removed && !record.RemovalCreated.IsZero()
+	removed := record.Removed && record.RemovalDated
 	installable := seen.Mode == talos.ModeMaintenance && !core.Reclaiming(d.Next, name)
 	if !removed || !installable {
 		return remedy.Remedy{}

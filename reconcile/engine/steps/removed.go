@@ -31,7 +31,7 @@ func (d *Decision) leftAGap(name string) bool {
 
 // reuseHint returns a message suffix if an approval can start a new machine.
 func (d *Decision) reuseHint(name string) string {
-	if d.Next.Machines[name].RemovalCreated.IsZero() {
+	if !d.Next.Machines[name].RemovalDated {
 		return "; add it again only after that has been applied"
 	}
 	if core.Reclaiming(d.Next, name) {

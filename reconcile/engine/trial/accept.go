@@ -26,7 +26,7 @@ func AcceptsHold(in *core.Input, t *clusterstate.Trial) bool {
 // before it, but never for a later one.
 func acceptsAll(in *core.Input, t *clusterstate.Trial, findings []clusterstate.Finding) bool {
 	spec := in.Cluster.Object.Spec.Rollout.Workloads
-	accepted := slices.IndexFunc(t.Sent, func(sent clusterstate.SentCommit) bool { return spec.Accepts(sent.Commit) })
+	accepted := slices.IndexFunc(t.Sent, func(sent clusterstate.SentCommit) bool { return !sent.Unsurveyed && spec.Accepts(sent.Commit) })
 	for _, f := range findings {
 		commit := commitHeldBy(t, f)
 		if !spec.Accepts(commit) && turnOf(t, commit) >= accepted {
@@ -36,9 +36,9 @@ func acceptsAll(in *core.Input, t *clusterstate.Trial, findings []clusterstate.F
 	return true
 }
 
-// turnOf returns a commit's place in the order of sending, or -1 if it is not recorded.
+// turnOf returns a commit's place in the order of sending, or -1 if that is not known.
 func turnOf(t *clusterstate.Trial, commit string) int {
-	return slices.IndexFunc(t.Sent, func(sent clusterstate.SentCommit) bool { return sent.Commit == commit })
+	return slices.IndexFunc(t.Sent, func(sent clusterstate.SentCommit) bool { return !sent.Unsurveyed && sent.Commit == commit })
 }
 
 // allLossesKnown reports whether the latest change has had the time to show its own losses, which nobody has accepted.

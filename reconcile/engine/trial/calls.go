@@ -215,8 +215,8 @@ func recordSync(d *steps.Decision) {
 	setPhase(d, t, clusterstate.TrialWorking)
 	t.Sync = clusterstate.SyncRunning
 	recordCommit(d, t)
-	for _, sent := range t.Sent {
-		delete(sent.Awaiting, nameOf(manifestsPart))
+	for n := range t.Sent {
+		t.Sent[n].AwaitsManifests = false
 	}
 	retry(t)
 	for _, name := range d.Wanted {

@@ -23,7 +23,7 @@ var (
 )
 
 // wholeCluster takes the place of a machine's name for the manifests, which are sent once for the cluster.
-// No machine can have this name. It is stored in SentCommit.Awaiting.
+// No machine can have this name.
 const wholeCluster = ""
 
 // kubernetesParts returns the components, in the order of an upgrade.
@@ -54,7 +54,8 @@ func recordCommit(d *steps.Decision, t *clusterstate.Trial) {
 		}
 	}
 	t.Commit = d.In.Cluster.Commit
-	if sentCommit(t, t.Commit) == nil {
+	if surveyOf(t, t.Commit) == nil {
+		t.Sent = xslices.Filter(t.Sent, func(c clusterstate.SentCommit) bool { return c.Commit != t.Commit })
 		t.Sent = append(t.Sent, surveyCommit(d))
 	}
 }
@@ -67,8 +68,9 @@ func commitHeldBy(t *clusterstate.Trial, f clusterstate.Finding) string {
 	return f.Commit
 }
 
-func sentCommit(t *clusterstate.Trial, commit string) *clusterstate.SentCommit {
-	return xslices.Find(t.Sent, func(c clusterstate.SentCommit) bool { return c.Commit == commit })
+// surveyOf returns what the machines lacked of a commit, or nil if that is not known.
+func surveyOf(t *clusterstate.Trial, commit string) *clusterstate.SentCommit {
+	return xslices.Find(t.Sent, func(c clusterstate.SentCommit) bool { return c.Commit == commit && !c.Unsurveyed })
 }
 
 // surveyCommit lists the machines that lack each part of the applied commit.
@@ -90,10 +92,7 @@ func surveyCommit(d *steps.Decision) clusterstate.SentCommit {
 			awaiting[nameOf(part)] = slices.Concat(names, unknown)
 		}
 	}
-	if changesManifests(d, known) {
-		awaiting[nameOf(manifestsPart)] = []string{wholeCluster}
-	}
-	sent := clusterstate.SentCommit{Commit: d.In.Cluster.Commit}
+	sent := clusterstate.SentCommit{Commit: d.In.Cluster.Commit, AwaitsManifests: changesManifests(d, known)}
 	if len(awaiting) > 0 {
 		sent.Awaiting = awaiting
 	}
@@ -186,9 +185,12 @@ func sentPart(t *clusterstate.Trial, name string, part clusterstate.Part) *clust
 
 // awaits reports whether a machine, or wholeCluster, has yet to get a part of a commit. Without a list, every machine has.
 func awaits(t *clusterstate.Trial, commit, name string, part clusterstate.Part) bool {
-	sent := sentCommit(t, commit)
+	sent := surveyOf(t, commit)
 	if sent == nil || slices.Contains(sent.Awaiting[nameOf(part)], name) {
 		return true
+	}
+	if part.Kind == clusterstate.PartManifests {
+		return sent.AwaitsManifests
 	}
 	// An image boots with the config in Git.
 	return part.Kind == clusterstate.PartTalos && awaits(t, commit, name, ConfigPart)
@@ -196,12 +198,11 @@ func awaits(t *clusterstate.Trial, commit, name string, part clusterstate.Part) 
 
 // anyAwaits reports whether a machine has yet to be sent a part of a commit. Without a list, that is assumed.
 func anyAwaits(t *clusterstate.Trial, commit string) bool {
-	sent := sentCommit(t, commit)
+	sent := surveyOf(t, commit)
 	if sent == nil {
 		return true
 	}
-	needsSync := slices.Contains(sent.Awaiting[nameOf(manifestsPart)], wholeCluster)
-	if needsSync && t.Sync == clusterstate.SyncNone {
+	if sent.AwaitsManifests && t.Sync == clusterstate.SyncNone {
 		return true
 	}
 	for _, part := range machineParts {

@@ -14,7 +14,6 @@ import (
 
 // Follow brings the record up to date with Git. It runs before any work, and reads no workloads.
 func Follow(d *steps.Decision) {
-	convertChecks(d)
 	if d.In.Workloads.Readable { // A forecast keeps the choice.
 		chooseFirstWorker(d)
 	}
@@ -29,7 +28,6 @@ func Follow(d *steps.Decision) {
 	if t.Stranding != nil && t.Stranding.Commit != d.In.Cluster.Commit {
 		t.Stranding = nil
 	}
-	convertPauses(t)
 	dropExcused(d, t)
 	crossOff(d, t)
 	for n := range t.Findings {

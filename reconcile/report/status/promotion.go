@@ -70,7 +70,7 @@ func HaltOf(s *clusterstate.State) *clusterstate.Standstill {
 // checksWorkloads reports whether the workloads have yet to show that a change did them no harm.
 func checksWorkloads(s *clusterstate.State) bool {
 	if s.Trial == nil {
-		return len(s.Workloads) > 0
+		return false
 	}
 	return s.Trial.Phase != clusterstate.TrialWaiting || len(s.Trial.Findings) > 0
 }

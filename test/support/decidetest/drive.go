@@ -42,7 +42,7 @@ type Drive struct {
 }
 
 func NewDrive(m *Scripted, count int) *Drive {
-	return &Drive{Model: m, Cluster: m.Desired(count), Wanted: "config-1", State: &clusterstate.State{SchemaVersion: 1, Cluster: clusterstate.ClusterIdentity{Name: "prod"},
+	return &Drive{Model: m, Cluster: m.Desired(count), Wanted: "config-1", State: &clusterstate.State{SchemaVersion: clusterstate.SchemaVersion, Cluster: clusterstate.ClusterIdentity{Name: "prod"},
 		Writer: clusterstate.Writer{ID: "agent-1", Epoch: 1, Since: m.Now}}}
 }
 

@@ -91,7 +91,7 @@ func (s *Story) Do(line string) {
 		}
 	case "lose-state":
 		s.Drive.Operations.forget()
-		s.Drive.State = &clusterstate.State{SchemaVersion: 1, Writer: clusterstate.Writer{ID: "agent-2", Epoch: 1, Since: s.Drive.Model.Now}}
+		s.Drive.State = &clusterstate.State{SchemaVersion: clusterstate.SchemaVersion, Writer: clusterstate.Writer{ID: "agent-2", Epoch: 1, Since: s.Drive.Model.Now}}
 	case "outcome": // outcome refused <message>: what the call is answered with
 		s.Drive.State = core.CloneState(s.Drive.State)
 		s.Drive.State.Intent.Outcome = clusterstate.Outcome(arguments[0])

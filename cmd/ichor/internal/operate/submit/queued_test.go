@@ -34,7 +34,7 @@ func (f *fixture) withState(t *testing.T) (change func(func(*clusterstate.State)
 	require.NoError(t, err)
 	tip := f.server.Tip("main")
 	require.NoError(t, state.Create(t.Context(), &clusterstate.State{
-		SchemaVersion: 1, Cluster: clusterstate.ClusterIdentity{Name: "prod"}, OperationsFrom: tip, Revision: clusterstate.RevisionState{Applied: tip},
+		SchemaVersion: clusterstate.SchemaVersion, Cluster: clusterstate.ClusterIdentity{Name: "prod"}, OperationsFrom: tip, Revision: clusterstate.RevisionState{Applied: tip},
 		Machines: map[string]*clusterstate.MachineState{"cp-1": {Managed: true}, "w-1": {Managed: true}},
 	}))
 	return func(change func(*clusterstate.State)) {

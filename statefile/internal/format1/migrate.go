@@ -1,0 +1,56 @@
+// Package format1 converts a state of format 1 to format 2. It is the only code that knows format 1,
+// and what earlier releases stored in it.
+//
+// The conversion is frozen. It works on JSON and imports nothing of Ichor, so that no later change to a type
+// or a message can change its result. A later format gets a migration of its own, which starts from this one's.
+package format1
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+)
+
+// Version is the schemaVersion of the states that Migrate converts.
+const Version = 1
+
+// Migrate returns the content of a state in format 2. It keeps a field that it does not know, so
+// that decoding the result refuses it.
+func Migrate(content []byte) ([]byte, error) {
+	var raw struct {
+		Audit json.RawMessage `json:"audit"`
+	}
+	if err := json.Unmarshal(content, &raw); err != nil {
+		return nil, err
+	}
+	var state object
+	decoder := json.NewDecoder(bytes.NewReader(content))
+	decoder.UseNumber()
+	if err := decoder.Decode(&state); err != nil {
+		return nil, err
+	}
+	if state == nil {
+		return nil, errors.New("it is null")
+	}
+
+	convertWaits(state)
+	convertTrial(state)
+	convertHandover(state.child("handover"))
+	convertFailedDrains(state)
+	for _, machine := range state.children("machines") {
+		convertMachine(machine)
+	}
+
+	// The hashes of the audit's chain cover the bytes of the pending events, including the order of their keys.
+	state["audit"] = raw.Audit
+	state["schemaVersion"] = 2
+	return json.Marshal(state)
+}
+
+// flights returns the work on each machine. The first one has the state's own fields, which may concern several.
+func flights(state object) []object {
+	upgrade := state.child("upgrade")
+	own := object{"intent": state["intent"], "rollout": state["rollout"], "rollback": state["rollback"],
+		"node": upgrade["node"], "component": upgrade["component"]}
+	return append([]object{own}, state.children("flights")...)
+}
