@@ -141,9 +141,6 @@ func (f *roller) uncordon(m *schema.TalosMachine, r *clusterstate.RolloutState) 
 
 // watchStoppedReboot is done once Git has changed, or the machine is healthy with the config.
 func (f *roller) watchStoppedReboot(m *schema.TalosMachine, r *clusterstate.RolloutState) (action *core.Action, done bool) {
-	if r.DrainSettings != "" && r.DrainSettings != steps.DrainSettings(f.In) {
-		return nil, true // The stored stop is for a drain, and names new settings as a remedy.
-	}
 	if act := f.disrupt(m, r, steps.StageUncordon).Act; act != nil && !f.Etcd.ReadOnly() {
 		return act, false
 	}
