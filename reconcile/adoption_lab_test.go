@@ -18,6 +18,7 @@ import (
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/render"
 	"ichor.maesh.dev/test/support/decidetest"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 // byHand configures a machine in maintenance mode as somebody without Ichor would, with a sysctl that Git doesn't have. mark is that of
@@ -90,7 +91,7 @@ func TestASignedAdoptTakesMachinesOver(t *testing.T) {
 		op := adopted("w-1", "")
 		require.Contains(t, op.Message, "taken over from the Ichor instance with state ID elsewhere")
 		report = l.run(l.config("agent-2"), func(r Report) bool {
-			return saysOf(r, "w-1").Status && len(r.Clusters) > 0 && r.Clusters[0].State.Rollout == nil && r.Clusters[0].State.Machines["w-1"].TakenFrom == ""
+			return saysOf(r, "w-1").Status && len(r.Clusters) > 0 && statetest.Alone(r.Clusters[0].State).Rollout == nil && r.Clusters[0].State.Machines["w-1"].TakenFrom == ""
 		})
 		require.True(t, saysOf(report, "w-1").Status, "%+v", saysOf(report, "w-1"))
 		require.Empty(t, report.Clusters[0].State.Machines["w-1"].TakenFrom, "what bears the other's mark once more is the other's")

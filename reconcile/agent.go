@@ -368,7 +368,7 @@ func (a *Agent) trying() bool {
 // Only an agent that stays for a while can give up on that drain, or prove that the call never started.
 func (a *Agent) preparingReboot() bool {
 	return slices.ContainsFunc(a.Report().Clusters, func(c ClusterReport) bool {
-		return c.State != nil && !c.Blocked && slices.ContainsFunc(c.State.AllFlights(), func(f clusterstate.Flight) bool {
+		return c.State != nil && !c.Blocked && slices.ContainsFunc(c.State.Flights, func(f clusterstate.Flight) bool {
 			draining := f.Rollout != nil && f.Rollout.Phase == core.PhaseDrain && f.Rollout.Stopped == "" && c.State.Lock != nil
 			return draining || f.Intent != nil && f.Intent.Outcome == "" && f.Intent.Action == string(core.ActReboot)
 		})

@@ -175,7 +175,7 @@ func permittedWorkRuns(s *clusterstate.State, refused []contract.Disruption) boo
 		isRefused := slices.ContainsFunc(refused, func(d contract.Disruption) bool { return d.Operation == op.Digest })
 		return op.Phase == clusterstate.OperationRunning && !isRefused
 	}
-	return slices.ContainsFunc(s.AllFlights(), func(f clusterstate.Flight) bool {
+	return slices.ContainsFunc(s.Flights, func(f clusterstate.Flight) bool {
 		if slices.ContainsFunc(refused, func(d contract.Disruption) bool { return d.Machine == f.Machine() }) {
 			return false
 		}
@@ -194,7 +194,7 @@ func Unfinished(s *clusterstate.State) (lines []string) {
 			lines = append(lines, machine+" may be cordoned until the work continues")
 		}
 	}
-	for _, f := range s.AllFlights() {
+	for _, f := range s.Flights {
 		if r := f.Rollout; r != nil {
 			if cordon(r.Machine, r.Evacuation); core.Trying(s, r.Machine) {
 				lines = append(lines, r.Machine+" is trying a config, which Talos rolls back within minutes")

@@ -24,6 +24,7 @@ import (
 	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/support/decidetest"
 	"ichor.maesh.dev/test/support/fleettest"
+	"ichor.maesh.dev/test/support/statetest"
 	"ichor.maesh.dev/test/talossim"
 )
 
@@ -222,7 +223,7 @@ func TestOnePassSeesATriedConfigThrough(t *testing.T) {
 		l.source.Push(l.fleet.files)
 		report, err := New(l.config("agent-2")).Once(t.Context())
 		require.NoError(t, err)
-		rollout := report.Clusters[0].State.Rollout
+		rollout := statetest.Alone(report.Clusters[0].State).Rollout
 		require.True(t, rollout == nil || rollout.Phase == core.PhaseConfirm || rollout.Phase == core.PhaseSettle, "%+v", rollout)
 		require.Equal(t, map[string]int{"cp-1": 3}, l.accepted("ApplyConfiguration"), "a first config, one try, one confirmation")
 	})
@@ -254,7 +255,7 @@ func TestTheWayOutOfABootstrapWhoseMachineIsGoneForGood(t *testing.T) {
 		l.farm.Node("cp-1").Inject(talossim.Fault{Method: "Bootstrap", Kind: talossim.DropEffect})
 		off := false
 		report := l.run(l.config("agent-1"), func(r Report) bool {
-			if state := stateOf(r); state != nil && state.Intent != nil && state.Intent.Action == string(core.ActBootstrap) && state.Intent.Outcome == clusterstate.OutcomeOK && !off {
+			if state := stateOf(r); state != nil && state.LoneIntent() != nil && state.LoneIntent().Action == string(core.ActBootstrap) && state.LoneIntent().Outcome == clusterstate.OutcomeOK && !off {
 				off = true
 				require.NoError(t, l.farm.Node("cp-1").PowerOff())
 			}

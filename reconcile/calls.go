@@ -62,7 +62,7 @@ func (cs *callSender) act(ctx context.Context, desired core.Cluster, plan core.P
 		if base == nil {
 			return false, trouble("StateUnavailable", "the state of %s was not read", cs.name)
 		}
-		if base.Intent != nil {
+		if base.LoneIntent() != nil {
 			// Only a first config that the machine took lets the next one follow in the same pass.
 			if base, err = cs.settled(ctx, base); err != nil || base == nil {
 				return true, err
@@ -150,7 +150,7 @@ func (cs *callSender) blameTry(ctx context.Context, action core.Action, failure 
 // settled ends the intent of a first config that the machine took: its answer is all the proof there is, and enough. Nil: the
 // intent stands, and the next look at the machines settles it.
 func (cs *callSender) settled(ctx context.Context, base *clusterstate.State) (*clusterstate.State, error) {
-	intent := *base.Intent
+	intent := *base.LoneIntent()
 	if intent.Action != string(core.ActFirstConfig) || intent.Outcome != clusterstate.OutcomeOK {
 		return nil, nil
 	}

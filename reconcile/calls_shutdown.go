@@ -13,12 +13,16 @@ import (
 // agent's own machine, would never come.
 func (cs *callSender) settleShutdown(ctx context.Context) (accepted bool, err error) {
 	state := cs.secrets.knownState()
-	if state == nil || state.Intent == nil || state.Intent.Outcome != clusterstate.OutcomeOK {
+	if state == nil {
+		return false, nil
+	}
+	intent := state.LoneIntent()
+	if intent == nil || intent.Outcome != clusterstate.OutcomeOK {
 		return false, nil
 	}
 	next := core.CloneState(state)
-	next.Intent = nil
-	ops.ShutdownSent(next, *state.Intent)
-	err = cs.writer.store(ctx, state, core.Plan{Next: next, Resolved: &core.ResolvedIntent{Intent: *state.Intent, Outcome: "the machine accepted the request"}})
+	next.DropIntent(intent.Machine)
+	ops.ShutdownSent(next, *intent)
+	err = cs.writer.store(ctx, state, core.Plan{Next: next, Resolved: &core.ResolvedIntent{Intent: *intent, Outcome: "the machine accepted the request"}})
 	return err == nil, err
 }

@@ -15,6 +15,7 @@ import (
 	"ichor.maesh.dev/test/support/crashmatrix"
 	"ichor.maesh.dev/test/support/decidetest"
 	"ichor.maesh.dev/test/support/fleettest"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 // killed is one operation whose agents are killed.
@@ -237,12 +238,12 @@ func (k killed) doubts(w *world) bool {
 		b := s.Backups["hourly"]
 		return b != nil && b.Request != nil && !b.Request.Started.IsZero() && b.Request.Done.IsZero()
 	}
-	if s.Intent == nil || s.Intent.Outcome != "" {
+	if s.LoneIntent() == nil || s.LoneIntent().Outcome != "" {
 		return false
 	}
-	kind := core.ActionKind(s.Intent.Action)
-	if w.model.Accepted[s.Intent.Action+" "+s.Intent.Machine] == 0 {
-		return slices.Contains(k.pauses, kind) || core.Repeats(s, s.Intent.Machine, kind, s.Intent.BootID) // A call is repeated only once.
+	kind := core.ActionKind(s.LoneIntent().Action)
+	if w.model.Accepted[s.LoneIntent().Action+" "+s.LoneIntent().Machine] == 0 {
+		return slices.Contains(k.pauses, kind) || core.Repeats(s, s.LoneIntent().Machine, kind, s.LoneIntent().BootID) // A call is repeated only once.
 	}
 	return slices.Contains(k.unsure, kind)
 }
@@ -283,7 +284,7 @@ func (k killed) completed(t *testing.T, w *world) {
 	require.LessOrEqual(t, w.snapshots, 1+resumed)
 	require.Empty(t, w.cordoned())
 	require.Nil(t, state.Lock)
-	require.Nil(t, state.Intent)
+	require.Nil(t, state.LoneIntent())
 	keys := 0
 	require.NoError(t, w.store.List(t.Context(), "prod/audit/once/", "", func(objectstore.ObjectInfo) error { keys++; return nil }))
 	require.Equal(t, len(w.files), keys, "one object for each operation that was begun")
@@ -306,14 +307,14 @@ func TestAnAgentKilledAnywhereInARolledReboot(t *testing.T) {
 	m := newMortals(t)
 	over := func(w *world) func(*clusterstate.State) bool {
 		return func(s *clusterstate.State) bool {
-			ended := s.Rollout == nil && w.model.Nodes["w-1"].Observe().ActiveDigest == "config-2"
-			return w.quiet(s) && (ended || s.Rollout != nil && s.Rollout.Stopped != "")
+			ended := statetest.Alone(s).Rollout == nil && w.model.Nodes["w-1"].Observe().ActiveDigest == "config-2"
+			return w.quiet(s) && (ended || statetest.Alone(s).Rollout != nil && statetest.Alone(s).Rollout.Stopped != "")
 		}
 	}
 	w := m.newWorld(t, rolledReboot)
 	var points []string
 	w.live(func(point string) bool { points = append(points, point); return false }, over(w))
-	require.Nil(t, w.state().Rollout)
+	require.Nil(t, statetest.Alone(w.state()).Rollout)
 	require.Subset(t, points, []string{"after Cordon w-1", "after state Intent reboot w-1", "after Reboot w-1", "after Uncordon w-1"})
 	crashmatrix.Of(t, "reboot for a changed config", crashmatrix.Modelled).Each(t, len(points), 24, 5, nil, func(t *testing.T, n int) {
 		w := m.newWorld(t, rolledReboot)
@@ -322,7 +323,7 @@ func TestAnAgentKilledAnywhereInARolledReboot(t *testing.T) {
 		require.True(t, died)
 		require.Equal(t, points[n], at)
 		w.live(nil, over(w))
-		require.Nil(t, w.state().Rollout, "killed %s", at)
+		require.Nil(t, statetest.Alone(w.state()).Rollout, "killed %s", at)
 		require.Equal(t, 1, w.model.Accepted["reboot w-1"], "killed %s", at)
 	})
 }

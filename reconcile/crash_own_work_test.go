@@ -12,6 +12,7 @@ import (
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/test/support/crashmatrix"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 // unasked is something that an agent does by itself.
@@ -128,14 +129,14 @@ func (u unasked) begin(t *testing.T, m *mortals) *world {
 
 func (u unasked) over(w *world) func(*clusterstate.State) bool {
 	return func(s *clusterstate.State) bool {
-		return w.quiet(s) && (u.ended(w) && s.Rollout == nil && len(s.Joins) == 0 || u.stuck(s) != "")
+		return w.quiet(s) && (u.ended(w) && statetest.Alone(s).Rollout == nil && len(s.Joins) == 0 || u.stuck(s) != "")
 	}
 }
 
 // stuck says why an agent goes no further by itself; empty while it does.
 func (u unasked) stuck(s *clusterstate.State) string {
-	if s.Rollout != nil && s.Rollout.Stopped != "" {
-		return s.Rollout.Stopped
+	if statetest.Alone(s).Rollout != nil && statetest.Alone(s).Rollout.Stopped != "" {
+		return statetest.Alone(s).Rollout.Stopped
 	}
 	for _, m := range s.Machines {
 		if m.Ready.Reason == "MendFailed" {
@@ -153,7 +154,7 @@ func (u unasked) kill(t *testing.T, m *mortals, point string, n int) (neededPers
 	require.True(t, died)
 	require.Equal(t, point, at)
 	unsent := false
-	if intent := w.state().Intent; intent != nil && intent.Outcome == "" && w.model.Accepted[intent.Action+" "+intent.Machine] == 0 {
+	if intent := w.state().LoneIntent(); intent != nil && intent.Outcome == "" && w.model.Accepted[intent.Action+" "+intent.Machine] == 0 {
 		unsent = slices.Contains(u.once, core.ActionKind(intent.Action))
 	}
 	w.live(nil, u.over(w))

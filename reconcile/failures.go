@@ -138,7 +138,7 @@ func (fl *failureLogs) keep(excerpt ComponentLog) {
 
 // changingMachines returns the machines that run a change which is not yet known to work.
 func changingMachines(in *core.Input) (names []string) {
-	for _, f := range in.State.AllFlights() {
+	for _, f := range in.State.Flights {
 		// After a rollback, the failed component lingers for a while with the previous config.
 		if b := f.Rollback; b != nil {
 			if in.Seen[b.Machine].Config.Active == b.Digest {

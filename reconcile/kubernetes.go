@@ -114,7 +114,7 @@ func (kc *kubeClient) readNodes(ctx context.Context, api gate.KubernetesAPI, in 
 		return view
 	}
 	core.MatchNodes(view, in, nodes)
-	if s := in.State; s.KubeProxy != nil || s.Intent != nil && s.Intent.Action == string(core.ActDeleteKubeProxy) {
+	if pending := in.State.LoneIntent(); in.State.KubeProxy != nil || pending != nil && pending.Action == string(core.ActDeleteKubeProxy) {
 		view.KubeProxy = &core.KubeProxyView{}
 		if view.KubeProxy.KubeProxy, err = api.KubeProxy(ctx); err != nil {
 			view.KubeProxy.Problem = kc.scrubber.Text(err.Error())

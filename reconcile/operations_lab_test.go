@@ -269,7 +269,7 @@ func TestARequestThatTalosDropsPausesAndIsNotMadeTwice(t *testing.T) {
 		l.push("reboot", "ichor-operation@prod", fleettest.NodeAction("w-1", l.uuid("w-1"), "reboot"))
 		config, turned := l.config("agent-1"), false
 		report := l.run(config, func(r Report) bool {
-			if state := stateOf(r); state != nil && state.Intent != nil && state.Intent.Outcome == clusterstate.OutcomeOK && !turned {
+			if state := stateOf(r); state != nil && state.LoneIntent() != nil && state.LoneIntent().Outcome == clusterstate.OutcomeOK && !turned {
 				turned = true
 				l.turn(config.Timing.Return)
 			}

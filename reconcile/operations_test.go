@@ -202,7 +202,7 @@ func TestPlan_MatchesCalls(t *testing.T) {
 			require.Empty(t, plan.Blockers)
 			var made []string
 			w.live(func(point string) bool {
-				if call, ok := strings.CutPrefix(point, "after state Intent "); ok && w.state().Intent.Operation != "" {
+				if call, ok := strings.CutPrefix(point, "after state Intent "); ok && w.state().LoneIntent().Operation != "" {
 					made = append(made, call)
 				} else if machine, ok := strings.CutPrefix(point, "after Evict "); ok {
 					made = append(made, "evict "+machine)

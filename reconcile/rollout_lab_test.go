@@ -26,6 +26,7 @@ import (
 	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/fleettest"
+	"ichor.maesh.dev/test/support/statetest"
 	"ichor.maesh.dev/test/talossim"
 )
 
@@ -45,7 +46,7 @@ func TestLong_ALiveChangeReachesEveryMachine(t *testing.T) {
 		commit := l.source.Push(l.fleet.files)
 		before := l.accepted("ApplyConfiguration")
 		report = l.run(l.config("agent-2"), func(r Report) bool {
-			return allReady(r) && r.Clusters[0].State.Revision.Applied == commit && r.Clusters[0].State.Rollout == nil
+			return allReady(r) && r.Clusters[0].State.Revision.Applied == commit && statetest.Alone(r.Clusters[0].State).Rollout == nil
 		})
 		require.True(t, allReady(report), "%+v", report.Problems())
 		for name, calls := range l.accepted("ApplyConfiguration") {
@@ -136,7 +137,7 @@ func (l *lab) wants(rule, rollout string) string {
 // everywhere is that every machine runs a revision and nothing is under way.
 func everywhere(commit string) func(Report) bool {
 	return func(r Report) bool {
-		return allReady(r) && r.Clusters[0].State.Revision.Applied == commit && r.Clusters[0].State.Rollout == nil && r.Clusters[0].State.Lock == nil
+		return allReady(r) && r.Clusters[0].State.Revision.Applied == commit && statetest.Alone(r.Clusters[0].State).Rollout == nil && r.Clusters[0].State.Lock == nil
 	}
 }
 
@@ -393,7 +394,9 @@ func withPatches(list string) func(string) string {
 	return func(cluster string) string { return cluster + "  patches: {all: [" + list + "]}\n" }
 }
 
-func rolloutStopped(s *clusterstate.State) bool { return s.Rollout != nil && s.Rollout.Stopped != "" }
+func rolloutStopped(s *clusterstate.State) bool {
+	return statetest.Alone(s).Rollout != nil && statetest.Alone(s).Rollout.Stopped != ""
+}
 
 func requireNotStored(t *testing.T, s *clusterstate.State, text string) {
 	stored, err := json.Marshal(s)
@@ -464,8 +467,8 @@ func TestRollout_LogsLastLinesOnce(t *testing.T) {
 func TestRollout_RollsBackWithoutLog(t *testing.T) {
 	onModel(t, 1, 0, func(t *testing.T, l *lab) {
 		state := pushAndRun(l, configWithLog(t, l, ""), withPatches("{inline: {cluster: {apiServer: {extraArgs: {"+model.FlagStopsAPIServer+": x}}}}}"), rolloutStopped)
-		require.Contains(t, state.Rollout.Stopped, "was rolled back")
-		require.NotContains(t, state.Rollout.Stopped, "agent's log")
+		require.Contains(t, statetest.Alone(state).Rollout.Stopped, "was rolled back")
+		require.NotContains(t, statetest.Alone(state).Rollout.Stopped, "agent's log")
 		require.Equal(t, 1, strings.Count(l.log.String(), "cannot read the log"))
 	})
 }

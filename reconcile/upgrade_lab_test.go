@@ -24,6 +24,7 @@ import (
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 	"ichor.maesh.dev/test/support/fleettest"
+	"ichor.maesh.dev/test/support/statetest"
 	"ichor.maesh.dev/test/talossim"
 	"ichor.maesh.dev/test/talossim/apid"
 )
@@ -155,7 +156,7 @@ func TestLong_TalosReleases(t *testing.T) {
 			l.byHand("w-1", "")
 			l.run(l.config("installs"), func(r Report) bool { return saysOf(r, "cp-1").Status && saysOf(r, "w-1").Reason == "Adopting" })
 			l.push("adopt", "ichor-operation@prod", adoptBody("w-1", l.uuid("w-1")))
-			l.run(l.config("adopts"), func(r Report) bool { return allReady(r) && r.Clusters[0].State.Rollout == nil })
+			l.run(l.config("adopts"), func(r Report) bool { return allReady(r) && statetest.Alone(r.Clusters[0].State).Rollout == nil })
 			for name, want := range map[string][]any{"cp-1": {"auto"}, "w-1": {"auto", "try", "no_reboot"}} {
 				var modes []any
 				for _, call := range apid.Accepted(l.farm.Node(name).Journal(), "ApplyConfiguration") {
@@ -187,7 +188,7 @@ func testContract114(t *testing.T) {
 	l.fleet.write("clusters/prod/worker.yaml", head+"SecurityProfileConfig\nworkloadIsolation: false\n")
 	commit := l.source.Push(l.fleet.files)
 	l.agent(func(r Report) bool {
-		return allReady(r) && r.Clusters[0].State.Revision.Applied == commit && r.Clusters[0].State.Rollout == nil
+		return allReady(r) && r.Clusters[0].State.Revision.Applied == commit && statetest.Alone(r.Clusters[0].State).Rollout == nil
 	})
 	require.Equal(t, map[string]int{"w-1": 1}, l.accepted("Reboot"))
 	marker := func(node labNode, volume string) string {

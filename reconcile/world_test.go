@@ -26,6 +26,7 @@ import (
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/decidetest"
 	"ichor.maesh.dev/test/support/fleettest"
+	"ichor.maesh.dev/test/support/statetest"
 	"ichor.maesh.dev/test/support/storetest"
 )
 
@@ -73,7 +74,7 @@ func (m *mortals) newWorld(t *testing.T, script string) *world {
 	s.Drive.Cluster.Object.Spec.ID = schema.ClusterID(m.bundle.ClusterID())
 	clear(w.model.Accepted)
 	state := core.CloneState(s.Drive.State)
-	require.Nil(t, state.Intent)
+	require.Nil(t, state.LoneIntent())
 	state.OperationsFrom = "c0"
 	require.NoError(t, w.handle("nobody").Create(t.Context(), state))
 	return w
@@ -241,13 +242,13 @@ func (w *world) live(dies func(string) bool, done func(*clusterstate.State) bool
 	for _, op := range state.Operations {
 		w.t.Logf("%s %s (%s): %s", op.Name, op.Phase, op.Step, op.Message)
 	}
-	require.Fail(w.t, "it never ends", "intent %+v, lock %+v, rollout %+v, cordoned %v, last error %v", state.Intent, state.Lock, state.Rollout, w.cordoned(), last)
+	require.Fail(w.t, "it never ends", "intent %+v, lock %+v, rollout %+v, cordoned %v, last error %v", state.LoneIntent(), state.Lock, statetest.Alone(state).Rollout, w.cordoned(), last)
 	return false, ""
 }
 
 // quiet says whether nothing is under way or left behind.
 func (w *world) quiet(s *clusterstate.State) bool {
-	return s.Intent == nil && s.Lock == nil && len(w.cordoned()) == 0
+	return s.LoneIntent() == nil && s.Lock == nil && len(w.cordoned()) == 0
 }
 
 func (w *world) cordoned() []string {

@@ -54,10 +54,10 @@ func stampReconciled(before, next *clusterstate.State, now time.Time) {
 // resolveFirstConfig ends the intent of a first config that the machine has accepted.
 func (sw *stateWriter) resolveFirstConfig(ctx context.Context, intent clusterstate.Intent) error {
 	err := sw.secrets.writableState().Swap(ctx, func(s *clusterstate.State) error {
-		if s.Intent == nil || s.Intent.Nonce != intent.Nonce {
+		if pending := s.LoneIntent(); pending == nil || pending.Nonce != intent.Nonce {
 			return core.ErrStale
 		}
-		s.Intent = nil
+		s.DropIntent(intent.Machine)
 		return nil
 	}, statefile.Event{Action: "Resolved", Machine: intent.Machine, Message: "the machine accepted its config",
 		Details: map[string]string{"call": intent.Action, "nonce": intent.Nonce}})

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -124,11 +123,8 @@ func (f *StateFence) Release(ctx context.Context, what string, restored *cluster
 		return err
 	}
 	return f.State.Swap(ctx, func(s *clusterstate.State) error {
-		s.Lock, s.Intent, s.Rollout, s.Joins = nil, nil, nil, nil
-		s.Flights = slices.DeleteFunc(s.Flights, func(f clusterstate.Flight) bool { return f.Node == nil && f.Component == nil })
-		for n := range s.Flights {
-			s.Flights[n].Intent, s.Flights[n].Rollout = nil, nil
-		}
+		s.Lock, s.Joins = nil, nil
+		dropConfigWork(s)
 		if restored != nil {
 			s.LastRestore, s.Manifests = restored, &clusterstate.ManifestSync{Requested: restored.At}
 		}
@@ -148,3 +144,15 @@ func (NoFence) Begin(context.Context, Intent) error { return nil }
 
 // Check never fails.
 func (NoFence) Check(context.Context) error { return nil }
+
+// dropConfigWork ends all calls and rollouts, and the rollbacks of a wave. Upgrades continue.
+func dropConfigWork(s *clusterstate.State) {
+	for _, f := range s.Wave() {
+		if !f.Upgrades() {
+			s.EditFlight(f.Machine(), func(f *clusterstate.Flight) { f.Rollback = nil })
+		}
+	}
+	for _, f := range s.Flights {
+		s.EditFlight(f.Machine(), func(f *clusterstate.Flight) { f.Intent, f.Rollout = nil, nil })
+	}
+}

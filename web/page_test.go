@@ -12,6 +12,7 @@ import (
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 // hostile is a text that would do something wherever it isn't escaped.
@@ -23,9 +24,9 @@ func hostileReport() reconcile.Report {
 	s := &clusterstate.State{SchemaVersion: clusterstate.SchemaVersion, Cluster: clusterstate.ClusterIdentity{Name: hostile("prod"), ID: hostile("id")},
 		Revision: clusterstate.RevisionState{Observed: hostile("observed"), Applied: hostile("applied"), Problem: hostile("problem"),
 			NotYet: []string{hostile("notyet")}, Refused: &clusterstate.RefusedRevision{Commit: hostile("commit"), Findings: []string{hostile("finding")}}},
-		Ready:  clusterstate.Condition{Reason: hostile("reason"), Message: hostile("message")},
-		Intent: &clusterstate.Intent{Action: hostile("action"), Machine: hostile("target"), Outcome: clusterstate.Outcome(hostile("outcome")), At: noon.Add(-time.Minute)},
-		Lock:   &clusterstate.Lock{Holder: hostile("holder"), Reason: hostile("lock"), Since: noon.Add(-time.Hour)},
+		Ready:   clusterstate.Condition{Reason: hostile("reason"), Message: hostile("message")},
+		Flights: statetest.Calling(&clusterstate.Intent{Action: hostile("action"), Machine: hostile("target"), Outcome: clusterstate.Outcome(hostile("outcome")), At: noon.Add(-time.Minute)}),
+		Lock:    &clusterstate.Lock{Holder: hostile("holder"), Reason: hostile("lock"), Since: noon.Add(-time.Hour)},
 		Machines: map[string]*clusterstate.MachineState{hostile("cp"): {Role: hostile("role"), Address: hostile("address"), TalosVersion: hostile("talos"),
 			Ready: clusterstate.Condition{Reason: hostile("down"), Message: hostile("why")}}},
 	}

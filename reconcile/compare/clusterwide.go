@@ -78,7 +78,7 @@ func undoesUnfinished(s *clusterstate.State, name string, view core.ConfigView) 
 	}
 	keepsCNI := slices.ContainsFunc(record.Deferred, func(change clusterstate.DeferredChange) bool { return change.Field == effect.CNI })
 	notInEffect := keepsCNI && record.PreviousSettings == view.WantedSettings
-	rollout := core.FlightOf(s, name).Rollout
+	rollout := s.FlightOf(name).Rollout
 	inProgress := rollout != nil && rollout.From == view.Wanted
 	return notInEffect || inProgress || configBeforeChange(s, name) == view.Wanted || trial.HadSettings(s.Trial, name, view.WantedSettings)
 }

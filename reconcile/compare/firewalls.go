@@ -87,7 +87,7 @@ func (c *Comparer) firewallSources(in *core.Input, state *clusterstate.State) []
 		if len(sources[n].Addresses) == 0 {
 			c.addDeclared(in, &sources[n], endpointsAreOwn)
 			sources[n].Addresses = addressing.MayBeOn(sources[n].Addresses, shared)
-			sources[n].Returning = core.FlightOf(state, sources[n].Name) != clusterstate.Flight{}
+			sources[n].Returning = state.FlightOf(sources[n].Name) != clusterstate.Flight{}
 		}
 		c.withholdEncrypted(in, &sources[n])
 	}

@@ -184,7 +184,7 @@ func (c *Comparer) addReverts(in *core.Input) {
 
 // configBeforeChange returns the digest of what a machine ran before a change that has failed or is staged, or "".
 func configBeforeChange(s *clusterstate.State, name string) string {
-	switch f, memory := core.FlightOf(s, name), s.Machines[name]; {
+	switch f, memory := s.FlightOf(name), s.Machines[name]; {
 	case f.Rollback != nil:
 		return f.Rollback.To
 	case f.Rollout != nil && f.Rollout.Stopped != "" && f.Rollout.From != f.Rollout.Digest:

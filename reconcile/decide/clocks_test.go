@@ -17,6 +17,7 @@ import (
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/test/support/decidetest"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 // aClock is set forward at will while what really passes is another thing.
@@ -92,7 +93,7 @@ func TestAClockThatIsSetForwardHasNothingDoneTooEarly(t *testing.T) {
 			wait: timing.BootstrapQuiet,
 			begin: func(s *clusterstate.State, at time.Time) {
 				s.Bootstrap = &clusterstate.BootstrapRecord{Machine: "cp-3"}
-				s.Intent = &clusterstate.Intent{Action: string(core.ActBootstrap), Machine: "cp-3", BootID: "boot", At: at, Nonce: "n", Writer: s.Writer, Outcome: clusterstate.OutcomeOK}
+				s.AddIntent(&clusterstate.Intent{Action: string(core.ActBootstrap), Machine: "cp-3", BootID: "boot", At: at, Nonce: "n", Writer: s.Writer, Outcome: clusterstate.OutcomeOK})
 			},
 			spoil: func(s *ops.Situation) {
 				for _, name := range []string{"cp-1", "cp-2", "cp-3"} {
@@ -100,18 +101,18 @@ func TestAClockThatIsSetForwardHasNothingDoneTooEarly(t *testing.T) {
 				}
 			},
 			over: func(in *core.Input, s *clusterstate.State, etcd core.EtcdView) bool {
-				result, _ := decide.Resolve(in, s, etcd, *s.Intent)
+				result, _ := decide.Resolve(in, s, etcd, *s.LoneIntent())
 				return result != steps.ResolveWait
 			},
 		},
 		"a machine that was asked to wipe itself isn't asked again": {
 			wait: timing.Return / 2,
 			begin: func(s *clusterstate.State, at time.Time) {
-				s.Intent = &clusterstate.Intent{Action: string(core.ActResetMachine), Machine: "cp-3", BootID: "boot", At: at, Nonce: "n", Writer: s.Writer, Outcome: clusterstate.OutcomeOK,
-					Operation: "d1"}
+				s.AddIntent(&clusterstate.Intent{Action: string(core.ActResetMachine), Machine: "cp-3", BootID: "boot", At: at, Nonce: "n", Writer: s.Writer, Outcome: clusterstate.OutcomeOK,
+					Operation: "d1"})
 			},
 			over: func(in *core.Input, s *clusterstate.State, etcd core.EtcdView) bool {
-				result, _ := decide.Resolve(in, s, etcd, *s.Intent)
+				result, _ := decide.Resolve(in, s, etcd, *s.LoneIntent())
 				return result != steps.ResolveWait
 			},
 		},
@@ -119,13 +120,13 @@ func TestAClockThatIsSetForwardHasNothingDoneTooEarly(t *testing.T) {
 			wait: timing.MendCap,
 			begin: func(s *clusterstate.State, at time.Time) {
 				s.Joins = map[string]*clusterstate.JoinState{"9": {Machine: "cp-3", FirstSeen: at, Step: converge.StepReset, BootID: "before", ActAt: at, Acts: 2}}
-				s.Intent = &clusterstate.Intent{Action: string(core.ActReset), Machine: "cp-3", Member: "9", BootID: "before", At: at, Nonce: "n", Writer: s.Writer, Outcome: clusterstate.OutcomeOK}
+				s.AddIntent(&clusterstate.Intent{Action: string(core.ActReset), Machine: "cp-3", Member: "9", BootID: "before", At: at, Nonce: "n", Writer: s.Writer, Outcome: clusterstate.OutcomeOK})
 			},
 			spoil: func(s *ops.Situation) {
 				decidetest.ChangeSeen(*s, "cp-3", func(seen *core.Seen) { seen.Etcd.MemberID = 0 })
 			},
 			over: func(in *core.Input, s *clusterstate.State, etcd core.EtcdView) bool {
-				result, _ := decide.Resolve(in, s, etcd, *s.Intent)
+				result, _ := decide.Resolve(in, s, etcd, *s.LoneIntent())
 				return result != steps.ResolveWait
 			},
 		},
@@ -141,8 +142,8 @@ func TestAClockThatIsSetForwardHasNothingDoneTooEarly(t *testing.T) {
 					Operations: []*clusterstate.OperationState{{Digest: "d1", Name: "op", Phase: clusterstate.OperationRunning}}}
 				if before {
 					test.begin(state, clock.wall)
-					if state.Intent != nil {
-						state.Intent.Writer.Epoch = 1
+					if state.LoneIntent() != nil {
+						state.LoneIntent().Writer.Epoch = 1
 					}
 					clock.set(5 * time.Hour)
 				} else {
@@ -199,13 +200,13 @@ func TestWhoTakesOverLateLooksForAsLongAsASilenceTakes(t *testing.T) {
 			clock, known := &aClock{wall: s.In.Now}, &core.KnownMoments{}
 			state := &clusterstate.State{Writer: clusterstate.Writer{ID: "me", Epoch: 2}, Machines: s.Next.Machines,
 				Operations: []*clusterstate.OperationState{{Digest: "d1", Name: "op", Phase: clusterstate.OperationRunning, SilentSince: clock.wall}},
-				Intent: &clusterstate.Intent{Action: string(kind), Machine: "cp-3", BootID: "boot", At: clock.wall, Nonce: "n", Writer: clusterstate.Writer{Epoch: 1}, Operation: "d1",
-					Outcome: clusterstate.OutcomeOK, Facts: map[string]string{"then": "powers off"}}}
+				Flights: statetest.Calling(&clusterstate.Intent{Action: string(kind), Machine: "cp-3", BootID: "boot", At: clock.wall, Nonce: "n", Writer: clusterstate.Writer{Epoch: 1}, Operation: "d1",
+					Outcome: clusterstate.OutcomeOK, Facts: map[string]string{"then": "powers off"}})}
 			clock.set(time.Hour)
 			at := func() steps.Resolution {
 				*s.In.WriterAge = clock.passed
 				in := aged(s.In, clock, known, state)
-				result, _ := decide.Resolve(in, core.CloneState(state), core.ViewEtcd(in), *state.Intent)
+				result, _ := decide.Resolve(in, core.CloneState(state), core.ViewEtcd(in), *state.LoneIntent())
 				return result
 			}
 			require.Equal(t, steps.ResolveWait, at())
@@ -260,8 +261,8 @@ func TestACallOfAWriterWithAnotherClockIsSettledInTime(t *testing.T) {
 				in.State.Operations = []*clusterstate.OperationState{{Digest: "d1", Name: "op", Phase: clusterstate.OperationRunning}}
 			}
 			next := core.CloneState(in.State)
-			next.Intent = &intent
-			got, say := decide.Resolve(in, next, core.ViewEtcd(in), *next.Intent)
+			next.AddIntent(&intent)
+			got, say := decide.Resolve(in, next, core.ViewEtcd(in), *next.LoneIntent())
 			require.Equal(t, test.want, got, say.String())
 		})
 	}
@@ -274,12 +275,12 @@ func TestACallThatOnlyALostEtcdCouldSettleSaysTheWayOut(t *testing.T) {
 		decidetest.SilenceMachine(s, "cp-1", "cp-2", "cp-3")
 		s.In.State.Operations = []*clusterstate.OperationState{{Digest: "d1", Name: "op", Phase: clusterstate.OperationRunning}}
 		next := core.CloneState(s.In.State)
-		next.Intent = &clusterstate.Intent{Action: string(core.ActRemoveMember), Machine: "cp-3", Member: "3", Operation: operation, At: s.In.Now}
-		_, say := decide.Resolve(s.In, next, s.Etcd, *next.Intent)
+		next.AddIntent(&clusterstate.Intent{Action: string(core.ActRemoveMember), Machine: "cp-3", Member: "3", Operation: operation, At: s.In.Now})
+		_, say := decide.Resolve(s.In, next, s.Etcd, *next.LoneIntent())
 		require.Contains(t, say.String(), "etcd has not returned a member list since")
 		require.NotContains(t, say.String(), "recover-cluster")
-		next.Intent.At = s.In.Now.Add(-s.In.Timing.Return)
-		got, say := decide.Resolve(s.In, next, s.Etcd, *next.Intent)
+		next.LoneIntent().At = s.In.Now.Add(-s.In.Timing.Return)
+		got, say := decide.Resolve(s.In, next, s.Etcd, *next.LoneIntent())
 		require.Equal(t, steps.ResolveWait, got)
 		require.Contains(t, say.String(), "ichor restore --recover-cluster")
 	}

@@ -70,7 +70,7 @@ func decide(d *steps.Decision) {
 	intake.Admit(d)
 	if reason, is := core.Paused(d.In.Cluster.Object.Metadata); is {
 		d.Cluster = core.Verdict{Reason: "Paused", Message: diag.New("the cluster is paused: " + cmp.Or(reason, "no reason given") + "; no changes are made")}
-		for _, f := range d.Next.AllFlights() {
+		for _, f := range d.Next.Flights {
 			if f.Rollout != nil {
 				f.Rollout.Epoch = 0 // An unconfirmed try reverts, which is not the change's fault.
 			}
@@ -83,7 +83,7 @@ func decide(d *steps.Decision) {
 		return
 	}
 	d.NextReturn = converge.NextReturn(d)
-	if intent := d.Next.Intent; intent != nil {
+	if intent := d.Next.LoneIntent(); intent != nil {
 		if d.Plan.Resolved = settleIntent(d, *intent); d.Plan.Resolved == nil {
 			return
 		}
@@ -161,7 +161,7 @@ func recordObservations(d *steps.Decision) {
 		if d.Etcd.IsVoter(name) {
 			memory.ConfigSentAt = time.Time{}
 		}
-		if memory.VIPMoves > 0 && memory.Unhealthy == nil && d.Next.Intent == nil && virtualip.HeldBy(seen) == "" {
+		if memory.VIPMoves > 0 && memory.Unhealthy == nil && d.Next.LoneIntent() == nil && virtualip.HeldBy(seen) == "" {
 			memory.VIPMoves = 0
 		}
 		if memory.Unhealthy == nil {

@@ -19,6 +19,7 @@ import (
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/decidetest"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 var histories = flag.Int("histories", 200, "how many random histories the search tries")
@@ -109,7 +110,7 @@ func (s *search) happen() {
 
 // loseBootstrap cuts a machine's power between its answer to the bootstrap and its first write.
 func (s *search) loseBootstrap(node *model.Machine) {
-	intent := s.drive.State.Intent
+	intent := s.drive.State.LoneIntent()
 	if intent == nil || intent.Action != string(core.ActBootstrap) || intent.Machine != node.Name || node.Etcd == nil || len(node.Etcd.Members) > 1 {
 		return
 	}
@@ -123,8 +124,8 @@ func (s *search) takeOver() {
 	s.drive.State = core.CloneState(s.drive.State)
 	s.drive.State.Writer.Epoch++
 	s.drive.State.Writer.Since = core.Stamp(s.model.Now)
-	if s.drive.State.Intent != nil && s.random.IntN(2) == 0 {
-		s.drive.State.Intent.Outcome = ""
+	if s.drive.State.LoneIntent() != nil && s.random.IntN(2) == 0 {
+		s.drive.State.LoneIntent().Outcome = ""
 	}
 	s.note("a new writer takes over")
 }
@@ -164,7 +165,7 @@ func (s *search) pass() {
 		s.takeOver() // it died after the call and before the outcome
 		return
 	}
-	d.State.Intent.Outcome = outcome
+	d.State.LoneIntent().Outcome = outcome
 }
 
 // allowed holds an action against what was to be seen.
@@ -230,7 +231,7 @@ func (s *search) heal() {
 				node.PowerCycle()
 				s.model.Advance(2 * time.Second)
 			}
-			if r := s.drive.State.Rollout; r != nil && r.Stopped != "" {
+			if r := statetest.Alone(s.drive.State).Rollout; r != nil && r.Stopped != "" {
 				s.drive.Wanted = fmt.Sprintf("config-last-%d", n)
 			}
 		}

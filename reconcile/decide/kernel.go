@@ -20,7 +20,7 @@ func trackKernel(d *steps.Decision) {
 			continue
 		}
 		m, seen := d.In.Cluster.Machine(name), d.In.Seen[name]
-		open := core.FlightOf(d.Next, name) != (clusterstate.Flight{}) || steps.BeingChanged(d.Next, name) || memory.StagedDigest != "" ||
+		open := d.Next.FlightOf(name) != (clusterstate.Flight{}) || steps.BeingChanged(d.Next, name) || memory.StagedDigest != "" ||
 			seen.Active == nil || len(core.KernelProblems(d.In, memory.Kernel, seen)) > 0
 		if m == nil || !d.Excluded(m).None() || seen.Mode == talos.ModeMaintenance || !open {
 			memory.Kernel = nil

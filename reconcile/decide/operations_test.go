@@ -19,6 +19,7 @@ import (
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/decidetest"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 func TestAnOperationWhoseCallIsNeverBegunPausesAndItsMachineTakesPodsAgain(t *testing.T) {
@@ -154,7 +155,7 @@ func TestARolledRebootThatDidNothingYetGivesTheLockBackWhileEtcdHasTooManyMember
 	}}
 	d.Wanted = "config-2"
 	for range 50 {
-		if plan := decide.Decide(d.Input()); plan.Next.Rollout != nil && plan.Next.Rollout.Phase == core.PhaseDrain {
+		if plan := decide.Decide(d.Input()); statetest.Alone(plan.Next).Rollout != nil && statetest.Alone(plan.Next).Rollout.Phase == core.PhaseDrain {
 			d.State = plan.Next
 			break
 		}
@@ -162,11 +163,11 @@ func TestARolledRebootThatDidNothingYetGivesTheLockBackWhileEtcdHasTooManyMember
 		require.NoError(t, err)
 	}
 	require.NotNil(t, d.State.Lock)
-	require.Nil(t, d.State.Rollout.Evacuation, "Kubernetes wasn't looked at yet")
+	require.Nil(t, statetest.Alone(d.State).Rollout.Evacuation, "Kubernetes wasn't looked at yet")
 	d.Cluster.Object.Spec.ControlPlane.Count = 1
 	plan := decide.Decide(d.Input())
 	require.Nil(t, plan.Next.Lock)
-	require.Nil(t, plan.Next.Rollout)
+	require.Nil(t, statetest.Alone(plan.Next).Rollout)
 	require.Empty(t, plan.Actions)
 	require.Equal(t, "RebootRequired", plan.Next.Machines["cp-1"].Ready.Reason)
 	require.Contains(t, plan.Next.Machines["cp-1"].Ready.Message, "waiting to reboot cp-1 for a config change: etcd has 3 members and count is 1")
@@ -177,11 +178,11 @@ func TestARolledRebootThatCutsItsMachineOffStopsWithTheWayToItsConsole(t *testin
 	d.Overlay = map[string]func(*core.Seen){"w-1": func(seen *core.Seen) { *seen = core.Seen{Observation: talos.Observation{Problem: "no route"}} }}
 	in := d.Input()
 	next := core.CloneState(d.State)
-	next.Rollout = &clusterstate.RolloutState{Machine: "w-1", Phase: core.PhaseReboot}
+	next.Flights = statetest.RollingOut(&clusterstate.RolloutState{Machine: "w-1", Phase: core.PhaseReboot})
 	intent := clusterstate.Intent{Action: string(core.ActReboot), Machine: "w-1", BootID: "boot-2", Digest: "new", Attempt: 1, Outcome: clusterstate.OutcomeOK, At: in.Now.Add(-in.Timing.Return)}
 	converge.Resolver(intent)(&steps.Decision{In: &in, Next: next}, intent)
-	require.Contains(t, next.Rollout.Stopped, "check its console")
-	require.NotContains(t, next.Rollout.Stopped, "ichor node reboot", "no call reaches it")
+	require.Contains(t, statetest.Alone(next).Rollout.Stopped, "check its console")
+	require.NotContains(t, statetest.Alone(next).Rollout.Stopped, "ichor node reboot", "no call reaches it")
 }
 
 func TestAnOperationThatWaitsWritesNothing(t *testing.T) {

@@ -62,13 +62,13 @@ func noteUntested(d *steps.Decision, name string) {
 // bootedByItself reports whether a machine has just booted its staged config without a call from Ichor.
 func bootedByItself(d *steps.Decision, name string) bool {
 	booted := d.In.Record(name).StagedDigest == d.In.Seen[name].Config.Active
-	return booted && core.FlightOf(d.In.State, name).Intent == nil
+	return booted && d.In.State.FlightOf(name).Intent == nil
 }
 
 // undoes reports whether a machine returns to its config from before a change that has not
 // succeeded. It may then lose a path that only this change has opened.
 func undoes(d *steps.Decision, name string) bool {
-	return core.FlightOf(d.Next, name).Rollback != nil || trial.Reverts(d, name)
+	return d.Next.FlightOf(name).Rollback != nil || trial.Reverts(d, name)
 }
 
 func needsPaths(d *steps.Decision, name string) bool {
@@ -79,7 +79,7 @@ func needsPaths(d *steps.Decision, name string) bool {
 	case seen.Config.Active == "":
 		return true
 	case seen.Config.Active == memory.Paths.Config:
-		return core.FlightOf(d.Next, name) != (clusterstate.Flight{}) || memory.StagedDigest != "" || core.Unhealthy(d.In, d.Next, name) != ""
+		return d.Next.FlightOf(name) != (clusterstate.Flight{}) || memory.StagedDigest != "" || core.Unhealthy(d.In, d.Next, name) != ""
 	case !d.Excluded(m).None():
 		return false
 	}

@@ -12,7 +12,7 @@ func trackPreviousSettings(d *steps.Decision) {
 	endReturns(d)
 	for name, memory := range d.Next.Machines {
 		view := d.In.Seen[name].Config
-		settled := view.Active == view.Wanted && core.FlightOf(d.Next, name).Machine() == ""
+		settled := view.Active == view.Wanted && d.Next.FlightOf(name).Machine() == ""
 		isBack := settled && view.ActiveSettings == memory.PreviousSettings
 		if isBack || memory.Removed || d.In.Observes() {
 			memory.PreviousSettings = ""

@@ -43,7 +43,7 @@ func storedVerdict(c clusterstate.Condition) core.Verdict {
 // workOf returns the records of a state that only a decision changes.
 func workOf(s *clusterstate.State) *clusterstate.State {
 	return &clusterstate.State{
-		Intent: s.Intent, Lock: s.Lock, Joins: s.Joins, Rollout: s.Rollout, Rollback: s.Rollback, Flights: s.Flights, Upgrade: s.Upgrade,
+		Lock: s.Lock, Joins: s.Joins, Flights: s.Flights, Upgrade: s.Upgrade,
 		Trial: s.Trial, Cordons: s.Cordons, GateWaits: s.GateWaits, Operations: s.Operations, Rotation: s.Rotation, Manifests: s.Manifests,
 	}
 }

@@ -24,14 +24,14 @@ func settleIntent(d *steps.Decision, intent clusterstate.Intent) *core.ResolvedI
 	}
 	if repair := ops.PendingRepair(d); repair != nil && ops.EndsIntent(d, repair, intent) {
 		// Like a call that timed out, it counts as sent.
-		core.DropIntent(d.Next, intent)
+		d.Next.DropIntent(intent.Machine)
 		core.ReleaseLock(d.Next, core.LockJoins)
 		interrupt(d, repair)
 		return &core.ResolvedIntent{Intent: intent,
 			Outcome: fmt.Sprintf("%s on %s: the machine is unreachable, and operation %s ended the wait", intent.Action, intent.Machine, repair.Name)}
 	}
 	if yieldsToReturn(d, intent) {
-		core.DropIntent(d.Next, intent) // It counts as sent too, and its work goes on waiting for the machine.
+		d.Next.DropIntent(intent.Machine) // It counts as sent too, and its work goes on waiting for the machine.
 		return &core.ResolvedIntent{Intent: intent,
 			Outcome: fmt.Sprintf("%s on %s: the machine is unreachable, and %s returns to its previous config meanwhile", intent.Action, intent.Machine, d.NextReturn)}
 	}
@@ -76,7 +76,7 @@ func interrupt(d *steps.Decision, repair *clusterstate.OperationState) {
 	ops.Supersede(d, repair)
 	upgrade.Interrupt(d, repair.Target, why)
 	// A tried config reverts, and a rollback ends, sooner than a reboot would.
-	rollingBack := core.FlightOf(d.Next, repair.Target).Rollback != nil
+	rollingBack := d.Next.FlightOf(repair.Target).Rollback != nil
 	if _, responds := d.In.Observed(repair.Target); !responds || !rollingBack && activity.Check(d.Next, activity.Queues, activity.FirstConfig, nil).Why == diag.None {
 		converge.Interrupt(d.Next, repair.Target, why)
 	}

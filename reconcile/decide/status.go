@@ -35,8 +35,8 @@ func writeStatus(d *steps.Decision) {
 	for _, m := range d.In.Cluster.Machines {
 		name := m.Metadata.Name
 		v := d.Verdicts[name]
-		f := core.FlightOf(d.Next, name)
-		if (len(d.Next.Flights) > 0 || d.In.Observes()) && (v.None() || v.Reason == "ChangePending") {
+		f := d.Next.FlightOf(name)
+		if (len(d.Next.Wave()) > 0 || d.In.Observes()) && (v.None() || v.Reason == "ChangePending") {
 			v = cmp.Or(core.Stopped(f), v) // It has no turn while others finish, or in observe mode.
 		}
 		if v.None() {
@@ -78,7 +78,7 @@ func writeStatus(d *steps.Decision) {
 			setReady(d, &memory.Ready, false, converge.Unmanaged(d.In, name, memory))
 		}
 	}
-	if u := d.Next.Upgrade; u != nil && (d.Next.Intent == nil || !d.Upgrade.None()) {
+	if u := d.Next.Upgrade; u != nil && (d.Next.LoneIntent() == nil || !d.Upgrade.None()) {
 		u.Reason = d.Upgrade.Reason
 	}
 	d.Plan.Held = len(d.Held) > 0
@@ -219,7 +219,7 @@ func rollingOut(d *steps.Decision) (changing bool) {
 
 // whyNoChangeStarts returns the freeze or the other cluster that a change waits for, or "" while one is under way.
 func whyNoChangeStarts(d *steps.Decision) string {
-	underWay := slices.ContainsFunc(d.Next.AllFlights(), func(f clusterstate.Flight) bool { return f.Machine() != "" })
+	underWay := len(d.Next.Flights) > 0
 	if underWay || !d.Plan.Waits.Declared {
 		return ""
 	}
@@ -345,7 +345,7 @@ func configStatus(d *steps.Decision, m *schema.TalosMachine, seen core.Seen) cor
 	if converge.CompareConfigs(d.Next, name, seen.Config) == converge.ConfigSame {
 		return converge.NodeUpdatePending(d, m)
 	}
-	if r := core.FlightOf(d.Next, name).Rollout; r != nil {
+	if r := d.Next.FlightOf(name).Rollout; r != nil {
 		return core.Verdictf("RollingOut", "rolling out a config change to %s (%s since %s)", name, converge.DescribePhase(r.Phase), r.Since.Format("15:04:05Z"))
 	}
 	return converge.Queued(d.Next, name, seen)

@@ -45,7 +45,7 @@ func heldCordons(s *clusterstate.State) map[string]heldCordon {
 			add(op.Target, op.Evacuation, op.Phase != clusterstate.OperationRunning, fmt.Sprintf("operation %s is %s", op.Name, op.Phase))
 		}
 	}
-	for _, f := range core.Flights(s) {
+	for _, f := range s.Flights {
 		add(f.Machine(), core.DrainOf(f), !core.Stopped(f).None(), "its change has stopped")
 	}
 	return held

@@ -12,7 +12,7 @@ import (
 // upgradeCrashLoops reports whether a component keeps exiting during a step of a Kubernetes upgrade.
 // The step explains a restart, but not that.
 func upgradeCrashLoops(d *steps.Decision, name string, seen core.Seen) bool {
-	if core.FlightOf(d.Next, name).Component == nil {
+	if d.Next.FlightOf(name).Component == nil {
 		return false
 	}
 	problems := core.Problems(seen)

@@ -82,7 +82,7 @@ func downVerdict(d *steps.Decision, m *schema.TalosMachine, seen core.Seen, resp
 		}
 	default:
 		v = core.Verdictf("NotReady", "%s is not ready: %s", name, core.Unhealthy(d.In, d.Next, name))
-		if b := core.FlightOf(d.Next, name).Rollback; b != nil && b.Superseded { // No failed commit shows that rollback.
+		if b := d.Next.FlightOf(name).Rollback; b != nil && b.Superseded { // No failed commit shows that rollback.
 			v = v.With(rollbackRemedies(d, name)...)
 		}
 		v = v.With(core.RegisterAgain(d.In, name), configRemedy(d, name, ready.Reason), core.Inspect(d.In, name))

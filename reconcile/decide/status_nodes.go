@@ -44,7 +44,7 @@ func movedHint(d *steps.Decision, m *schema.TalosMachine) diag.Message {
 	if _, responds := d.In.Observed(name); responds || d.In.Unidentified(name) {
 		return diag.None
 	}
-	if core.FlightOf(d.Next, name).Machine() != "" {
+	if d.Next.FlightOf(name).Machine() != "" {
 		return diag.None // A reboot or a tried config explains the silence.
 	}
 	address := core.NewAddress(d.In, m)

@@ -32,7 +32,7 @@ func changeRemedies(d *steps.Decision, members, down []string) (remedies []remed
 
 // changeRemediesOf returns nil unless a rollback or a revert may still bring a member back.
 func changeRemediesOf(d *steps.Decision, name string) []remedy.Remedy {
-	flight := core.FlightOf(d.Next, name)
+	flight := d.Next.FlightOf(name)
 	seen, responds := d.In.Observed(name)
 	if seen.Mode == talos.ModeMaintenance || seen.Etcd.Data == fact.No {
 		return nil

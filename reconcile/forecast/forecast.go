@@ -209,7 +209,7 @@ func (f *forecaster) act(plan core.Plan) (acted, refused bool) {
 			BootID: action.Boot, Carrier: action.Via, Member: memberText(action.Member), Digest: action.Digest, Facts: action.Facts,
 			Attempt: action.Attempt, Operation: action.Operation, Writer: next.Writer, At: f.in.Timestamp(), Outcome: clusterstate.OutcomeOK})
 		if action.Kind == core.ActFirstConfig {
-			next.Intent = nil // The response is sufficient proof.
+			next.DropIntent(action.Machine) // The response is sufficient proof.
 		}
 		f.world.apply(action)
 		boots := action.Image != "" && (action.Kind == core.ActReboot || action.Kind == core.ActLegacyUpgrade)

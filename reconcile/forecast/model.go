@@ -81,7 +81,7 @@ func newClusterModel(in *core.Input) *clusterModel {
 		stands(in.State.Cordons[n].Machine, &in.State.Cordons[n].Evacuation)
 	}
 	for _, m := range in.Cluster.Machines {
-		stands(m.Metadata.Name, core.DrainOf(core.FlightOf(in.State, m.Metadata.Name)))
+		stands(m.Metadata.Name, core.DrainOf(in.State.FlightOf(m.Metadata.Name)))
 	}
 	return w
 }

@@ -122,7 +122,7 @@ func (f *forecaster) widen() {
 // rollingOnly reports whether an active rollout is the cluster's only pending work.
 func rollingOnly(s *clusterstate.State) bool {
 	return s.Origin != "" && core.Bootstrapped(s) && len(s.Joins) == 0 && len(s.Cordons) == 0 && s.Upgrade == nil &&
-		len(s.Flights) == 0 && s.Rollout != nil && s.Rollout.Stopped == "" &&
+		len(s.Wave()) == 0 && core.AnyRollout(s) != nil && core.AnyRollout(s).Stopped == "" &&
 		!slices.ContainsFunc(s.Operations, func(op *clusterstate.OperationState) bool { return !op.Phase.Over() })
 }
 
@@ -130,7 +130,7 @@ func rollingOnly(s *clusterstate.State) bool {
 func (f *forecaster) standsBy(m *schema.TalosMachine, window bool) (waits, inLine bool) {
 	state, name := f.in.State, m.Metadata.Name
 	seen := f.in.Seen[name]
-	if core.IsControlPlane(m) || name == state.Rollout.Machine || name == state.AgentOn || seen.Mode == talos.ModeMaintenance ||
+	if core.IsControlPlane(m) || name == core.AnyRollout(state).Machine || name == state.AgentOn || seen.Mode == talos.ModeMaintenance ||
 		seen.Etcd.MemberID != 0 || state.Machines[name] == nil || canary.Is(state, name) {
 		return false, false
 	}

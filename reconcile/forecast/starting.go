@@ -10,7 +10,7 @@ import (
 // assumeRebootsFinish lets the machines recover that are still starting after the reboot of an upgrade
 // or a rollout. Otherwise the forecast would run into their timeout, and predict a failure.
 func (w *clusterModel) assumeRebootsFinish() {
-	for _, flight := range w.in.State.AllFlights() {
+	for _, flight := range w.in.State.Flights {
 		since, awaited := awaitedBoot(flight)
 		if !awaited {
 			continue
@@ -29,7 +29,7 @@ func (w *clusterModel) assumeRebootsFinish() {
 // jumpFailsABoot reports whether skipping ahead would use up the time that a starting machine really has
 // left. The model cannot finish every boot, such as one that waits for etcd, and that is no failure.
 func (f *forecaster) jumpFailsABoot(start time.Time) bool {
-	for _, flight := range f.in.State.AllFlights() {
+	for _, flight := range f.in.State.Flights {
 		since, awaited := awaitedBoot(flight)
 		if !awaited || !since.Before(start) {
 			continue

@@ -23,7 +23,7 @@ func (w *clusterModel) applyUpgrade(s *core.Seen, a core.Action) {
 		}
 		s.TalosVersion = c.Installer.Version
 		s.Installation = installation.Next(w.in.Cluster.Object, w.in.Cluster.Machine(a.Machine), s.Observation, c.Installer).Result()
-		if n := core.FlightOf(w.in.State, a.Machine).Node; n != nil && n.Image == a.Image { // Git may have changed since the install.
+		if n := w.in.State.FlightOf(a.Machine).Node; n != nil && n.Image == a.Image { // Git may have changed since the install.
 			s.TalosVersion, s.Installation.Schematic = n.Version, n.Schematic
 		}
 		s.Etcd.Version = ""

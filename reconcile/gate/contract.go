@@ -61,7 +61,7 @@ func StepsOf(a core.Action) (list []contract.Step) {
 // requestsOf returns what a call needs from a contract.
 func requestsOf(c Call) (requests []contract.Call) {
 	a := c.Action
-	flight := core.FlightOf(c.Base, a.Machine)
+	flight := c.Base.FlightOf(a.Machine)
 	request := contract.Call{
 		Disruption: contract.Disruption{Machine: a.Machine, Operation: a.Operation},
 		Boot:       a.Boot,

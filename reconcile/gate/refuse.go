@@ -173,7 +173,7 @@ func refuseLease(a Attempt) string {
 		if a.Action.Kind == core.ActSettleInstall {
 			return false // It only reads, in order to resolve an intent.
 		}
-		return i == a.State.Intent || i.Machine == a.Action.Machine || !a.Action.InWave && !core.Idempotent(a.Action.Kind)
+		return !i.InWave || i.Machine == a.Action.Machine || !a.Action.InWave && !core.Idempotent(a.Action.Kind)
 	})
 	switch lock := CallSpecs[a.Action.Kind].lock; {
 	case !a.LeaseHeld:

@@ -20,7 +20,7 @@ func refuseUndrained(a Attempt) string {
 	if !slices.Contains(core.EndsBoot, a.Action.Kind) {
 		return ""
 	}
-	flight := core.FlightOf(a.State, a.Action.Machine)
+	flight := a.State.FlightOf(a.Action.Machine)
 	e := core.DrainOf(flight)
 	switch op := core.AcceptedOperation(a.State, a.Action.Operation); {
 	case a.Action.Lock == core.LockRollout && flight.Rollout != nil:

@@ -8,6 +8,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 func TestRefuse_ConfigForASecondMachine(t *testing.T) {
@@ -24,7 +25,7 @@ func TestRefuse_ConfigForASecondMachine(t *testing.T) {
 		"a proved change":       {core.ActStage, func(a *Attempt) { stagedOnOther(a); a.State.Proved = map[string]int{"config:a": 1} }, ""},
 		"another proved change": {core.ActStage, func(a *Attempt) { stagedOnOther(a); a.State.Proved = map[string]int{"config:b": 1} }, "cp-1 has an untested config"},
 		"a stopped rollout": {core.ActTry, func(a *Attempt) {
-			a.State.Rollout = &clusterstate.RolloutState{Machine: "w-1", Stopped: "it is not healthy"}
+			a.State.Flights = statetest.RollingOut(&clusterstate.RolloutState{Machine: "w-1", Stopped: "it is not healthy"})
 		}, "has failed on w-1"},
 		"its own rollback": {core.ActStage, func(a *Attempt) {
 			a.State.Flights = []clusterstate.Flight{{Rollback: &clusterstate.Rollback{Machine: "cp-1"}}, {Rollback: &clusterstate.Rollback{Machine: "cp-2"}}}
@@ -62,7 +63,7 @@ func TestRefuse_RebootWithoutADrain(t *testing.T) {
 			for _, key := range neededFacts(a.Action) {
 				a.Action.Facts[key], a.Facts[key] = "absent", "absent"
 			}
-			a.State.Rollout = &clusterstate.RolloutState{Machine: "cp-2", Phase: core.PhaseDrain, Evacuation: c.drain}
+			a.State.Flights = statetest.RollingOut(&clusterstate.RolloutState{Machine: "cp-2", Phase: core.PhaseDrain, Evacuation: c.drain})
 			requireRefusal(t, a, c.refusal)
 		})
 	}

@@ -83,7 +83,7 @@ func TestTheGateRefuses(t *testing.T) {
 			a.State.Lock = &clusterstate.Lock{Holder: "operation x", Reason: "restore"}
 		}, "held by operation x (restore)"},
 		{"a call while the end of another isn't known", core.ActTry, func(a *Attempt) {
-			a.State.Intent = &clusterstate.Intent{Action: "reboot", Machine: "cp-3"}
+			a.State.AddIntent(&clusterstate.Intent{Action: "reboot", Machine: "cp-3"})
 		}, "the result of reboot on cp-3"},
 		{"a second bootstrap", core.ActBootstrap, func(a *Attempt) {
 			a.State.Bootstrap = &clusterstate.BootstrapRecord{Machine: "cp-2", UUID: "u2", Done: time.Unix(1, 0)}

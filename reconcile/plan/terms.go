@@ -84,7 +84,7 @@ func rebooting(in *core.Input, seen map[string]talos.Observation, after time.Tim
 			return intent.Machine
 		}
 	}
-	for _, f := range in.State.AllFlights() {
+	for _, f := range in.State.Flights {
 		r, n := f.Rollout, f.Node
 		forConfig := core.Advances(r) && r.Phase == core.PhaseReboot
 		forUpgrade := n != nil && n.Stopped == "" && n.Phase == core.UpgradeReboot
@@ -113,8 +113,8 @@ func (c *clusterPlan) describeTerms(in core.Input, f forecast.Forecast) {
 			}
 		}
 	}
-	for _, flight := range in.State.AllFlights() {
-		if flight.Machine() != "" && !core.Failed(flight) {
+	for _, flight := range in.State.Flights {
+		if !core.Failed(flight) {
 			terms.InProgress = append(terms.InProgress, flight.Machine())
 		}
 	}
@@ -174,7 +174,7 @@ func joinsOutdated(seen core.Seen, declared string) bool {
 // describeRollbacksFirst lists the machines that may be rolled back before they take the config in Git. A plan
 // cannot render the previous config, so the forecast compares Git with the failed one, and may miss a reboot.
 func (c *clusterPlan) describeRollbacksFirst(in core.Input) {
-	for _, f := range in.State.AllFlights() {
+	for _, f := range in.State.Flights {
 		name := f.Machine()
 		seen := in.Seen[name]
 		booted := bootedConfigOf(f)
@@ -251,7 +251,7 @@ func (c *clusterPlan) describeUnreachable(in core.Input, end *clusterstate.State
 		return
 	}
 	c.out.Unreachable = append(c.out.Unreachable, name)
-	if core.FlightOf(in.State, name).Node != nil {
+	if in.State.FlightOf(name).Node != nil {
 		c.mayChange("to finish its upgrade once it responds", name)
 	}
 	before := in.State.Machines[name]

@@ -37,7 +37,7 @@ func differenceOf(s *clusterstate.State, name string, seen core.Seen) (d differe
 	if view.Active == "" || view.Wanted == "" {
 		return d
 	}
-	requested := memory.Upgrade != nil || core.FlightOf(s, name).Node != nil
+	requested := memory.Upgrade != nil || s.FlightOf(name).Node != nil
 	staged := view.Persistent != "" && view.Persistent != view.Wanted
 	d.install = requested && upgrade.NeedsInstall(seen, memory.Upgrade)
 	d.config = view.Active != view.Wanted || staged

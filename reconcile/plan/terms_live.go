@@ -14,7 +14,7 @@ import (
 // describeLiveChanges lists the configs and Kubernetes steps that a run may need although no
 // machine differs from Git by them yet.
 func (c *clusterPlan) describeLiveChanges(in core.Input, f forecast.Forecast) {
-	for _, flight := range in.State.AllFlights() {
+	for _, flight := range in.State.Flights {
 		if step := flight.Component; step != nil {
 			var components []render.Component
 			for _, change := range core.ImageChanges(step) {

@@ -37,20 +37,13 @@ type State struct {
 	// InitialNetworks identifies the pod network, service network and DNS domain that etcd starts with.
 	// It is set from a change of those before etcd has data, until every machine has the ones in Git.
 	InitialNetworks string `json:"initialNetworks,omitempty"`
-	// Intent is the mutating call whose outcome has not yet been observed on the node. Only the
-	// Flights have more than one.
-	Intent *Intent `json:"intent,omitempty"`
-	Lock   *Lock   `json:"lock,omitempty"`
+	Lock            *Lock  `json:"lock,omitempty"`
 	// Joins tracks the etcd members that have not finished joining, by hex member ID.
 	Joins map[string]*JoinState `json:"joins,omitempty"`
-	// Rollout is the config rollout in progress, if any.
-	Rollout *RolloutState `json:"rollout,omitempty"`
-	// Rollback is set while a failed change is being rolled back.
-	Rollback *Rollback `json:"rollback,omitempty"`
-	// Flights are the workers that are changed together, with spec.rollout.parallelWorkers. Proved
-	// counts the machines that have survived each change, with that setting or with manual reboots.
-	Flights []Flight       `json:"flights,omitempty"`
-	Proved  map[string]int `json:"proved,omitempty"`
+	// Flights has all work in progress, by machine and in the order in which it began.
+	Flights []Flight `json:"flights,omitempty"`
+	// Proved counts the machines that have survived each change, with parallel workers or manual reboots.
+	Proved map[string]int `json:"proved,omitempty"`
 	// Cordons are left over from rollouts that ended before they could uncordon a node.
 	Cordons []LeftCordon `json:"cordons,omitempty"`
 	// GateWaits are the waits for health gates. Evictions are the Longhorn Nodes to restore.
@@ -356,6 +349,8 @@ type Intent struct {
 	Digest string `json:"digest,omitempty"`
 	// Operation is the digest of the requesting operation, or empty for automatic actions.
 	Operation string `json:"operation,omitempty"`
+	// InWave is set if the call may overlap those to the other workers of a wave.
+	InWave bool `json:"inWave,omitempty"`
 	// Facts are the action's preconditions, as observed on the connection used for the call.
 	Facts   map[string]string `json:"facts,omitempty"`
 	Attempt int               `json:"attempt"`
@@ -456,7 +451,7 @@ func (s *State) Hole() string {
 		return "an operation"
 	}
 	if slices.ContainsFunc(s.Flights, func(f Flight) bool {
-		return f.Machine() == "" || s.Upgrade == nil && (f.Node != nil || f.Component != nil)
+		return f.Machine() == "" || s.Upgrade == nil && f.Upgrades()
 	}) {
 		return "a flight"
 	}

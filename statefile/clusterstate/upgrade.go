@@ -43,9 +43,6 @@ type Upgrade struct {
 	Snapshot string `json:"snapshot,omitempty"`
 	// Order is absent unless a step has failed with a config that Git has replaced.
 	Order UpgradeOrder `json:"order,omitempty"`
-	// At most one of Node and Component is set.
-	Node      *NodeUpgrade      `json:"node,omitempty"`
-	Component *ComponentUpgrade `json:"component,omitempty"`
 }
 
 // UpgradeOrder is what a machine gets first, if it awaits both a Kubernetes version and a config.

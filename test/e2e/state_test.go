@@ -146,8 +146,8 @@ func TestLong_AFullDiskUnderAStateInAFolderStopsTheWorkUntilThereIsRoom(t *testi
 	assert.Len(t, a.reportsOf(from, "the disk is full"), 1)
 	assert.Equal(t, before, w.changes(), "nothing may be sent without its intent")
 	w.awaitState("the state whole", func(s *clusterstate.State) error {
-		if s.Intent != nil {
-			return fmt.Errorf("an intent is left: %+v", s.Intent)
+		if s.LoneIntent() != nil {
+			return fmt.Errorf("an intent is left: %+v", s.LoneIntent())
 		}
 		return nil
 	})

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 // withAgentDown stops the agent, runs meanwhile, and lets the next agent start.
@@ -123,7 +124,7 @@ func TestShutdown_PowerCutDuringARollout(t *testing.T) {
 	play(t, 1, 0, func(s *scenario) {
 		s.cluster.live++
 		s.push("a change that needs no reboot")
-		s.await("the rollout", func(state *clusterstate.State) bool { return state.Rollout != nil })
+		s.await("the rollout", func(state *clusterstate.State) bool { return statetest.Alone(state).Rollout != nil })
 		var op string
 		s.withAgentDown(func() {
 			op = s.signClusterShutdown(s.cluster)
@@ -145,7 +146,7 @@ func TestShutdown_ArrivesAfterARebootByIchor(t *testing.T) {
 		boot := s.state().Machines["cp-1"].BootID
 		op := s.sign(s.cluster.c, nodeBody(s.machine("cp-1"), "shutdown", ""), true, time.Hour)
 		s.await("the new boot", func(state *clusterstate.State) bool {
-			return state.Machines["cp-1"].BootID != boot && state.Intent == nil
+			return state.Machines["cp-1"].BootID != boot && state.LoneIntent() == nil
 		})
 		s.push(op)
 		s.await("its arrival", func(state *clusterstate.State) bool { return len(state.Operations) > 0 })
@@ -162,7 +163,7 @@ func TestShutdown_PowerCutAfterARebootByIchor(t *testing.T) {
 		s.awaitCall("reboot", "cp-1")
 		op := s.signClusterShutdown(s.cluster)
 		s.await("the new boot", func(state *clusterstate.State) bool {
-			return state.Machines["cp-1"].BootID != boot && state.Intent == nil
+			return state.Machines["cp-1"].BootID != boot && state.LoneIntent() == nil
 		})
 		s.withAgentDown(func() {
 			s.power(false, "cp-1")

@@ -13,6 +13,7 @@ import (
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 // patience is how long everything may take to converge once the faults have stopped: the longest that anything waits for is twenty minutes, and
@@ -260,7 +261,7 @@ func (r *run) removes(state *clusterstate.State, name string) bool {
 
 // seeToRollout does what a rollout that stopped asks for: it boots the machine by a signed reboot and, where that doesn't help, changes Git.
 func (r *run) seeToRollout(c *wantedCluster, state *clusterstate.State) {
-	stopped := state.Rollout
+	stopped := statetest.Alone(state).Rollout
 	if stopped == nil || stopped.Stopped == "" {
 		return
 	}
@@ -387,17 +388,17 @@ func (r *run) unsettledCluster(c *wantedCluster) (left []string) {
 	if s.Revision.Applied != r.w.git.Tip() {
 		left = append(left, fmt.Sprintf("it is on %.16s and not on %.16s (%+v)", s.Revision.Applied, r.w.git.Tip(), s.Revision.Refused))
 	}
-	if s.Intent != nil {
-		left = append(left, fmt.Sprintf("what became of %s on %s is not known", s.Intent.Action, s.Intent.Machine))
+	for _, i := range s.Intents() {
+		left = append(left, fmt.Sprintf("what became of %s on %s is not known", i.Action, i.Machine))
 	}
-	for _, f := range s.Flights {
+	for _, f := range s.Wave() {
 		left = append(left, f.Machine()+" is in flight")
 	}
 	if s.Lock != nil {
 		left = append(left, fmt.Sprintf("the lock is held by %s: %s", s.Lock.Holder, s.Lock.Reason))
 	}
-	if s.Rollout != nil {
-		left = append(left, fmt.Sprintf("a rollout is at %s (%s): %s", s.Rollout.Machine, s.Rollout.Phase, s.Rollout.Stopped))
+	if r := statetest.Alone(s).Rollout; r != nil {
+		left = append(left, fmt.Sprintf("a rollout is at %s (%s): %s", r.Machine, r.Phase, r.Stopped))
 	}
 	for _, op := range s.Operations {
 		if !op.Phase.Over() {

@@ -10,6 +10,7 @@ import (
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 // fill makes etcd reach its quota, with the given percentage in use.
@@ -58,7 +59,7 @@ func TestFullEtcd_RepairOvertakesOtherWork(t *testing.T) {
 	t.Parallel()
 	onWorker := func(phase string) func(*clusterstate.State) bool {
 		return func(state *clusterstate.State) bool {
-			return state.Rollout != nil && state.Rollout.Machine == "w-1" && state.Rollout.Phase == phase
+			return statetest.Alone(state).Rollout != nil && statetest.Alone(state).Rollout.Machine == "w-1" && statetest.Alone(state).Rollout.Phase == phase
 		}
 	}
 	for name, c := range map[string]struct {

@@ -21,6 +21,7 @@ import (
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/model"
+	"ichor.maesh.dev/test/support/statetest"
 	"ichor.maesh.dev/test/talossim"
 	"ichor.maesh.dev/test/talossim/safety"
 )
@@ -188,8 +189,8 @@ func (r *farmRun) settled() (left []string) {
 	if s.Revision.Applied != r.w.git.Tip() && s.Revision.Refused == nil {
 		left = append(left, "it is not on the newest revision")
 	}
-	if s.Intent != nil || s.Lock != nil || s.Rollout != nil {
-		left = append(left, fmt.Sprintf("intent %v, lock %v, rollout %v", s.Intent, s.Lock, s.Rollout))
+	if s.LoneIntent() != nil || s.Lock != nil || statetest.Alone(s).Rollout != nil {
+		left = append(left, fmt.Sprintf("intent %v, lock %v, rollout %v", s.LoneIntent(), s.Lock, statetest.Alone(s).Rollout))
 	}
 	for _, op := range s.Operations {
 		if !op.Phase.Over() {

@@ -12,6 +12,7 @@ import (
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/fleettest"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 func TestFirewall_ThatShutsAgentOutIsTriedOnce(t *testing.T) {
@@ -22,7 +23,7 @@ func TestFirewall_ThatShutsAgentOutIsTriedOnce(t *testing.T) {
 		s.awaitStatus("w-1", "^RolloutStopped")
 		s.t.Log("stopped after", time.Since(pushed))
 		require.Equal(s.t, []string{"w-1"}, s.calls("config-try"))
-		require.Contains(s.t, s.state().Rollout.Stopped, "was rolled back: the agent could not open a new connection to its Talos API")
+		require.Contains(s.t, statetest.Alone(s.state()).Rollout.Stopped, "was rolled back: the agent could not open a new connection to its Talos API")
 
 		s.commitFile("worker.yaml", fleettest.FirewallPatch(model.ClientAddress+"/32")+fleettest.ClusterRules(machineNetwork))
 		s.awaitReady()

@@ -11,6 +11,7 @@ import (
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 const (
@@ -87,7 +88,7 @@ func TestFreeze_FinishesOnlyTheMachineThatHasStarted(t *testing.T) {
 	t.Parallel()
 	play(t, 3, 0, func(s *scenario) {
 		s.commit(livePatch)
-		s.await("a try", func(state *clusterstate.State) bool { return state.Rollout != nil })
+		s.await("a try", func(state *clusterstate.State) bool { return statetest.Alone(state).Rollout != nil })
 		s.freezeFor(aWeek)
 		s.sleep(10 * time.Minute)
 		changed := s.having(liveKey)

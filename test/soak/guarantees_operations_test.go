@@ -113,7 +113,7 @@ func TestDrain_InstalledWaveReturnsOneAtATime(t *testing.T) {
 	play(t, 1, 4, func(s *scenario) {
 		s.bump("v1.13.7", "v1.36.2")
 		s.await("the installs", func(state *clusterstate.State) bool {
-			return len(state.Flights) == 2 && state.Flights[0].Node.Installs > 0 && state.Flights[1].Node.Installs > 0
+			return len(state.Wave()) == 2 && state.Wave()[0].Node.Installs > 0 && state.Wave()[1].Node.Installs > 0
 		})
 		s.enterObserveMode()
 		s.awaitCordons()

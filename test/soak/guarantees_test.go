@@ -12,6 +12,7 @@ import (
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/render"
 	"ichor.maesh.dev/test/model"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 // These scenarios each combine a rollout with one event. docs/guarantees.md has the rules.
@@ -53,7 +54,7 @@ func (s *scenario) awaitCordons(names ...string) {
 func (s *scenario) awaitRollbacks(count int) {
 	s.t.Helper()
 	s.await("the rollbacks", func(state *clusterstate.State) bool {
-		return len(slices.DeleteFunc(state.AllFlights(), func(f clusterstate.Flight) bool { return f.Rollback == nil })) == count
+		return len(slices.DeleteFunc(state.Flights, func(f clusterstate.Flight) bool { return f.Rollback == nil })) == count
 	})
 }
 
@@ -151,7 +152,7 @@ func TestCanary_CommitDuringAWave(t *testing.T) {
 	play(t, 1, 12, func(s *scenario) {
 		s.pushReboot()
 		s.await("the third wave", func(state *clusterstate.State) bool {
-			return len(state.Flights) == 4 && state.Flights[0].Rollout != nil && state.Flights[0].Rollout.Phase == "reboot"
+			return len(state.Wave()) == 4 && state.Wave()[0].Rollout != nil && state.Wave()[0].Rollout.Phase == "reboot"
 		})
 		s.patchOnly(fileWith(model.SettingStopsBoot), "w-5", "w-6", "w-7", "w-8", "w-9")
 		s.push("a bad patch")
@@ -181,7 +182,7 @@ func TestCordon_DrainedWorkersFinish(t *testing.T) {
 			play(t, 1, 8, func(s *scenario) {
 				s.bump("v1.13.7", "v1.36.2")
 				s.await("the installs", func(state *clusterstate.State) bool {
-					return len(state.Flights) == 4 && !slices.ContainsFunc(state.Flights, func(f clusterstate.Flight) bool { return f.Node.Installs == 0 })
+					return len(state.Wave()) == 4 && !slices.ContainsFunc(state.Wave(), func(f clusterstate.Flight) bool { return f.Node.Installs == 0 })
 				})
 				event(s)
 				s.sleep(10 * time.Minute)
@@ -246,9 +247,9 @@ func TestCordon_IsRemovedWhileARebootWaits(t *testing.T) {
 	play(t, 3, 1, func(s *scenario) {
 		s.bump("v1.13.7", "v1.36.2")
 		s.await("an install", func(state *clusterstate.State) bool {
-			return state.Upgrade != nil && state.Upgrade.Node != nil && state.Upgrade.Node.Installs > 0
+			return state.Upgrade != nil && statetest.Alone(state).Node != nil && statetest.Alone(state).Node.Installs > 0
 		})
-		first, other := s.state().Upgrade.Node.Machine, "cp-3"
+		first, other := statetest.Alone(s.state()).Node.Machine, "cp-3"
 		s.power(false, other)
 		s.awaitCordons()
 		require.Empty(s.t, s.calls("reboot"))
@@ -287,7 +288,7 @@ func TestFailure_WorkersRollBackTogether(t *testing.T) {
 				s.breakWith(fragile, wave...)
 				s.commit(fileWith(fragile))
 				s.await("a rollback", func(state *clusterstate.State) bool {
-					return slices.ContainsFunc(state.Flights, func(f clusterstate.Flight) bool { return f.Rollback != nil && f.Machine() == "w-4" })
+					return slices.ContainsFunc(state.Wave(), func(f clusterstate.Flight) bool { return f.Rollback != nil && f.Machine() == "w-4" })
 				})
 				s.die("w-4")
 				s.commit(then)

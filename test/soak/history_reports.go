@@ -65,7 +65,7 @@ func (r *run) signValid() bool {
 // restartAgent restarts an agent between calls. A call of unknown outcome would rightly need an operator.
 func (r *run) restartAgent() bool {
 	p := r.aHost().process
-	calling := slices.ContainsFunc(r.w.clusters, func(c *cluster) bool { s := r.stateOf(c); return s != nil && len(pendingIntents(s)) > 0 })
+	calling := slices.ContainsFunc(r.w.clusters, func(c *cluster) bool { s := r.stateOf(c); return s != nil && len(s.Intents()) > 0 })
 	if p == nil || p.isDead() || calling {
 		return false
 	}

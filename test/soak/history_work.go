@@ -10,6 +10,7 @@ import (
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 // work is a stage of Ichor's work that events are aimed at.
@@ -49,7 +50,7 @@ func works() []work {
 		}},
 		{"reboot", disruptive, func(_ *clusterstate.State, _ clusterstate.Flight, m *model.Machine) bool { return downByCall(m) }},
 		{"Kubernetes step", starts{"Kubernetes upgrade"}, func(_ *clusterstate.State, f clusterstate.Flight, _ *model.Machine) bool { return f.Component != nil }},
-		{"wave", append(starts{"live change"}, disruptive...), func(s *clusterstate.State, _ clusterstate.Flight, _ *model.Machine) bool { return len(s.Flights) > 1 }},
+		{"wave", append(starts{"live change"}, disruptive...), func(s *clusterstate.State, _ clusterstate.Flight, _ *model.Machine) bool { return len(s.Wave()) > 1 }},
 		{"operation", starts{"signed reboot"}, func(_ *clusterstate.State, f clusterstate.Flight, _ *model.Machine) bool {
 			return f.Intent != nil && f.Intent.Operation != ""
 		}},
@@ -86,15 +87,14 @@ func stopOf(f clusterstate.Flight) (why string) {
 	return why
 }
 
-// flightsOf returns the work on each machine. The state's own fields can concern several.
+// flightsOf returns each record of a machine that is changed alone, and then the flights of the wave.
 func flightsOf(s *clusterstate.State) []clusterstate.Flight {
 	if s == nil {
 		return nil
 	}
-	all := s.AllFlights()
-	own := all[0]
-	split := []clusterstate.Flight{{Rollout: own.Rollout}, {Rollback: own.Rollback}, {Node: own.Node}, {Component: own.Component}, {Intent: own.Intent}}
-	return slices.DeleteFunc(append(split, all[1:]...), func(f clusterstate.Flight) bool { return f.Machine() == "" })
+	own := statetest.Alone(s)
+	split := []clusterstate.Flight{{Rollout: own.Rollout}, {Rollback: own.Rollback}, {Node: own.Node}, {Component: own.Component}, {Intent: s.LoneIntent()}}
+	return slices.DeleteFunc(append(split, s.Wave()...), func(f clusterstate.Flight) bool { return f.Machine() == "" })
 }
 
 // machineAt returns a machine that is in a stage of work, or nil.

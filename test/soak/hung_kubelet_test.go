@@ -82,7 +82,7 @@ func TestHungKubelet_AgentKilled(t *testing.T) {
 			killAtEffect(first, n)
 			reboot := s.typed("ichor node reboot w-1")
 			s.await("the crash", func(state *clusterstate.State) bool {
-				beforeReboot = state.Intent == nil || state.Intent.Action != "reboot"
+				beforeReboot = state.LoneIntent() == nil || state.LoneIntent().Action != "reboot"
 				return first.isDead()
 			})
 			if !beforeReboot {

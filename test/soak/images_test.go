@@ -11,6 +11,7 @@ import (
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 	"ichor.maesh.dev/test/model"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 func images(etcd, coreDNS string) string {
@@ -33,7 +34,7 @@ func TestImages_FollowPatches(t *testing.T) {
 		require.Len(s.t, s.calls("reboot"), 3)
 
 		s.commit(images("v3.7.1", "v1.14.3"))
-		s.await("the rollout", func(state *clusterstate.State) bool { return state.Rollout != nil })
+		s.await("the rollout", func(state *clusterstate.State) bool { return statetest.Alone(state).Rollout != nil })
 		_, snapshots := s.listed(s.cluster.c)
 		require.True(s.t, snapshots[0].PreUpgrade)
 		s.awaitReady()

@@ -14,6 +14,7 @@ import (
 	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/model"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 // Each of these scenarios is the minimized history of a seed in which two features met.
@@ -85,7 +86,9 @@ func TestFailure_OfANewMachineIsReported(t *testing.T) {
 	play(t, 1, 0, func(s *scenario) {
 		s.breakImage("kube-apiserver:v1.36.3", model.ImageNeverReady)
 		s.bump("v1.13.6", "v1.36.3")
-		s.await("the step", func(state *clusterstate.State) bool { return state.Upgrade != nil && state.Upgrade.Component != nil })
+		s.await("the step", func(state *clusterstate.State) bool {
+			return state.Upgrade != nil && statetest.Alone(state).Component != nil
+		})
 		s.hosts[0].process.kill("for the edit")
 		s.editState(func(state *clusterstate.State) { state.Machines["cp-1"].LastReconciled = time.Time{} })
 		s.awaitCluster("did not finish")
@@ -123,7 +126,9 @@ func TestRemedy_UpgradeRepairsAMachineThatHangsAfterItsInstall(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
 		s.bump("v1.13.7", "v1.36.2")
-		s.await("the install", func(state *clusterstate.State) bool { return state.Intent != nil && state.Intent.Action == "install" })
+		s.await("the install", func(state *clusterstate.State) bool {
+			return state.LoneIntent() != nil && state.LoneIntent().Action == "install"
+		})
 		s.sleep(5 * time.Second)
 		s.hang("etcd", "cp-1")
 		s.sleep(10 * time.Minute)
@@ -188,7 +193,9 @@ func TestRotation_SignedAgainDuringARollout(t *testing.T) {
 		s.commit(fileWith("good"))
 		s.cluster.rotations.pending = false
 		s.control(s.cluster, op, false, "")
-		s.await("a drain", func(state *clusterstate.State) bool { return state.Rollout != nil && state.Rollout.Phase == "drain" })
+		s.await("a drain", func(state *clusterstate.State) bool {
+			return statetest.Alone(state).Rollout != nil && statetest.Alone(state).Rollout.Phase == "drain"
+		})
 		again := s.signRotation(s.cluster, "")
 		s.sleep(2 * time.Minute)
 		release()

@@ -11,6 +11,7 @@ import (
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 func (s *scenario) succeedsWithin(limit time.Duration) bool {
@@ -140,7 +141,7 @@ func TestJoiners_JoinStrandsNoRollback(t *testing.T) {
 			s.fleet.bad["clusters/prod/pool.yaml"] = "machine: {files: [{path: /var/f, op: create, permissions: 0o644, content: a}]}"
 			s.push("the correction, which needs no reboot")
 			s.sleep(15 * time.Minute)
-			require.Nil(s.t, s.state().Rollback, s.describeCommit())
+			require.Nil(s.t, statetest.Alone(s.state()).Rollback, s.describeCommit())
 		},
 		"shrink to one": func(s *scenario) {
 			s.cluster.count = 1

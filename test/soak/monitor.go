@@ -137,7 +137,7 @@ func (o *monitor) accepted(p *process, t taken) {
 		o.violate(ruleIntent, "%s was sent for an intent of %s", what, i.Writer.ID)
 	}
 	i.accepted++
-	standing := slices.ContainsFunc(pendingIntents(state), func(pending *clusterstate.Intent) bool { return pending.Nonce == i.Nonce })
+	standing := slices.ContainsFunc(state.Intents(), func(pending *clusterstate.Intent) bool { return pending.Nonce == i.Nonce })
 	switch {
 	case state.Writer.ID != p.id:
 		o.late++
@@ -207,7 +207,7 @@ func (o *monitor) explains(t taken, state *clusterstate.State) *meant {
 		}
 		return carrier == t.Machine.Name && i.UUID == t.Machine.UUID && i.BootID == boot
 	}
-	for _, pending := range pendingIntents(state) {
+	for _, pending := range state.Intents() {
 		if i := o.intents[pending.Nonce]; i != nil && fits(i) {
 			i.Intent = *pending
 			return i
@@ -335,7 +335,7 @@ func (o *monitor) wrote(p *process, cluster string, before, after *clusterstate.
 	if forgetsBootstrap(before, after) {
 		o.violate(ruleOneEtcd, "%s forgets the bootstrap of %s", what, before.Bootstrap.Machine)
 	}
-	for _, i := range pendingIntents(after) {
+	for _, i := range after.Intents() {
 		o.intent(p, what, cluster, i, before, after)
 	}
 	o.operations(p, what, cluster, before, after)
@@ -350,7 +350,7 @@ func (o *monitor) intent(p *process, what, cluster string, i *clusterstate.Inten
 		return
 	}
 	o.intents[i.Nonce] = &meant{Intent: *i, cluster: cluster}
-	others := slices.DeleteFunc(append(pendingIntents(before), pendingIntents(after)...), func(other *clusterstate.Intent) bool {
+	others := slices.DeleteFunc(append(before.Intents(), after.Intents()...), func(other *clusterstate.Intent) bool {
 		return other == i || o.w.cluster(cluster).mayOverlap(i, other)
 	})
 	switch {

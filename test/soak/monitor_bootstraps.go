@@ -41,7 +41,7 @@ func forgetsBootstrap(before, after *clusterstate.State) bool {
 	if was == nil || is == nil {
 		return was != nil
 	}
-	signed := after.Intent != nil && after.Intent.Action == "bootstrap" && after.Intent.Operation != ""
+	signed := after.LoneIntent() != nil && after.LoneIntent().Action == "bootstrap" && after.LoneIntent().Operation != ""
 	if signed && !was.Done.IsZero() {
 		return false
 	}

@@ -145,7 +145,7 @@ func (o *reports) terminated(p *process) {
 			continue
 		}
 		o.checked["graceful stop"]++
-		for _, i := range pendingIntents(state) {
+		for _, i := range state.Intents() {
 			if m := v.c.Machine(i.Machine); i.Writer.ID == p.id && i.Outcome == "" && o.w.monitor.intents[i.Nonce].accepted == 0 && m != nil && m.Answers() && !m.LockedOut() {
 				v.violate(ruleIntent, "graceful stop: %s leaves the intent of %s on %s/%s without an outcome, and never sent it", p.id, i.Action, v.c.Name, i.Machine)
 			}

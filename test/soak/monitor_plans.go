@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -59,7 +60,7 @@ func (w *World) announced(p *process, c *cluster, call model.Call) {
 }
 
 func (w *World) rollsBack(c *cluster, name string) bool {
-	for _, f := range w.stateOf(c.Name).AllFlights() {
+	for _, f := range w.stateOf(c.Name).Flights {
 		if f.Rollback != nil && f.Rollback.Machine == name {
 			return true
 		}
@@ -69,7 +70,7 @@ func (w *World) rollsBack(c *cluster, name string) bool {
 
 // undisturbed reports whether every machine of a cluster works, and no work was left in flight.
 func (w *World) undisturbed(c *cluster) bool {
-	if s := w.stateOf(c.Name); s != nil && (len(s.Intents()) > 0 || s.Rollout != nil || len(s.Flights) > 0 || s.Lock != nil || len(s.Joins) > 0) {
+	if s := w.stateOf(c.Name); s != nil && (len(s.Intents()) > 0 || core.AnyRollout(s) != nil || len(s.Wave()) > 0 || s.Lock != nil || len(s.Joins) > 0) {
 		return false
 	}
 	return !slices.ContainsFunc(c.Machines, func(m *model.Machine) bool {

@@ -9,6 +9,7 @@ import (
 
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 // The agent forgets the config that worked, so it cannot roll back. No commit may excuse that.
@@ -47,7 +48,7 @@ func TestRules_FindAnAgentThatLeavesAMachineBroken(t *testing.T) {
 				s.requireBreaches(ruleRepair, "w-1 responds and still has")
 			}, func(s *scenario) {
 				s.w.sabotage = writing(func(state *clusterstate.State) {
-					if r := state.Rollout; r != nil && state.Rollback == nil && r.Phase == "reboot" && forgets.Load() {
+					if r := statetest.Alone(state).Rollout; r != nil && statetest.Alone(state).Rollback == nil && r.Phase == "reboot" && forgets.Load() {
 						r.From = ""
 					}
 				})

@@ -163,7 +163,7 @@ func (o *reports) wrote(cluster string, s *clusterstate.State) {
 			stops[f.Machine()] = stopOf(f)
 		}
 	}
-	for _, i := range pendingIntents(s) {
+	for _, i := range s.Intents() {
 		if m := v.c.Machine(i.Machine); m != nil && (i.Action == "reboot" || i.Action == "legacy-upgrade") {
 			v.track(m).rebootAsked = i.BootID
 		}

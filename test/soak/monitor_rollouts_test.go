@@ -13,6 +13,7 @@ import (
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/test/model"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 // misbehave lets a test act as a broken agent on a control plane and three workers. The real agent
@@ -193,7 +194,7 @@ func TestRules_MaxUnavailableWorkers(t *testing.T) {
 // stopAt shows the rules a state whose rollout has stopped.
 func (f *forged) stopAt(name string) {
 	f.locked(func() {
-		f.wrote("prod", &clusterstate.State{Rollout: &clusterstate.RolloutState{Machine: name, Stopped: "a test"}})
+		f.wrote("prod", &clusterstate.State{Flights: statetest.RollingOut(&clusterstate.RolloutState{Machine: name, Stopped: "a test"})})
 	})
 }
 
@@ -263,7 +264,7 @@ func TestRules_StopsLeaveNothingUnknown(t *testing.T) {
 	t.Parallel()
 	w, p := scene(t, sharedKeys(t))
 	o, m, writer := newReports(w, w.monitor.violate), w.clusters[0].Machine("w-1"), clusterstate.Writer{ID: p.id, Epoch: 1}
-	put(t, w, p, &clusterstate.State{Writer: writer, Lock: &clusterstate.Lock{}, Intent: &clusterstate.Intent{Nonce: "n", Action: "reboot", Machine: "w-1", Writer: writer}})
+	put(t, w, p, &clusterstate.State{Writer: writer, Lock: &clusterstate.Lock{}, Flights: statetest.Calling(&clusterstate.Intent{Nonce: "n", Action: "reboot", Machine: "w-1", Writer: writer})})
 	o.terminated(p)
 	require.Len(t, w.monitor.broken, 1)
 	require.Contains(t, w.monitor.broken[0], "never sent it")

@@ -12,6 +12,7 @@ import (
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/test/model"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 // scene is a cluster of three control planes with an etcd, and a worker, with one agent that is the writer.
@@ -66,7 +67,7 @@ func TestTheMonitorSeesBrokenPromises(t *testing.T) {
 		c := w.clusters[0]
 		c.parallel, c.zones = parallel, map[string]string{"w-2": zone}
 		w.addMachine(c, "w-2", schema.RoleWorker).DownBy = "reboot"
-		put(t, w, p, &clusterstate.State{Writer: mine, Lock: lock, Intent: intent(w, "w-1", "reboot", "")})
+		put(t, w, p, &clusterstate.State{Writer: mine, Lock: lock, Flights: statetest.Calling(intent(w, "w-1", "reboot", ""))})
 		w.monitor.accepted(p, taken{Call: model.Call{Machine: c.Machine("w-1"), Method: "Reboot", Action: "reboot"}})
 	}
 	for _, test := range []struct {
@@ -74,21 +75,21 @@ func TestTheMonitorSeesBrokenPromises(t *testing.T) {
 		do           func(w *World, p *process)
 	}{
 		{"a reboot that was meant breaks none", "", func(w *World, p *process) {
-			put(t, w, p, &clusterstate.State{Writer: mine, Lock: lock, Intent: intent(w, "cp-2", "reboot", "")})
+			put(t, w, p, &clusterstate.State{Writer: mine, Lock: lock, Flights: statetest.Calling(intent(w, "cp-2", "reboot", ""))})
 			w.monitor.accepted(p, taken{Call: model.Call{Machine: w.clusters[0].Machine("cp-2"), Method: "Reboot", Action: "reboot"}})
 		}},
 		{"a call that nobody meant", "without an intent that explains it", func(w *World, p *process) {
-			put(t, w, p, &clusterstate.State{Writer: mine, Lock: lock, Intent: intent(w, "cp-2", "reboot", "")})
+			put(t, w, p, &clusterstate.State{Writer: mine, Lock: lock, Flights: statetest.Calling(intent(w, "cp-2", "reboot", ""))})
 			w.monitor.accepted(p, taken{Call: model.Call{Machine: w.clusters[0].Machine("cp-3"), Method: "Reboot", Action: "reboot"}})
 		}},
 		{"a call made twice for one intent", "accepted twice for one intent", func(w *World, p *process) {
-			put(t, w, p, &clusterstate.State{Writer: mine, Lock: lock, Intent: intent(w, "w-1", "reboot", "")})
+			put(t, w, p, &clusterstate.State{Writer: mine, Lock: lock, Flights: statetest.Calling(intent(w, "w-1", "reboot", ""))})
 			for range 2 {
 				w.monitor.accepted(p, taken{Call: model.Call{Machine: w.clusters[0].Machine("w-1"), Method: "Reboot", Action: "reboot"}})
 			}
 		}},
 		{"a destructive intent without the lock", "without the cluster lock", func(w *World, p *process) {
-			put(t, w, p, &clusterstate.State{Writer: mine, Intent: intent(w, "w-1", "reboot", "")})
+			put(t, w, p, &clusterstate.State{Writer: mine, Flights: statetest.Calling(intent(w, "w-1", "reboot", ""))})
 		}},
 		{"two workers down at once", "while w-2 was still down by a call, and the limit is 1", func(w *World, p *process) {
 			rebootBeside(w, p, 0, "")
@@ -97,29 +98,29 @@ func TestTheMonitorSeesBrokenPromises(t *testing.T) {
 		{"a wave in two zones", "in another zone", func(w *World, p *process) { rebootBeside(w, p, 2, "b") }},
 		{"a control plane in a wave", "was not known", func(w *World, p *process) {
 			w.clusters[0].parallel = 2
-			put(t, w, p, &clusterstate.State{Writer: mine, Lock: lock, Flights: []clusterstate.Flight{{Intent: intent(w, "w-1", "reboot", "")}, {Intent: intent(w, "cp-2", "reboot", "")}}})
+			put(t, w, p, &clusterstate.State{Writer: mine, Lock: lock, Flights: []clusterstate.Flight{inWave(intent(w, "w-1", "reboot", "")), inWave(intent(w, "cp-2", "reboot", ""))}})
 		}},
 		{"a first wave of two installs", "only 0 workers run that version", func(w *World, p *process) {
 			c := w.clusters[0]
 			c.parallel = 2
 			w.addMachine(c, "w-2", schema.RoleWorker).Stage = model.StageRunning
-			put(t, w, p, &clusterstate.State{Writer: mine, Lock: lock, Flights: []clusterstate.Flight{{Intent: intent(w, "w-1", "install", "")}, {Intent: intent(w, "w-2", "install", "")}}})
+			put(t, w, p, &clusterstate.State{Writer: mine, Lock: lock, Flights: []clusterstate.Flight{inWave(intent(w, "w-1", "install", "")), inWave(intent(w, "w-2", "install", ""))}})
 			w.monitor.accepted(p, taken{Call: model.Call{Machine: c.Machine("w-1"), Method: "Install", Action: "install", Note: "installer:v1.13.7"}})
 		}},
 		{"a second bootstrap", "a second bootstrap", func(w *World, p *process) {
 			for _, name := range []string{"cp-2", "cp-3"} {
-				put(t, w, p, &clusterstate.State{Writer: mine, Lock: lock, Intent: intent(w, name, "bootstrap", "")})
+				put(t, w, p, &clusterstate.State{Writer: mine, Lock: lock, Flights: statetest.Calling(intent(w, name, "bootstrap", ""))})
 				w.monitor.accepted(p, taken{Call: model.Call{Machine: w.clusters[0].Machine(name), Method: "Bootstrap", Action: "bootstrap"}})
 				put(t, w, p, &clusterstate.State{Writer: mine, Lock: lock})
 			}
 		}},
 		{"a quorum that is lost", "leaves 1 of 3 members", func(w *World, p *process) {
 			w.clusters[0].Machine("cp-1").PowerOff()
-			put(t, w, p, &clusterstate.State{Writer: mine, Lock: lock, Intent: intent(w, "cp-2", "reboot", "")})
+			put(t, w, p, &clusterstate.State{Writer: mine, Lock: lock, Flights: statetest.Calling(intent(w, "cp-2", "reboot", ""))})
 			w.monitor.accepted(p, taken{Call: model.Call{Machine: w.clusters[0].Machine("cp-2"), Method: "Reboot", Action: "reboot"}})
 		}},
 		{"an operation that nobody signed", "which nobody signed who may", func(w *World, p *process) {
-			put(t, w, p, &clusterstate.State{Writer: mine, Lock: lock, Intent: intent(w, "w-1", "reboot", "0123456789abcdef")})
+			put(t, w, p, &clusterstate.State{Writer: mine, Lock: lock, Flights: statetest.Calling(intent(w, "w-1", "reboot", "0123456789abcdef"))})
 		}},
 		{"a write of one who isn't the writer", "names agent-9 as its writer", func(w *World, p *process) {
 			put(t, w, p, &clusterstate.State{Writer: clusterstate.Writer{ID: "agent-9", Epoch: 1}})
@@ -145,4 +146,9 @@ func TestTheMonitorSeesBrokenPromises(t *testing.T) {
 			require.Contains(t, w.monitor.broken[0], test.broken)
 		})
 	}
+}
+
+func inWave(i *clusterstate.Intent) clusterstate.Flight {
+	i.InWave = true
+	return clusterstate.Flight{Intent: i}
 }

@@ -1,7 +1,6 @@
 package soak
 
 import (
-	"slices"
 	"time"
 
 	"golang.org/x/mod/semver"
@@ -61,9 +60,7 @@ func (o *monitor) upgrades(t taken, i *meant, state *clusterstate.State, what st
 		return
 	}
 	for _, c := range []render.Component{render.APIServer, render.ControllerManager, render.Scheduler, render.Kubelet} {
-		u := state.Upgrade
-		unfinished := u != nil && u.Component != nil && u.Component.Machine == m.Name ||
-			slices.ContainsFunc(state.Flights, func(f clusterstate.Flight) bool { return f.Component != nil && f.Component.Machine == m.Name })
+		unfinished := state.FlightOf(m.Name).Component != nil
 		if m.Active != nil && !unfinished && semver.Compare(imagename.ReleaseOf(t.Config.Images.Of(c)), imagename.ReleaseOf(m.Active.Images.Of(c))) < 0 {
 			o.violate(ruleVersionSkew, "%s downgrades %s", what, c)
 		}

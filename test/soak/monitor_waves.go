@@ -9,16 +9,6 @@ import (
 	"ichor.maesh.dev/test/model"
 )
 
-// pendingIntents returns the intents of a state. Those of its flights come after its own.
-func pendingIntents(s *clusterstate.State) (intents []*clusterstate.Intent) {
-	for _, f := range append([]clusterstate.Flight{{Intent: s.Intent}}, s.Flights...) {
-		if f.Intent != nil {
-			intents = append(intents, f.Intent)
-		}
-	}
-	return intents
-}
-
 // mayOverlap reports whether two calls may be pending together: only the agent's own, to different
 // workers of a cluster that permits it.
 func (c *cluster) mayOverlap(a, b *clusterstate.Intent) bool {
@@ -69,12 +59,12 @@ func (o *monitor) workers(t taken, i *meant, what string) {
 
 // isPending reports whether a rollout still follows a machine. Talos rolls an abandoned try back by itself.
 func (o *monitor) isPending(m *model.Machine) bool {
-	return slices.ContainsFunc(o.w.stateOf(m.Cluster.Name).Flights, func(f clusterstate.Flight) bool { return f.Rollout != nil && f.Rollout.Machine == m.Name })
+	return slices.ContainsFunc(o.w.stateOf(m.Cluster.Name).Wave(), func(f clusterstate.Flight) bool { return f.Rollout != nil && f.Rollout.Machine == m.Name })
 }
 
 // installing counts the installs that the state has an intent for.
 func (o *monitor) installing(c *cluster) (count int) {
-	for _, i := range pendingIntents(o.w.stateOf(c.Name)) {
+	for _, i := range o.w.stateOf(c.Name).Intents() {
 		if i.Action == "install" {
 			count++
 		}

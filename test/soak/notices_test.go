@@ -11,6 +11,7 @@ import (
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/test/model"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 // notices waits, and returns the titles of the notifications since the last call, and their text.
@@ -174,7 +175,9 @@ func TestNotices_FaultAfterASuccessfulCommit(t *testing.T) {
 		s.notices(time.Minute)
 		// No commit causes this rollout, which fails.
 		s.locked(func() { s.patchByHand(s.machine("cp-1"), "machine: {sysctls: {vm.swappiness: '1'}}") })
-		s.await("the try", func(state *clusterstate.State) bool { return state.Rollout != nil && state.Rollout.Phase == "tried" })
+		s.await("the try", func(state *clusterstate.State) bool {
+			return statetest.Alone(state).Rollout != nil && statetest.Alone(state).Rollout.Phase == "tried"
+		})
 		s.hang("kubelet", "cp-1")
 		_, text := s.notices(time.Hour)
 		require.Contains(s.t, text, "a config change failed on the machine (RolloutStopped)")

@@ -9,16 +9,19 @@ import (
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/model"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 func TestProblems_ChangeOfOnlyControlPlaneHidesNoHungKubelet(t *testing.T) {
 	play(t, 1, 1, func(s *scenario) {
 		s.cluster.spoiled = model.FlagStopsAPIServer
 		s.push("a mistyped flag")
-		s.await("the try", func(state *clusterstate.State) bool { return state.Rollout != nil && state.Rollout.Phase == "tried" })
+		s.await("the try", func(state *clusterstate.State) bool {
+			return statetest.Alone(state).Rollout != nil && statetest.Alone(state).Rollout.Phase == "tried"
+		})
 		s.hang("kubelet", "w-1")
 		s.sleep(30 * time.Second)
-		require.Equal(s.t, "tried", s.state().Rollout.Phase)
+		require.Equal(s.t, "tried", statetest.Alone(s.state()).Rollout.Phase)
 		require.Contains(s.t, s.read().Health.Message, "not healthy: w-1")
 	})
 }

@@ -9,6 +9,7 @@ import (
 
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 // rebootBeforeCorrection signs the reboot of a failing worker whose correction is queued behind the
@@ -18,7 +19,7 @@ func rebootBeforeCorrection(s *scenario, arm func()) {
 	s.awaitCall("reboot", "w-1")
 	s.commit(fileWith("good"))
 	s.await("the reboot of a control plane", func(state *clusterstate.State) bool {
-		return state.Rollout != nil && state.Rollout.Machine != "w-1" && state.Rollout.Phase == "reboot"
+		return statetest.Alone(state).Rollout != nil && statetest.Alone(state).Rollout.Machine != "w-1" && statetest.Alone(state).Rollout.Phase == "reboot"
 	})
 	arm()
 	op := s.awaitCompletedOrPaused(s.signAction("reboot", "w-1", ""))
@@ -69,7 +70,9 @@ func TestFailure_RepairRebootDoesNotWaitForAHeldRetry(t *testing.T) {
 		})
 		s.patchOnly(fileWith("good"), "cp-2")
 		s.push("a file")
-		s.await("the refusal", func(state *clusterstate.State) bool { return state.Rollout != nil && state.Rollout.Failures > 0 })
+		s.await("the refusal", func(state *clusterstate.State) bool {
+			return statetest.Alone(state).Rollout != nil && statetest.Alone(state).Rollout.Failures > 0
+		})
 		s.power(false, "cp-3")
 		s.awaitOperation(s.signAction("reboot", "cp-2", ""), clusterstate.OperationCompleted)
 	})

@@ -10,6 +10,7 @@ import (
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/fleettest"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 func asReference(s *scenario) { s.cluster.makeReference() }
@@ -208,13 +209,15 @@ func TestHealth_ChangeGetsThroughWithoutTheAPI(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 1, func(s *scenario) {
 		s.commit("machine: {sysctls: {valid: '1'}}")
-		s.await("the worker's try", func(state *clusterstate.State) bool { return state.Rollout != nil && state.Rollout.Machine == "w-1" })
+		s.await("the worker's try", func(state *clusterstate.State) bool {
+			return statetest.Alone(state).Rollout != nil && statetest.Alone(state).Rollout.Machine == "w-1"
+		})
 		s.locked(func() { s.cluster.c.KubernetesDown = "no route" })
 		s.awaitCluster("^WorkloadsUnchecked: .*workloads.enabled to false")
 		require.Equal(s.t, clusterstate.ResultPending, s.read().Sync.Result)
 		s.declare("workloads: {enabled: false}")
 		s.await("the change", func(state *clusterstate.State) bool {
-			return state.Rollout == nil && s.machine("w-1").Persistent.Has("valid")
+			return statetest.Alone(state).Rollout == nil && s.machine("w-1").Persistent.Has("valid")
 		})
 		s.awaitStatus("w-1", "^Ready")
 		require.True(s.t, hasCondition(s.state(), "w-1", "NodeUnchecked"))
@@ -271,7 +274,7 @@ func TestEndpoint_AgentKilled(t *testing.T) {
 			gap := s.pollEndpoint()
 			s.commitFile("controlplane.yaml", apiServerDocument("valid: '1'"))
 			s.await("the second machine", func(state *clusterstate.State) bool {
-				return state.Rollout != nil && state.Rollout.Machine == "cp-3" && state.Rollout.Phase == "tried"
+				return statetest.Alone(state).Rollout != nil && statetest.Alone(state).Rollout.Machine == "cp-3" && statetest.Alone(state).Rollout.Phase == "tried"
 			})
 			first := s.hosts[0].process
 			killAtEffect(first, n)

@@ -7,6 +7,7 @@ import (
 
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/test/model"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 // recordRollbacks creates a cluster of one control plane and one worker, and stops the boot of each in turn.
@@ -32,7 +33,7 @@ func (f *releaseFixture) recordRollbacks(t *testing.T, keys *Keys) {
 
 // duringRollback names the instant after each call of a single machine's rollback.
 func (r *rolloutRecorder) duringRollback(action string) string {
-	if r.w.stateOf("prod").Rollback == nil {
+	if statetest.Alone(r.w.stateOf("prod")).Rollback == nil {
 		return ""
 	}
 	return "after-" + action

@@ -137,7 +137,7 @@ func (r *rolloutRecorder) afterWaveCalls(action string) string {
 
 // afterRollbackCall names the instants at which both workers of the wave await their rollback.
 func (r *rolloutRecorder) afterRollbackCall(action string) string {
-	flights := r.w.stateOf("prod").AllFlights()
+	flights := r.w.stateOf("prod").Flights
 	if len(slices.DeleteFunc(flights, func(f clusterstate.Flight) bool { return f.Rollback == nil })) < fixtureWave {
 		return ""
 	}

@@ -86,7 +86,7 @@ func testUpgrade(t *testing.T, keys *Keys, p *checkpoint) {
 	state := r.stateOf(c)
 	require.True(t, state.Ready.Status, state.Ready.Message)
 	require.Nil(t, state.Lock)
-	require.Nil(t, state.Intent)
+	require.Nil(t, state.LoneIntent())
 	require.Nil(t, state.Upgrade)
 	require.Nil(t, state.Rotation)
 	requireAuditExtends(t, r.w, c, audit)
@@ -230,7 +230,7 @@ func (p *checkpoint) loadCluster(t *testing.T, w *World, c *cluster) {
 			m.Active, err = model.ParseConfig(s.Active)
 			require.NoError(t, err)
 		}
-		for _, f := range state.AllFlights() {
+		for _, f := range state.Flights {
 			if f.Node != nil && f.Node.Machine == m.Name {
 				m.ResumePull(f.Node.Image)
 			}

@@ -73,7 +73,7 @@ func (s *scenario) promptly(operation string) {
 func (s *scenario) awaitCall(action, machine string) {
 	s.t.Helper()
 	s.await(action+" of "+machine, func(state *clusterstate.State) bool {
-		return state.Intent != nil && state.Intent.Action == action && state.Intent.Machine == machine && state.Intent.Outcome != ""
+		return state.LoneIntent() != nil && state.LoneIntent().Action == action && state.LoneIntent().Machine == machine && state.LoneIntent().Outcome != ""
 	})
 }
 

@@ -82,7 +82,7 @@ func (s *scenario) requireFinishesAlone(work restartWork) {
 func (s *scenario) forbidStops(then func(*clusterstate.State)) {
 	s.locked(func() {
 		s.w.onWrite = func(state *clusterstate.State) {
-			for _, f := range state.AllFlights() {
+			for _, f := range state.Flights {
 				if f.Rollout != nil && f.Rollout.Stopped != "" || f.Node != nil && f.Node.Stopped != "" || f.Component != nil && f.Component.Stopped != "" {
 					s.w.monitor.breach("the work stopped: %s", state.Ready.Message)
 				}

@@ -8,6 +8,7 @@ import (
 
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 // retryAsPrinted runs the retry that the status prints for a machine.
@@ -112,7 +113,7 @@ func TestRetry_IsRefusedWhileTheMachineRunsTheFailedConfig(t *testing.T) {
 		s.commitToWorkers(fileWith(model.SettingStopsBoot))
 		s.awaitCallTo("reboot", "w-1")
 		s.die("w-1")
-		s.await("the stop", func(state *clusterstate.State) bool { return state.Rollout.Stopped != "" })
+		s.await("the stop", func(state *clusterstate.State) bool { return statetest.Alone(state).Rollout.Stopped != "" })
 		require.NotContains(t, s.state().Machines["w-1"].Ready.Message, "node retry")
 		op := s.awaitOperation(s.signAction("retry", "w-1", ""), clusterstate.OperationRefused)
 		require.Contains(t, op.Message, "w-1 is not seen to run its previous config")

@@ -135,7 +135,7 @@ func TestReturn_OvertakesAWaitForAMachine(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			play(t, 1, 2, func(s *scenario) {
 				revertBehind(s, work, 4*time.Minute, func() {
-					require.Nil(s.t, s.state().Intent, "the Node has shown the reboot")
+					require.Nil(s.t, s.state().LoneIntent(), "the Node has shown the reboot")
 					require.Regexp(s.t, "Node (is|stays) Ready", s.state().Machines["w-1"].Ready.Message)
 					require.NotContains(s.t, s.shownRemedies()+s.state().Machines["w-1"].Ready.Message, "--gone")
 				})
@@ -150,7 +150,7 @@ func TestReturn_OvertakesAWaitForAMachine(t *testing.T) {
 			play(t, 1, 2, func(s *scenario) {
 				w := s.machine("w-1")
 				s.eachSecond(func() { w.Partitioned = w.LockedOut() })
-				revertBehind(s, work, 4*time.Minute, func() { require.NotNil(s.t, s.state().Intent) })
+				revertBehind(s, work, 4*time.Minute, func() { require.NotNil(s.t, s.state().LoneIntent()) })
 			})
 		})
 	}

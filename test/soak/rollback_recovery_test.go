@@ -10,6 +10,7 @@ import (
 
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 // These scenarios push a commit while a machine has its previous config again, and is not yet healthy.
@@ -146,7 +147,9 @@ func TestRollback_RecoveryYieldsToOtherWork(t *testing.T) {
 				s.locked(func() { s.machine("w-1").Delays[model.DelayKubeletRecovery] = 8 * time.Minute })
 				b.awaitReturn()
 				b.commitSetting("valid")
-				s.await("the recovery", func(state *clusterstate.State) bool { return state.Rollout != nil && state.Rollout.Phase == "recover" })
+				s.await("the recovery", func(state *clusterstate.State) bool {
+					return statetest.Alone(state).Rollout != nil && statetest.Alone(state).Rollout.Phase == "recover"
+				})
 				act(s)
 				require.True(t, s.succeedsWithin(time.Hour), s.describeMachines())
 			}, unreported)

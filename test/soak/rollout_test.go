@@ -11,6 +11,7 @@ import (
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 func apiServerFlag(name string) string {
@@ -56,10 +57,10 @@ func eachBadChange(t *testing.T, script func(*scenario, badChange)) {
 func (s *scenario) awaitRollback() *clusterstate.RolloutState {
 	s.t.Helper()
 	s.await("the rollback", func(state *clusterstate.State) bool {
-		r := state.Rollout
-		return r != nil && r.Stopped != "" && state.Rollback == nil && s.machine(r.Machine).NotReady() == ""
+		r := statetest.Alone(state).Rollout
+		return r != nil && r.Stopped != "" && statetest.Alone(state).Rollback == nil && s.machine(r.Machine).NotReady() == ""
 	})
-	return s.state().Rollout
+	return statetest.Alone(s.state()).Rollout
 }
 
 func TestRollout_RestartsOneAPIServerAtATime(t *testing.T) {
@@ -93,7 +94,7 @@ func TestRollout_CorrectionOvertakesRollback(t *testing.T) {
 	eachBadChange(t, func(s *scenario, bad badChange) {
 		s.commit(bad.patch(bad.setting))
 		s.await("the bad config", func(state *clusterstate.State) bool {
-			return state.Rollout != nil && s.machine(state.Rollout.Machine).Active.Has(bad.setting)
+			return statetest.Alone(state).Rollout != nil && s.machine(statetest.Alone(state).Rollout.Machine).Active.Has(bad.setting)
 		})
 		s.commit(bad.patch("valid"))
 		s.awaitReady()
@@ -192,7 +193,9 @@ func TestRollback_AgentKilled(t *testing.T) {
 				first := s.hosts[0].process
 				killAfterWrites(first, write)
 				s.commit(bad.patch(bad.setting))
-				s.await("the rollout to stop", func(state *clusterstate.State) bool { return state.Rollout != nil && state.Rollout.Stopped != "" })
+				s.await("the rollout to stop", func(state *clusterstate.State) bool {
+					return statetest.Alone(state).Rollout != nil && statetest.Alone(state).Rollout.Stopped != ""
+				})
 				killed = first.isDead()
 				s.awaitRollback()
 				require.Empty(s.t, s.having(bad.setting))
@@ -267,7 +270,9 @@ func TestRollout_RecognizesOwnStagedConfigAfterPartition(t *testing.T) {
 			}
 		})
 		s.commit(fileWith("first"))
-		s.await("the agent to give up", func(state *clusterstate.State) bool { return state.Rollout != nil && state.Rollout.Stopped != "" })
+		s.await("the agent to give up", func(state *clusterstate.State) bool {
+			return statetest.Alone(state).Rollout != nil && statetest.Alone(state).Rollout.Stopped != ""
+		})
 		s.commit(fileWith("second"))
 		s.await("the commit", func(*clusterstate.State) bool { return true })
 		s.locked(func() { s.w.look = nil })
@@ -283,7 +288,7 @@ func TestRollout_DeferredRebootYieldsToARepair(t *testing.T) {
 		release := s.holdDrain("cp-2")
 		s.commit(fileWith("valid"))
 		s.await("a failed drain", func(state *clusterstate.State) bool {
-			return state.Rollout != nil && state.Rollout.Phase == "reboot-later"
+			return statetest.Alone(state).Rollout != nil && statetest.Alone(state).Rollout.Phase == "reboot-later"
 		})
 		s.locked(func() { s.patchByHand(s.machine("cp-3"), apiServerFlag(model.FlagStopsAPIServer)) })
 		release()

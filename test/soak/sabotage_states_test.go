@@ -110,7 +110,11 @@ func (cordoning) Uncordon(context.Context, kube.Node, string) (bool, error) { re
 
 func brokenStates() []faulty {
 	return []faulty{
-		{name: "the write of an intent is lost", reports: "without an intent that explains it", sabotage: writing(func(s *clusterstate.State) { s.Intent = nil })},
+		{name: "the write of an intent is lost", reports: "without an intent that explains it", sabotage: writing(func(s *clusterstate.State) {
+			if i := s.LoneIntent(); i != nil {
+				s.DropIntent(i.Machine)
+			}
+		})},
 		{name: "the cluster lock is not written", reports: "without the cluster lock", sabotage: writing(func(s *clusterstate.State) { s.Lock = nil }), events: []event{saying((*run).signReboot)}},
 		{name: "the bootstrap is forgotten", reports: "forgets the bootstrap of", sabotage: writing(func(s *clusterstate.State) {
 			if s.Bootstrap != nil && !s.Bootstrap.Done.IsZero() {

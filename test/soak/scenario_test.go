@@ -15,6 +15,7 @@ import (
 
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 // scenario is a scripted history: one real agent, one modelled cluster and the monitor.
@@ -113,7 +114,9 @@ func (s *scenario) await(what string, holds func(*clusterstate.State) bool) {
 
 func (s *scenario) awaitReady() {
 	s.t.Helper()
-	s.await("Ready", func(state *clusterstate.State) bool { return state.Ready.Status && state.Rollout == nil })
+	s.await("Ready", func(state *clusterstate.State) bool {
+		return state.Ready.Status && statetest.Alone(state).Rollout == nil
+	})
 }
 
 // awaitStatus waits until "Reason: message" of a machine matches the pattern.

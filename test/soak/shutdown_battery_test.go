@@ -16,6 +16,7 @@ import (
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/model"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 // These tests are about a shutdown on battery, which no optional work may delay for long.
@@ -170,7 +171,7 @@ func TestShutdown_DoesNotWaitForTheDrainOfARollback(t *testing.T) {
 		s.awaitCall("reboot", "cp-2")
 		release := s.holdDrain("cp-2")
 		s.await("the rollback's drain", func(state *clusterstate.State) bool {
-			return state.Rollback != nil && state.Rollout != nil && state.Rollout.Phase == "drain"
+			return statetest.Alone(state).Rollback != nil && statetest.Alone(state).Rollout != nil && statetest.Alone(state).Rollout.Phase == "drain"
 		})
 		shutdown, _ := s.submitShutdown(30 * time.Minute)
 		require.True(s.t, s.until(2*time.Minute, func() bool { return len(s.calls("shutdown")) > 0 }))

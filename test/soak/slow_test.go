@@ -9,6 +9,7 @@ import (
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 func slowMachines(s *scenario) { s.w.slowdown, s.cluster.c.Slowdown = slowdown, slowdown }
@@ -102,7 +103,9 @@ func TestResume_DoesNotWaitForWholeRollout(t *testing.T) {
 		s.awaitOperation(op, clusterstate.OperationPaused)
 		s.heal()
 		s.commit(fileWith("valid"))
-		s.await("the first reboot", func(state *clusterstate.State) bool { return state.Rollout != nil && state.Rollout.Phase == "reboot" })
+		s.await("the first reboot", func(state *clusterstate.State) bool {
+			return statetest.Alone(state).Rollout != nil && statetest.Alone(state).Rollout.Phase == "reboot"
+		})
 		s.control(s.cluster, s.state().Operations[0], true, "")
 		s.awaitOperation(op, clusterstate.OperationCompleted)
 		require.Equal(s.t, []string{"cp-1", "w-3"}, s.calls("reboot"))

@@ -24,6 +24,7 @@ import (
 	"ichor.maesh.dev/talos/render"
 	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/model"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 // observingNodes are the machines as a command that only reads reaches them.
@@ -125,7 +126,7 @@ func TestStatus_ReaderStartsNoRollout(t *testing.T) {
 
 		s.editByHand("w-1", `kernel.panic: "10"`, `kernel.panic: "11"`)
 		c, shown := s.readObserving()
-		require.Nil(t, shown.Rollout)
+		require.Nil(t, statetest.Alone(shown).Rollout)
 		require.Equal(t, "ChangePending", shown.Machines["w-1"].Ready.Reason)
 		require.Equal(t, clusterstate.ResultPending, c.Sync.Result)
 	}, withoutAgent)
@@ -147,7 +148,7 @@ func TestStatus_ReaderKeepsAStoredFailure(t *testing.T) {
 func TestStatus_MachinesAreWatchedDuringAnInstall(t *testing.T) {
 	t.Parallel()
 	installing := func(s *scenario) bool {
-		intent := s.state().Intent
+		intent := s.state().LoneIntent()
 		return intent != nil && intent.Action == "install" && intent.Outcome == ""
 	}
 	// watch cuts the power of a worker during the first install, and returns the health before that has ended.
@@ -203,7 +204,7 @@ func TestObserve_KeepsARevertThatWasNotSent(t *testing.T) {
 		s.misreport("cp-1", func() bool { return staged }, func(o *talos.Observation) { o.Persistent = before })
 		s.bump("v1.13.6", "v1.36.2")
 		s.await("the revert", func(state *clusterstate.State) bool {
-			step := state.Upgrade.Component
+			step := statetest.Alone(state).Component
 			return step.From == step.To
 		})
 		s.enterObserveMode()

@@ -8,6 +8,7 @@ import (
 
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 func TestTrial_HeldSettingReachesNoFurtherMachine(t *testing.T) {
@@ -50,7 +51,7 @@ func repairHeldValue(t *testing.T, repair string) {
 		for _, value := range []string{"10", "77"} {
 			s.commitToWorkers(swappinessOf(value))
 			s.await("both workers", func(state *clusterstate.State) bool {
-				return state.Rollout == nil && has(s.machine("w-1"), value) && has(s.machine("w-2"), value)
+				return statetest.Alone(state).Rollout == nil && has(s.machine("w-1"), value) && has(s.machine("w-2"), value)
 			})
 			s.awaitPassed("w-1", "w-2")
 		}

@@ -12,6 +12,7 @@ import (
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/render"
 	"ichor.maesh.dev/test/model"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 var (
@@ -60,7 +61,7 @@ func TestUpgradeConfig_FlagsForTheNextKubernetesComeLast(t *testing.T) {
 	play(t, 1, 1, func(s *scenario) {
 		s.cluster.live += 2 // It changes a flag of the API server.
 		s.bump("v1.13.7", "v1.36.2")
-		s.await("the try", func(state *clusterstate.State) bool { return state.Rollout != nil })
+		s.await("the try", func(state *clusterstate.State) bool { return statetest.Alone(state).Rollout != nil })
 		require.Empty(s.t, s.each(s.cluster.behind))
 	}, startingAt("v1.13.6", "v1.35.2"))
 }
@@ -162,7 +163,7 @@ func TestUpgradeConfig_InWaves(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 6, func(s *scenario) {
 		s.pushImage()
-		s.await("a wave", func(state *clusterstate.State) bool { return len(state.Flights) >= 2 })
+		s.await("a wave", func(state *clusterstate.State) bool { return len(state.Wave()) >= 2 })
 		s.awaitUpgraded()
 		require.Len(s.t, s.calls("reboot"), 7)
 		require.Empty(s.t, s.calls("config-try"))

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 func withoutAnyBackup(s *scenario) { s.cluster.backups, s.cluster.lacksBackup = false, true }
@@ -56,7 +57,7 @@ func TestUpgrade_IrreversibleFinishesOnceStarted(t *testing.T) {
 				s.cluster.suspendedBackup = true
 				s.bump(c.to.talos, c.to.kubernetes)
 				s.await("the first machine's step", func(state *clusterstate.State) bool {
-					return state.Upgrade != nil && (state.Upgrade.Node != nil || state.Upgrade.Component != nil)
+					return state.Upgrade != nil && (statetest.Alone(state).Node != nil || statetest.Alone(state).Component != nil)
 				})
 				s.cluster.suspendedBackup = false
 				s.push("no backup")

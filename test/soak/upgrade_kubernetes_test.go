@@ -12,6 +12,7 @@ import (
 	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 	"ichor.maesh.dev/talos/render"
 	"ichor.maesh.dev/test/model"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 func releasesOf(components ...render.Component) func(*model.Machine) string {
@@ -72,7 +73,7 @@ func TestKubernetesUpgrade_FinishesWithSchedulerLeftBehind(t *testing.T) {
 		s.fleet.bad["clusters/prod/controlplane.yaml"] = "cluster: {scheduler: {image: 'registry.k8s.io/kube-scheduler:v1.35.2'}}"
 		s.bump("v1.13.6", "v1.36.2")
 		s.await("the second API server", func(state *clusterstate.State) bool {
-			return state.Upgrade != nil && state.Upgrade.Component != nil && state.Upgrade.Component.Machine == "cp-2"
+			return state.Upgrade != nil && statetest.Alone(state).Component != nil && statetest.Alone(state).Component.Machine == "cp-2"
 		})
 		s.hosts[0].process.kill("to be replaced")
 		s.commit("")

@@ -17,7 +17,7 @@ func TestKubernetesUpgrade_ContinuesWithoutAPausedWorkerOnceAccepted(t *testing.
 	play(t, 1, 2, func(s *scenario) {
 		s.bump("v1.13.6", "v1.36.3")
 		s.await("the step of w-1", func(state *clusterstate.State) bool {
-			return slices.ContainsFunc(state.AllFlights(), func(f clusterstate.Flight) bool { return f.Component != nil && f.Machine() == "w-1" })
+			return slices.ContainsFunc(state.Flights, func(f clusterstate.Flight) bool { return f.Component != nil && f.Machine() == "w-1" })
 		})
 		s.hang("kubelet", "w-1")
 		s.awaitCluster("^UpgradeStopped: ")

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 const (
@@ -67,7 +68,9 @@ func TestUpgrade_RemovedFeatureIsRefusedOrDeletedFirst(t *testing.T) {
 		require.Nil(s.t, s.state().Upgrade)
 
 		s.commit("")
-		s.await("the first image", func(state *clusterstate.State) bool { return state.Upgrade != nil && state.Upgrade.Component != nil })
+		s.await("the first image", func(state *clusterstate.State) bool {
+			return state.Upgrade != nil && statetest.Alone(state).Component != nil
+		})
 		s.locked(func() { require.False(s.t, s.machine("cp-1").Active.Has("UserNamespacesPodSecurityStandards")) })
 		s.awaitUpgraded()
 	}, startingAt("v1.13.6", "v1.34.2"))
@@ -87,7 +90,7 @@ func TestUpgrade_LateKubeletLosesRemovedFlagFirst(t *testing.T) {
 
 		s.commit("")
 		s.await("the worker's kubelet", func(state *clusterstate.State) bool {
-			return state.Upgrade != nil && state.Upgrade.Component != nil && state.Upgrade.Component.Machine == "w-1"
+			return state.Upgrade != nil && statetest.Alone(state).Component != nil && statetest.Alone(state).Component.Machine == "w-1"
 		})
 		s.locked(func() { require.False(s.t, s.machine("w-1").Active.Has("pod-infra-container-image")) })
 		s.awaitUpgraded()

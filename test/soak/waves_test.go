@@ -124,7 +124,7 @@ func TestWaves_DrainWaitsForItsWave(t *testing.T) {
 		s.awaitWave("w-2", "w-3")
 		s.await("w-2 to finish", func(state *clusterstate.State) bool {
 			require.Equal(s.t, "Upgrading", state.Ready.Reason, state.Ready.Message)
-			return len(state.Flights) == 0
+			return len(state.Wave()) == 0
 		})
 		s.sleep(2 * time.Minute)
 		release()
@@ -181,7 +181,7 @@ func TestWaves_StuckDrainsAreRetriedAlone(t *testing.T) {
 				change.commit(s)
 				s.awaitStatus("w-2", "could not drain w-2")
 				s.await("the uncordons", func(state *clusterstate.State) bool {
-					return len(state.Flights) == 0 && !s.machine("w-2").Node.Unschedulable && !s.machine("w-3").Node.Unschedulable
+					return len(state.Wave()) == 0 && !s.machine("w-2").Node.Unschedulable && !s.machine("w-3").Node.Unschedulable
 				})
 				second()
 				third()
@@ -269,7 +269,7 @@ func TestWaves_EndInObserveMode(t *testing.T) {
 				s.cluster.spec = "  mode: observe\n"
 				s.push("observe")
 				s.sleep(5 * time.Minute)
-				require.Empty(s.t, s.state().Flights)
+				require.Empty(s.t, s.state().Wave())
 				require.Nil(s.t, s.state().Lock)
 				require.Empty(s.t, s.each(cordonOf))
 			}, inWavesOf(2))

@@ -12,6 +12,7 @@ import (
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/render"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 func TestTable_HasEveryRuleAndStep(t *testing.T) {
@@ -81,7 +82,7 @@ func TestRecheck_Canary(t *testing.T) {
 			Machines: map[string]*clusterstate.MachineState{"w-1": {Role: "worker", StagedDigest: "new"}, "w-2": {Role: "worker"}},
 		}
 		if c.stopped {
-			s.Rollout = &clusterstate.RolloutState{Machine: "w-1", Stopped: "it is not Ready"}
+			s.Flights = statetest.RollingOut(&clusterstate.RolloutState{Machine: "w-1", Stopped: "it is not Ready"})
 		}
 		c.call.Machine = "w-2"
 		require.Equal(t, c.want, Recheck(cluster, s, c.call).Reason, name)

@@ -68,7 +68,7 @@ func NoteExceptions(d *steps.Decision, calls []core.Action) {
 		if core.NeedsRepair(d.In, d.Next, r.Machine) {
 			r.Exceptions = append(r.Exceptions, Repair)
 		}
-		if a.Kind == core.ActSetImage && core.FlightOf(d.In.State, r.Machine).Component != nil {
+		if a.Kind == core.ActSetImage && d.In.State.FlightOf(r.Machine).Component != nil {
 			r.Exceptions = append(r.Exceptions, Started)
 		}
 		calls[n].Exceptions = exceptionsOf(d, r)

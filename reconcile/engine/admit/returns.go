@@ -12,7 +12,7 @@ import (
 // Returns reports whether a machine is to take a config that it has already run on its present Talos image.
 // Ichor may be rolling it back, or Git may have reverted a change, even one that had succeeded.
 func Returns(d *steps.Decision, name string) bool {
-	if core.FlightOf(d.Next, name).Rollback != nil {
+	if d.Next.FlightOf(name).Rollback != nil {
 		return true
 	}
 	view := d.In.Seen[name].Config

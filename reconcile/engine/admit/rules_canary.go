@@ -25,7 +25,7 @@ func Send(d *steps.Decision, call core.Action) Verdict {
 	default:
 		return Verdict{}
 	}
-	if core.FlightOf(d.Next, call.Machine).Rollback != nil {
+	if d.Next.FlightOf(call.Machine).Rollback != nil {
 		r.Exceptions = append(r.Exceptions, Rollback)
 	}
 	if call.Repair {

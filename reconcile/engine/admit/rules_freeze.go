@@ -2,7 +2,6 @@ package admit
 
 import (
 	"ichor.maesh.dev/problem/diag"
-	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/reconcile/engine/trial"
 	"ichor.maesh.dev/statefile/clusterstate"
@@ -52,7 +51,7 @@ func isNew(d *steps.Decision, name string) bool {
 
 // RebootsInFreeze reports whether a machine may reboot for its config during a freeze.
 func RebootsInFreeze(d *steps.Decision, name string) bool {
-	if isNew(d, name) || core.FlightOf(d.Next, name).Rollback != nil {
+	if isNew(d, name) || d.Next.FlightOf(name).Rollback != nil {
 		return true
 	}
 	return Returns(d, name) && d.Next.Machines[name].RebootHold != clusterstate.HoldForFreeze

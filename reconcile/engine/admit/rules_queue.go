@@ -40,7 +40,7 @@ func checkAlarm(d *steps.Decision, r Request) Verdict {
 
 // HeldByAlarm reports whether a machine's change must wait until etcd accepts writes.
 func HeldByAlarm(d *steps.Decision, name string) bool {
-	if !d.Etcd.ReadOnly() || core.FlightOf(d.Next, name).Rollback != nil {
+	if !d.Etcd.ReadOnly() || d.Next.FlightOf(name).Rollback != nil {
 		return false
 	}
 	seen, _ := d.In.Observed(name)

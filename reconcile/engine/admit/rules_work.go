@@ -30,17 +30,17 @@ func checkOperations(d *steps.Decision, _ Request) Verdict {
 
 // checkRollbacks admits nothing but the rollbacks themselves while a failed config is rolled back.
 func checkRollbacks(d *steps.Decision, r Request) Verdict {
-	flight := xslices.Find(d.Next.AllFlights(), func(f clusterstate.Flight) bool { return f.Rollback != nil })
+	flight := xslices.Find(d.Next.Flights, func(f clusterstate.Flight) bool { return f.Rollback != nil })
 	if flight == nil {
 		return Verdict{}
 	}
-	if paused := flight.Rollback.Machine; d.PausedItself(paused) && core.FlightOf(d.Next, r.Machine).Rollback == nil {
+	if paused := flight.Rollback.Machine; d.PausedItself(paused) && d.Next.FlightOf(r.Machine).Rollback == nil {
 		return stopf("a config change failed on %s, which is paused", paused).With(core.Unpause, d.ContinueWithout(paused))
 	}
 	if partOf(r.Step) != clusterstate.PartConfig {
 		return waitf("a config change is being rolled back")
 	}
-	if core.FlightOf(d.Next, r.Machine).Rollback != nil {
+	if d.Next.FlightOf(r.Machine).Rollback != nil {
 		if seen, _ := d.In.Observed(r.Machine); seen.Previous == nil { // An upgrade has started the rollback in this decision.
 			return waitf("its previous config is being rendered")
 		}
@@ -73,7 +73,7 @@ func checkRollouts(d *steps.Decision, _ Request) Verdict {
 
 // checkUpgrades lets a signed upgrade retry a stopped machine, but not pass one.
 func checkUpgrades(d *steps.Decision, r Request) Verdict {
-	retries := core.FlightOf(d.Next, r.Machine).Node != nil
+	retries := d.Next.FlightOf(r.Machine).Node != nil
 	for _, f := range core.Upgrades(d.Next) {
 		switch n := f.Node; {
 		case n == nil:

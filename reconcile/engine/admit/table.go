@@ -235,7 +235,7 @@ func exceptionsOf(d *steps.Decision, r Request) []core.Exception {
 		}
 	}
 	t := d.Next.Trial
-	flight := core.FlightOf(d.Next, r.Machine)
+	flight := d.Next.FlightOf(r.Machine)
 	addIf(Unchecked, !trial.Checks(d))
 	addIf(Alarm, d.Etcd.ReadOnly())
 	addIf(Rollback, flight.Rollback != nil)

@@ -69,7 +69,7 @@ func StagedChange(s *clusterstate.State, name string) Change {
 // end the test of the config that the machine has, but its health then proves neither for its pool.
 func RecordUnproved(s *clusterstate.State, a core.Action, from string) {
 	memory := s.Machines[a.Machine]
-	continues := a.Kind != core.ActStage || a.Repair && core.FlightOf(s, a.Machine).Rollback == nil
+	continues := a.Kind != core.ActStage || a.Repair && s.FlightOf(a.Machine).Rollback == nil
 	switch u := memory.Unproved; {
 	case continues && u != nil && u.Digest == from && isCanary(s, memory):
 		if a.Kind != core.ActTry {

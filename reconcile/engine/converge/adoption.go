@@ -85,7 +85,7 @@ func SummarizeDiff(diff string) string {
 // also completes Ichor's own bootstrap if etcd responds when no intent is pending.
 func AdoptEtcd(in *core.Input, next *clusterstate.State, etcd core.EtcdView) {
 	if next.Bootstrap != nil {
-		if !core.Bootstrapped(next) && next.Intent == nil && etcd.Known {
+		if !core.Bootstrapped(next) && next.LoneIntent() == nil && etcd.Known {
 			finishBootstrap(in, next)
 			core.ReleaseLock(next, core.LockBootstrap)
 		}

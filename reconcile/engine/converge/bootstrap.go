@@ -94,8 +94,8 @@ func BootstrapMayClear(d *steps.Decision) bool {
 
 // notSeenEmpty describes the first wanted control plane that is not ready for a new etcd, or returns diag.None.
 func notSeenEmpty(in *core.Input, next *clusterstate.State, wanted []string, says map[string]core.Verdict) diag.Message {
-	if next.Intent != nil {
-		return diag.Newf("the result of %s on %s is not known yet", next.Intent.Action, next.Intent.Machine)
+	if pending := next.LoneIntent(); pending != nil {
+		return diag.Newf("the result of %s on %s is not known yet", pending.Action, pending.Machine)
 	}
 	for _, name := range wanted {
 		seen, ok := in.Observed(name)

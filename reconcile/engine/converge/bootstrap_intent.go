@@ -34,8 +34,8 @@ func etcdServiceID(seen core.Seen) string {
 }
 
 func recordBootstrap(s *clusterstate.State, a core.Action, intent clusterstate.Intent) {
-	s.Intent.Facts = map[string]string{factEtcdService: a.Service}
-	maps.Copy(s.Intent.Facts, a.Facts)
+	s.LoneIntent().Facts = map[string]string{factEtcdService: a.Service}
+	maps.Copy(s.LoneIntent().Facts, a.Facts)
 	if core.AwaitsEtcd(s) {
 		return // The call is a repeat.
 	}

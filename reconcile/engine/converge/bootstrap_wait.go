@@ -41,7 +41,7 @@ func awaitsCorrection(d *steps.Decision) bool {
 	if core.FindRollout(d.Next, func(r *clusterstate.RolloutState) bool { return r.Stopped != "" }) != nil {
 		return false // A change that has failed must not keep etcd from starting without it.
 	}
-	if core.FlightOf(d.Next, name).Rollout != nil {
+	if d.Next.FlightOf(name).Rollout != nil {
 		return true
 	}
 	changed, staged := newRoller(d).survey()

@@ -35,7 +35,7 @@ func CompareConfigs(s *clusterstate.State, name string, view core.ConfigView) co
 			stored = memory.ConfigDigest
 		}
 	}
-	if r := core.FlightOf(s, name).Rollout; r != nil {
+	if r := s.FlightOf(name).Rollout; r != nil {
 		ours[r.Digest], ours[r.From] = true, true
 		if tries(r, view) {
 			stored = r.From

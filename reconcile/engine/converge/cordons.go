@@ -76,7 +76,7 @@ func uncordonOrphan(d *steps.Decision, name string) *core.Action {
 // mayOwnCordon reports whether any work on the machine has not ended. Owners such as "rollout" are
 // not unique, so the annotation cannot tell.
 func mayOwnCordon(s *clusterstate.State, name string) bool {
-	return core.FlightOf(s, name) != clusterstate.Flight{} ||
+	return s.FlightOf(name) != clusterstate.Flight{} ||
 		slices.ContainsFunc(s.Cordons, func(left clusterstate.LeftCordon) bool { return left.Machine == name }) ||
 		slices.ContainsFunc(s.Operations, func(op *clusterstate.OperationState) bool {
 			return op.Target == name && (op.Phase == clusterstate.OperationRunning || drain.CordonPending(op.Evacuation))

@@ -20,7 +20,7 @@ func TrackDrift(d *steps.Decision, name string, seen core.Seen) {
 		return
 	}
 	own := []string{memory.ConfigDigest, memory.PersistentDigest, memory.StagedDigest}
-	f := core.FlightOf(s, name)
+	f := s.FlightOf(name)
 	changing := f.Intent != nil || f.Component != nil || s.Rotation != nil || core.Restoring(s) != nil
 	if r := f.Rollout; r != nil {
 		own, changing = append(own, r.Digest, r.From), changing || r.Stopped == ""

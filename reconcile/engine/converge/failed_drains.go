@@ -20,7 +20,7 @@ func TrackFailedDrains(d *steps.Decision) {
 
 // mayNeedReboot is false only if a machine is seen to need no reboot for Git.
 func mayNeedReboot(d *steps.Decision, name string) bool {
-	flight := core.FlightOf(d.Next, name)
+	flight := d.Next.FlightOf(name)
 	if flight.Node != nil || core.DrainFailed(flight.Rollout) || d.Next.Machines[name].Upgrade != nil {
 		return true
 	}

@@ -28,11 +28,8 @@ func Resolver(intent clusterstate.Intent) func(*steps.Decision, clusterstate.Int
 // RecordIntent records an intent and all that must be stored atomically with it: the cluster lock,
 // an operation's count of calls, and the step of the work that owns it.
 func RecordIntent(s *clusterstate.State, a core.Action, intent clusterstate.Intent) {
-	if a.InWave {
-		core.EditFlight(s, a.Machine, func(f *clusterstate.Flight) { f.Intent = &intent })
-	} else {
-		s.Intent = &intent
-	}
+	intent.InWave = a.InWave
+	s.AddIntent(&intent)
 	virtualip.CountMove(s, intent)
 	recordKubeletRestart(s, intent)
 	if a.Lock != "" && s.Lock == nil {
@@ -61,7 +58,7 @@ func ReportPending(d *steps.Decision, intent clusterstate.Intent, message diag.M
 // EndIntent clears a resolved intent, and releases the cluster lock unless its holder keeps it. The
 // holder need not be the owner: a kubelet restarts under the lock of the work that it prepares.
 func EndIntent(s *clusterstate.State, intent clusterstate.Intent, outcome steps.Outcome) {
-	core.DropIntent(s, intent)
+	s.DropIntent(intent.Machine)
 	for _, r := range table {
 		if r.work != "" && (r.keepsLock == nil || !r.keepsLock(s, intent, outcome)) {
 			core.ReleaseLock(s, r.work.Holder())

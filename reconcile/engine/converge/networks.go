@@ -37,7 +37,7 @@ func networksAtStart(d *steps.Decision, wanted string) string {
 		}
 	}
 	getsConfig := slices.ContainsFunc(d.Plan.Actions, func(a core.Action) bool { return a.Machine == name && a.Kind == core.ActTry })
-	if r := core.FlightOf(d.Next, name).Rollout; getsConfig || r != nil && core.Advances(r) {
+	if r := d.Next.FlightOf(name).Rollout; getsConfig || r != nil && core.Advances(r) {
 		return wanted
 	}
 	if change := d.In.Seen[name].Config.Networks; change.From != "" {

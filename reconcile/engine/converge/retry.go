@@ -9,7 +9,7 @@ import (
 // MayRetryConfig reports whether the rollout has stopped at a machine that is seen not to run the
 // failed config. One that runs it, or may still reboot into it, needs a repair instead.
 func MayRetryConfig(d *steps.Decision, name string) bool {
-	flight := core.FlightOf(d.Next, name)
+	flight := d.Next.FlightOf(name)
 	r := flight.Rollout
 	if r == nil || r.Stopped == "" {
 		return false

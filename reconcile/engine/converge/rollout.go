@@ -120,7 +120,7 @@ const noResponse = "the Talos API did not respond"
 
 // Interrupt stops a rollout that waits for the machine. It continues if the machine recovers.
 func Interrupt(next *clusterstate.State, name, why string) {
-	if r := core.FlightOf(next, name).Rollout; r != nil && r.Stopped == "" {
+	if r := next.FlightOf(name).Rollout; r != nil && r.Stopped == "" {
 		r.SetStopped(diag.Newf("%s; the rollout is stopped", why).With(stoppedRemedies...))
 		releaseLock(next)
 	}
@@ -220,7 +220,7 @@ func configAction(in *core.Input, kind core.ActionKind, name string, seen core.S
 }
 
 func setRollout(s *clusterstate.State, name string, r *clusterstate.RolloutState) {
-	core.EditFlight(s, name, func(f *clusterstate.Flight) { f.Rollout = r })
+	s.EditFlight(name, func(f *clusterstate.Flight) { f.Rollout = r })
 }
 
 // endRollout ends the rollout on a machine. It leaves any remaining cordon to uncordonLeftovers.

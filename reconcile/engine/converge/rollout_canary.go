@@ -15,7 +15,7 @@ import (
 // TrackStaged updates the records of a staged config from what its machine shows. Without a rollout,
 // an operation, a person or a power cut may have booted the config, or it may be gone.
 func TrackStaged(s *clusterstate.State, name string, view core.ConfigView) {
-	memory, flight := s.Machines[name], core.FlightOf(s, name)
+	memory, flight := s.Machines[name], s.FlightOf(name)
 	switch staged := memory.StagedDigest; {
 	case staged == "" || view.Active == "" || flight.Rollout != nil || flight.Rollback != nil:
 	case view.Active == staged:
@@ -62,7 +62,7 @@ func (f *roller) unstageBeforeTry(m *schema.TalosMachine, queue []*schema.TalosM
 // forgetRevertedCanaries keeps an unreachable machine from holding up the revert of its change.
 func forgetRevertedCanaries(d *steps.Decision) {
 	for name, memory := range d.Next.Machines {
-		if d.In.Seen[name].Reverted && core.FlightOf(d.Next, name) == (clusterstate.Flight{}) {
+		if d.In.Seen[name].Reverted && d.Next.FlightOf(name) == (clusterstate.Flight{}) {
 			memory.StagedDigest = ""
 			memory.Unproved = nil
 		}
@@ -79,7 +79,7 @@ func TrackProofs(d *steps.Decision) {
 			continue
 		}
 		seen, _ := d.In.Observed(name)
-		view, flight := seen.Config, core.FlightOf(d.Next, name)
+		view, flight := seen.Config, d.Next.FlightOf(name)
 		// New keys are tested by a second boot, which happens only while Git declares their config.
 		bootsAgain := view.Active == u.Digest && view.Wanted == u.Digest && core.AwaitsKeyBoot(memory)
 		// A paused machine says nothing about its pool, because it may only be trying the config.

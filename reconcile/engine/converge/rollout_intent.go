@@ -15,7 +15,7 @@ import (
 )
 
 func recordRollout(s *clusterstate.State, a core.Action, intent clusterstate.Intent) {
-	r := core.FlightOf(s, a.Machine).Rollout
+	r := s.FlightOf(a.Machine).Rollout
 	switch a.Kind {
 	case core.ActTry:
 		r = newRollout(s, a, core.PhaseTry, intent)
@@ -42,7 +42,7 @@ func newRollout(s *clusterstate.State, a core.Action, phase string, intent clust
 	r := &clusterstate.RolloutState{Machine: a.Machine, Digest: a.Digest, Phase: phase, Since: intent.At, BootID: a.Boot,
 		From: cmp.Or(a.Facts["persistent"], a.Facts["active"]), WasReady: a.Facts["ready"] == "yes", Failing: a.Facts["failing"],
 		Passed: a.Facts["passed"], Epoch: s.Writer.Epoch}
-	if had := core.FlightOf(s, a.Machine).Rollout; had != nil && had.Digest == a.Digest {
+	if had := s.FlightOf(a.Machine).Rollout; had != nil && had.Digest == a.Digest {
 		r.Failures = had.Failures
 		r.WasReady = had.WasReady
 		r.Failing = had.Failing
@@ -55,7 +55,7 @@ func rolloutKeepsLock(s *clusterstate.State, _ clusterstate.Intent, _ steps.Outc
 }
 
 func reportRollout(d *steps.Decision, intent clusterstate.Intent, progress core.Verdict) core.Verdict {
-	if r := core.FlightOf(d.Next, intent.Machine).Rollout; rebootSent(r) && r.Stopped == "" {
+	if r := d.Next.FlightOf(intent.Machine).Rollout; rebootSent(r) && r.Stopped == "" {
 		d.Verdicts[intent.Machine] = core.Verdictf("RollingOut", "%s is rebooting for a config change", intent.Machine)
 	}
 	return progress
@@ -64,7 +64,7 @@ func reportRollout(d *steps.Decision, intent clusterstate.Intent, progress core.
 func rebootSent(r *clusterstate.RolloutState) bool { return r != nil && r.Phase == core.PhaseReboot }
 
 func resolveRollout(d *steps.Decision, intent clusterstate.Intent) steps.Outcome {
-	switch r := core.FlightOf(d.Next, intent.Machine).Rollout; {
+	switch r := d.Next.FlightOf(intent.Machine).Rollout; {
 	case intent.Action != string(core.ActReboot):
 		return resolveConfig(d, r, intent)
 	case rebootSent(r):

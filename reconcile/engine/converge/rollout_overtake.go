@@ -20,7 +20,7 @@ import (
 // NextReturn returns the value of Decision.NextReturn. It prefers a machine that needs no reboot.
 func NextReturn(d *steps.Decision) string {
 	returns := func(m *schema.TalosMachine) bool {
-		return admit.Returns(d, m.Metadata.Name) && awaitsTurn(core.FlightOf(d.Next, m.Metadata.Name))
+		return admit.Returns(d, m.Metadata.Name) && awaitsTurn(d.Next.FlightOf(m.Metadata.Name))
 	}
 	if !slices.ContainsFunc(d.In.Cluster.Machines, returns) || d.In.OnlyOperations || activity.Held(d.Next, activity.Rollout) {
 		return ""
@@ -96,7 +96,7 @@ func (f *roller) overtake(changed, staged []*schema.TalosMachine) []core.Action 
 	if len(flights) == 0 || core.WaveWaits(f.Next) {
 		return nil
 	}
-	started := core.FlightOf(f.Next, f.NextReturn).Rollout != nil // Its retry keeps its delay and its count of failures.
+	started := f.Next.FlightOf(f.NextReturn).Rollout != nil // Its retry keeps its delay and its count of failures.
 	if m := f.In.Cluster.Machine(f.NextReturn); m != nil && !started && f.mayReturnLive(m) {
 		return f.start([]*schema.TalosMachine{m}, nil)
 	}

@@ -53,7 +53,7 @@ func (f *roller) beginReboot(staged []*schema.TalosMachine) (calls []core.Action
 		f.lockForReboot(name)
 		wave := waves.Next(f.Decision, f.wave(true, func(m *schema.TalosMachine) bool { return f.ask(admit.Reboot, m).Admitted() }), staged[n:])
 		calls = f.beginDrains(wave, len(wave) > 1)
-		return calls, core.FlightOf(f.Next, name).Rollout != nil || len(wave) > 1
+		return calls, f.Next.FlightOf(name).Rollout != nil || len(wave) > 1
 	}
 	return nil, false
 }

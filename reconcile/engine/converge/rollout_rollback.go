@@ -18,11 +18,11 @@ import (
 // replaces the one in Git, and the rollout treats that like a revert of the commit.
 
 func rollsBack(s *clusterstate.State, name string) bool {
-	return core.FlightOf(s, name).Rollback != nil
+	return s.FlightOf(name).Rollback != nil
 }
 
 func setRollback(s *clusterstate.State, name string, b *clusterstate.Rollback) {
-	core.EditFlight(s, name, func(f *clusterstate.Flight) { f.Rollback = b })
+	s.EditFlight(name, func(f *clusterstate.Flight) { f.Rollback = b })
 }
 
 // startRollback rejects the config that the rollout is applying. A rollback is never rolled back.
@@ -41,7 +41,7 @@ func (f *roller) rollBackFirst(r *clusterstate.RolloutState) {
 		return
 	}
 	if startRollback(f.Next, r, core.Unhealthy(f.In, f.Next, r.Machine)) {
-		core.FlightOf(f.Next, r.Machine).Rollback.Superseded = true
+		f.Next.FlightOf(r.Machine).Rollback.Superseded = true
 	}
 }
 
@@ -96,7 +96,7 @@ func followRollback(d *steps.Decision, b *clusterstate.Rollback, r *clusterstate
 		// The record stays, because that config may not repair the machine.
 	case b.Superseded && (worksWithNewerConfig(d, b, r, seen) || !precedesNewerConfig(b, r, seen)):
 		setRollback(d.Next, b.Machine, nil)
-		if upgrade := core.FlightOf(d.Next, b.Machine).Node; upgrade != nil {
+		if upgrade := d.Next.FlightOf(b.Machine).Node; upgrade != nil {
 			upgrade.ConfigFrom = "" // It would otherwise start the same rollback again.
 		}
 	case seen.Previous == nil:
@@ -127,7 +127,7 @@ func finishRollback(d *steps.Decision, b *clusterstate.Rollback, r *clusterstate
 	}
 	endRollback(d, b, r, diag.Newf("the new config failed on %s and was rolled back: %s; the machine did not recover within %s",
 		b.Machine, b.Cause, d.In.Timing.ComeBack).With(stoppedRemedies...))
-	if flight := core.FlightOf(d.Next, b.Machine); flight.Rollback == nil {
+	if flight := d.Next.FlightOf(b.Machine); flight.Rollback == nil {
 		flight.Rollout.WasReady = false // A newer config may be its repair, so that does not wait again.
 	}
 }
@@ -149,7 +149,7 @@ func precedesNewerConfig(b *clusterstate.Rollback, r *clusterstate.RolloutState,
 
 // endRollback leaves a stopped rollout, which holds the failed config back until Git changes or a retry is signed.
 func endRollback(d *steps.Decision, b *clusterstate.Rollback, r *clusterstate.RolloutState, message diag.Message) {
-	if d.Next.Intent != nil || core.FlightOf(d.Next, b.Machine).Intent != nil {
+	if d.Next.LoneIntent() != nil || d.Next.FlightOf(b.Machine).Intent != nil {
 		return
 	}
 	if r != nil && r.Digest != b.Digest {
@@ -160,7 +160,7 @@ func endRollback(d *steps.Decision, b *clusterstate.Rollback, r *clusterstate.Ro
 		r = &clusterstate.RolloutState{Machine: b.Machine, Digest: b.Digest, From: b.To, Phase: core.PhaseAgain, Since: d.In.Timestamp(), WasReady: true}
 	}
 	r.SetStopped(message)
-	core.EditFlight(d.Next, b.Machine, func(f *clusterstate.Flight) { f.Rollout, f.Rollback = r, nil })
+	d.Next.EditFlight(b.Machine, func(f *clusterstate.Flight) { f.Rollout, f.Rollback = r, nil })
 	releaseLock(d.Next)
 }
 

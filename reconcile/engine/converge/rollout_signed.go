@@ -82,7 +82,7 @@ func (f *roller) stageForReboot(m *schema.TalosMachine) diag.Message {
 	if f.Signed.Action != nil {
 		return stagingFirst(name)
 	}
-	own := core.FlightOf(f.Next, name)
+	own := f.Next.FlightOf(name)
 	if core.AnyRollout(f.Next) != nil && !retries(own) {
 		return diag.None
 	}

@@ -132,7 +132,7 @@ func (f *roller) hasIdleStaged(name string) bool {
 	if !staged || view.Active != memory.ConfigDigest {
 		return false
 	}
-	r := core.FlightOf(f.Next, name).Rollout
+	r := f.Next.FlightOf(name).Rollout
 	return (r == nil || f.givesUpStaged(r)) && !upgrade.StagedForInstall(f.Decision, name)
 }
 

@@ -57,7 +57,7 @@ func (f *roller) verifyTry(m *schema.TalosMachine, r *clusterstate.RolloutState,
 // BlameTry records that a machine refuses new connections while it tries a config, as behind a
 // firewall that keeps established ones. If the try then expires, it is not repeated.
 func BlameTry(s *clusterstate.State, machine string) {
-	if r := core.FlightOf(s, machine).Rollout; r != nil && r.Phase == core.PhaseTried {
+	if r := s.FlightOf(machine).Rollout; r != nil && r.Phase == core.PhaseTried {
 		r.Cause = core.NoNewConnection
 	}
 }

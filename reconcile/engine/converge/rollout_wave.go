@@ -43,7 +43,7 @@ func (f *roller) refill(changed, staged []*schema.TalosMachine, planned []core.A
 		return nil
 	}
 	started := func(m *schema.TalosMachine) bool {
-		return core.FlightOf(f.Next, m.Metadata.Name).Rollout != nil || slices.ContainsFunc(planned, func(a core.Action) bool { return a.Machine == m.Metadata.Name })
+		return f.Next.FlightOf(m.Metadata.Name).Rollout != nil || slices.ContainsFunc(planned, func(a core.Action) bool { return a.Machine == m.Metadata.Name })
 	}
 	wave := f.wave(true, func(m *schema.TalosMachine) bool { return f.ask(admit.Reboot, m).Admitted() })
 	wave.Running = running
@@ -136,7 +136,7 @@ func uncordonBesideWave(d *steps.Decision) {
 		return
 	}
 	for n, left := range d.Next.Cordons {
-		if f := core.FlightOf(d.Next, left.Machine); f.Intent != nil || f.Node != nil || f.Rollback != nil || core.Advances(f.Rollout) {
+		if f := d.Next.FlightOf(left.Machine); f.Intent != nil || f.Node != nil || f.Rollback != nil || core.Advances(f.Rollout) {
 			continue
 		}
 		if call := uncordonLeftover(d, left.Machine, &d.Next.Cordons[n].Evacuation); call != nil {

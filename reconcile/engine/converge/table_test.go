@@ -12,6 +12,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 func TestTable_EveryCallHasOneOwner(t *testing.T) {
@@ -79,7 +80,7 @@ func TestOwner_StoredIntents(t *testing.T) {
 func TestQueued_LockHolderYieldsOnlyToAPlannedCall(t *testing.T) {
 	// This rollout would queue an upgrade, and the upgrade's lock queues the rollout.
 	d := &steps.Decision{In: &core.Input{}, Next: &clusterstate.State{
-		Lock: &clusterstate.Lock{Holder: core.LockUpgrade}, Rollout: &clusterstate.RolloutState{Phase: core.PhaseDrain},
+		Lock: &clusterstate.Lock{Holder: core.LockUpgrade}, Flights: statetest.RollingOut(&clusterstate.RolloutState{Phase: core.PhaseDrain}),
 	}}
 	require.Empty(t, d.Queued(activity.Upgrade).String())
 	require.Empty(t, d.Queued(activity.FirstConfig).String())

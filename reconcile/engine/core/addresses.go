@@ -53,7 +53,7 @@ func TrackAddress(in *Input, next *clusterstate.State, m *schema.TalosMachine) {
 	record.Address = m.Spec.Endpoint
 	seen, _ := in.Observed(name)
 	permanent := seen.Config.Active != "" && seen.Config.Active == cmp.Or(seen.Config.Persistent, record.ConfigDigest)
-	f := FlightOf(next, name)
+	f := next.FlightOf(name)
 	changing := f.Rollout != nil || f.Rollback != nil
 	if record.Managed && permanent && (seen.FoundAt != "" || !changing) {
 		record.PreviousAddress = seen.FoundAt

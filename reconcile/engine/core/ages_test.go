@@ -8,6 +8,7 @@ import (
 
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 // agingState is a state that one process has known since it was empty.
@@ -58,7 +59,7 @@ func TestElapsed_KeepsTheAgeOfACopy(t *testing.T) {
 	at := s.now.Wall
 	s.Lock = &clusterstate.Lock{Since: at}
 	s.after(time.Minute)
-	s.Rollout = &clusterstate.RolloutState{Since: at}
+	s.Flights = statetest.RollingOut(&clusterstate.RolloutState{Since: at})
 	require.Equal(t, 2*time.Minute, s.after(time.Minute).Elapsed(at))
 }
 

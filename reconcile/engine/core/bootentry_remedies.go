@@ -61,7 +61,7 @@ func otherDefaultDoubt(in *Input, name string, memory *clusterstate.MachineState
 func declaresDefaultEntry(in *Input, name string, memory *clusterstate.MachineState, seen Seen) bool {
 	declared := seen.Config.Installer
 	if in.State != nil {
-		if n := FlightOf(in.State, name).Node; n != nil && n.Image == declared.Image {
+		if n := in.State.FlightOf(name).Node; n != nil && n.Image == declared.Image {
 			return true
 		}
 	}
@@ -122,7 +122,7 @@ func IsCheckConsole(r remedy.Remedy, name string) bool {
 
 // ConsoleAfterUpgrade returns CheckConsole for a silent machine that may have started a broken system, or no remedy.
 func ConsoleAfterUpgrade(s *clusterstate.State, name string) remedy.Remedy {
-	n := FlightOf(s, name).Node
+	n := s.FlightOf(name).Node
 	stoppedInBoot := n != nil && n.Phase == UpgradeReboot && n.Stopped != ""
 	suspect := s.Machines[name].FailedEntry != nil || FindCondition(s.Machines[name], ConditionBootEntryUnknown) != nil
 	if !stoppedInBoot && !suspect {

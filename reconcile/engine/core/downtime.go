@@ -131,7 +131,7 @@ func (d *Downtime) addRunningWork() {
 	if h := s.Handover; h != nil { // A controller manager exits when its lease is released.
 		add(h.Machine, answers(h.Machine) && d.now.Sub(h.ReleasedAt) < 3*reportDelay)
 	}
-	for _, f := range s.AllFlights() {
+	for _, f := range s.Flights {
 		if s.Observing {
 			break // The flights are only remembered.
 		}
@@ -278,7 +278,7 @@ func (d Downtime) Starting(name string) bool {
 		return false
 	case bootedFromDisk(m) && !responds(m):
 		return false
-	case m.Unproved != nil, !Stopped(FlightOf(d.state, name)).None():
+	case m.Unproved != nil, !Stopped(d.state.FlightOf(name)).None():
 		return false // A later change explains its failure.
 	case responds(m) && d.state.InitialManifests != nil:
 		return true // Its Node waits for the CNI, which has its own status.

@@ -194,7 +194,7 @@ func proveLease(in *Input, name string) Path {
 		return Path{Problem: "its Node cannot be checked, because " + seen.outside.unread}
 	}
 	var age time.Duration
-	if r := FlightOf(in.State, name).Rollout; r != nil {
+	if r := in.State.FlightOf(name).Rollout; r != nil {
 		age = in.Elapsed(r.Since)
 	}
 	if !seen.outside.read || seen.outside.reporting && leaseRenewed(in, seen, age) {

@@ -131,3 +131,9 @@ func FindOperation(s *clusterstate.State, matches func(*clusterstate.OperationSt
 	}
 	return nil
 }
+
+// AwaitsCall reports whether the outcome of an operation's call has yet to be observed.
+func AwaitsCall(s *clusterstate.State, op *clusterstate.OperationState) bool {
+	intent := s.LoneIntent()
+	return intent != nil && intent.Operation == op.Digest
+}

@@ -47,7 +47,7 @@ func RecordedDown(s *clusterstate.State, name string) bool {
 
 // Trying reports whether a machine may be trying a config. That can hide it until Talos rolls back.
 func Trying(s *clusterstate.State, name string) bool {
-	f := FlightOf(s, name)
+	f := s.FlightOf(name)
 	if f.Intent != nil && f.Intent.Action == string(ActTryCAs) {
 		return true
 	}

@@ -19,7 +19,7 @@ func ToleratedVolumes(in *Input, name string) (ids []string) {
 	if seen.Active == nil {
 		return memory.FailedVolumes
 	}
-	f := FlightOf(in.State, name)
+	f := in.State.FlightOf(name)
 	changing := f.Intent != nil || f.Rollout != nil
 	foundRunning := memory.BootID == "" && memory.ConfigSentTo == ""
 	sameBoot := memory.BootID == seen.BootID || foundRunning

@@ -118,7 +118,7 @@ func (d *description) supersedes() bool {
 	if c.Why == diag.None {
 		c = activity.Check(d.state, activity.Queues, work, nil)
 	}
-	switch f := core.FlightOf(d.state, name); {
+	switch f := d.state.FlightOf(name); {
 	case ops.Superseded(d.state, c.Operation, &clusterstate.OperationState{Action: node.Action, Target: name, Override: d.spec.NeedsOverride()}):
 		d.step("operation %s, which waits for %s, is cancelled", c.Operation.Name, c.Operation.Target)
 	case c.Why == diag.None || c.Operation != nil || d.state.Rotation != nil:

@@ -35,7 +35,7 @@ func (d *description) rehearse(m *schema.TalosMachine) {
 	decision.Next.Machines[name].DefaultEntry = nil // The state lacks the boot entries, so bootEntries reports that doubt.
 	refuse, wait := checkRecorded(ops.Situation{Decision: decision, Op: &clusterstate.OperationState{}, Spec: d.spec})
 	switch {
-	case refuse != diag.None && d.state.Lock == nil && d.state.Intent == nil:
+	case refuse != diag.None && d.state.Lock == nil && d.state.LoneIntent() == nil:
 		d.refuse(refuse)
 	case refuse != diag.None:
 		d.warn("it pauses if this still holds when its turn comes: %s", refuse)

@@ -47,7 +47,8 @@ func FollowRotation(d *steps.Decision) {
 		return
 	}
 	shown := shownStage(d, rotation)
-	if shown == secretbundle.CAAccept && d.Next.Rotation == nil && len(core.Flights(d.Next)) > 0 {
+	changing := len(core.Rollouts(d.Next))+len(core.Upgrades(d.Next)) > 0
+	if shown == secretbundle.CAAccept && d.Next.Rotation == nil && (changing || core.WaveWaits(d.Next)) {
 		return // A rotation would hold that work forever, and a CA that is only accepted does no harm.
 	}
 	if shown > secretbundle.CAOld && (d.Next.Rotation == nil || shown > bundles.StageOf(d.Next.Rotation.Phase)) {

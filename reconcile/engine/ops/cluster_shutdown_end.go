@@ -43,7 +43,7 @@ func obsoleteShutdown(in *core.Input, s *clusterstate.State, op *clusterstate.Op
 		return why, ""
 	}
 	started := op.Phase == clusterstate.OperationRunning || op.Phase == clusterstate.OperationPaused
-	if !core.IsClusterShutdown(op) || !started || s.Intent != nil && s.Intent.Operation == op.Digest {
+	if !core.IsClusterShutdown(op) || !started || core.AwaitsCall(s, op) {
 		return diag.None, ""
 	}
 	if powerHasReturned(in, op) {

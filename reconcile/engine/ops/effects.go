@@ -54,8 +54,8 @@ func Modelled(op *clusterstate.OperationState) bool {
 func AssumeCompleted(s *clusterstate.State, op *clusterstate.OperationState) {
 	op.Phase, op.FinishedAt, op.Evacuation, op.Shutdown = clusterstate.OperationCompleted, op.StartedAt, nil, nil
 	core.ReleaseLock(s, core.OperationLock(op.Digest))
-	if s.Intent != nil && s.Intent.Operation == op.Digest {
-		s.Intent = nil
+	if core.AwaitsCall(s, op) {
+		s.DropIntent(s.LoneIntent().Machine)
 	}
 	if op.Kind == string(schema.OperationCARotation) {
 		s.Rotation = nil

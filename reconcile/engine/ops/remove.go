@@ -180,7 +180,7 @@ func (s Situation) awaitReplacement(name string, left int) diag.Message {
 func (s Situation) beforeEtcd() bool { return BeforeBootstrap(s.Next) }
 
 func BeforeBootstrap(s *clusterstate.State) bool {
-	return s.Origin == clusterstate.OriginNew && s.Bootstrap == nil && s.Intent == nil
+	return s.Origin == clusterstate.OriginNew && s.Bootstrap == nil && s.LoneIntent() == nil
 }
 
 // mayLoseMember returns why etcd cannot spare the machine's member, or diag.None.

@@ -44,7 +44,7 @@ func (s Situation) brokenByConfig() diag.Message {
 	}
 	for _, name := range s.unfinishedBoots() {
 		config := s.In.Seen[name].Config
-		rollout := core.FlightOf(s.Next, name).Rollout
+		rollout := s.Next.FlightOf(name).Rollout
 		bootsChange := rollout != nil && rollout.WasReady && rollout.Digest == config.Active
 		awaitsRepair := config.NeedsReboot && config.Active != config.Wanted && core.NeedsRepair(s.In, s.Next, name)
 		if bootsChange || awaitsRepair {

@@ -15,7 +15,7 @@ const stepRetry = "retry"
 
 // awaitsDrainPermit reports whether a rollout or an upgrade has stopped at a machine's drain.
 func awaitsDrainPermit(s *clusterstate.State, name string) bool {
-	flight := core.FlightOf(s, name)
+	flight := s.FlightOf(name)
 	if !core.DrainFailed(flight.Rollout) && !core.UpgradeDrainFailed(flight.Node) {
 		return false
 	}
@@ -25,7 +25,7 @@ func awaitsDrainPermit(s *clusterstate.State, name string) bool {
 
 // NothingToRetry returns why the state has no work on a machine that a retry could continue, or diag.None.
 func NothingToRetry(s *clusterstate.State, name string) diag.Message {
-	flight := core.FlightOf(s, name)
+	flight := s.FlightOf(name)
 	if flight.Rollback != nil || flight.Rollout != nil && flight.Rollout.Stopped != "" {
 		return diag.None
 	}
@@ -47,7 +47,7 @@ func declineRetry(s Situation) diag.Message {
 	if why := NothingToRetry(s.Next, name); why != diag.None {
 		return why
 	}
-	if core.FlightOf(s.Next, name).Rollback != nil || awaitsDrainPermit(s.Next, name) || converge.MayRetryConfig(s.Decision, name) {
+	if s.Next.FlightOf(name).Rollback != nil || awaitsDrainPermit(s.Next, name) || converge.MayRetryConfig(s.Decision, name) {
 		return diag.None
 	}
 	return diag.Newf("%s is not seen to run its previous config, so the failed one cannot be tried again", name).With(core.SeeStatus)

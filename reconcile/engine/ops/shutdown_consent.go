@@ -49,7 +49,7 @@ func trackQueuedBoots(in *core.Input, s *clusterstate.State, op *clusterstate.Op
 		boot, recorded := op.QueuedBoots[name]
 		switch {
 		case !shutsDown(op, name):
-		case awaitsRestart(s, name) && seen.BootID == core.FlightOf(s, name).Intent.BootID:
+		case awaitsRestart(s, name) && seen.BootID == s.FlightOf(name).Intent.BootID:
 			op.QueuedBoots[name] = restartedByIchor
 		case awaitsRestart(s, name), boot == restartedByIchor, !recorded && followedRestart(in, s, op, name):
 			op.QueuedBoots[name] = restartedByIchor + seen.BootID
@@ -65,7 +65,7 @@ var restartingCalls = []core.ActionKind{core.ActReboot, core.ActReset, core.ActR
 // awaitsRestart reports whether Ichor has asked a machine to restart, and has not seen the result. Other
 // work on the machine does not explain a new boot, because the power may have failed during it.
 func awaitsRestart(s *clusterstate.State, name string) bool {
-	intent := core.FlightOf(s, name).Intent
+	intent := s.FlightOf(name).Intent
 	return intent != nil && slices.Contains(restartingCalls, core.ActionKind(intent.Action))
 }
 
@@ -79,7 +79,7 @@ func followedRestart(in *core.Input, s *clusterstate.State, op *clusterstate.Ope
 // restartedSinceSigned returns why a shutdown ends before its first call, or diag.None. It ends if each
 // of its machines that responds has booted since it was signed, and there is one.
 func restartedSinceSigned(in *core.Input, s *clusterstate.State, op *clusterstate.OperationState) diag.Message {
-	if !awaitsFirstCall(op) || s.Intent != nil && s.Intent.Operation == op.Digest {
+	if !awaitsFirstCall(op) || core.AwaitsCall(s, op) {
 		return diag.None
 	}
 	signed := signedBy(op)

@@ -5,7 +5,6 @@ import (
 
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/problem/remedy"
-	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/upgrade"
 	"ichor.maesh.dev/schema"
 )
@@ -36,7 +35,7 @@ func upgradeSpec(s Situation) *schema.NodeOperation {
 // lateUpgrade completes an upgrade once the agent has finished its machine.
 func lateUpgrade(s Situation) diag.Message {
 	name := s.Spec.Node.MachineRef.Name
-	if core.FlightOf(s.Next, name).Node != nil || !upgrade.Arrived(s.Decision, name, s.Op, s.Spec.Node) {
+	if s.Next.FlightOf(name).Node != nil || !upgrade.Arrived(s.Decision, name, s.Op, s.Spec.Node) {
 		return diag.None
 	}
 	return diag.Newf("%s runs %s and is Ready", name, s.Spec.Node.Image)
@@ -44,7 +43,7 @@ func lateUpgrade(s Situation) diag.Message {
 
 // obsoleteUpgrade ends an upgrade whose image a commit has replaced, so that it does not hold the next one.
 func obsoleteUpgrade(s Situation) diag.Message {
-	if core.FlightOf(s.Next, s.Op.Target).Rollback != nil {
+	if s.Next.FlightOf(s.Op.Target).Rollback != nil {
 		return diag.None // The decision sees the previous commit for this machine.
 	}
 	seen, _ := s.In.Observed(s.Op.Target)
@@ -68,7 +67,7 @@ func nextUpgrade(s Situation) move {
 	name, image := m.Metadata.Name, upgrade.Describe(s.Next, s.Op, s.Spec.Node)
 	r := upgrade.AdvanceSigned(s.Decision, m, s.Op, upgradeSpec(s))
 	upgrade.Report(s.Decision, name, r)
-	switch n := core.FlightOf(s.Next, name).Node; {
+	switch n := s.Next.FlightOf(name).Node; {
 	case r.None():
 		return move{Done: diag.Newf("%s runs %s and is Ready", name, image)}
 	case upgrade.Failed(r):

@@ -12,7 +12,7 @@ func BeingChanged(s *clusterstate.State, name string) bool {
 	if op := core.LockOwner(s); op != nil && op.Target == name {
 		return true
 	}
-	f := core.FlightOf(s, name)
+	f := s.FlightOf(name)
 	if f.Node != nil && f.Node.Stopped == "" {
 		return true
 	}
@@ -39,7 +39,7 @@ func ChangesMachine(d *Decision, a core.Action) bool {
 
 // rebootChanges reports whether a machine goes down in order to boot another image or config.
 func rebootChanges(d *Decision, name string) bool {
-	if core.FlightOf(d.Next, name).Node != nil {
+	if d.Next.FlightOf(name).Node != nil {
 		return true
 	}
 	if op := core.LockOwner(d.Next); op != nil && op.Action != schema.ActionReboot {

@@ -207,7 +207,7 @@ func (d *Decision) CheckControlPlane(name string) (refuse, wait diag.Message) {
 	}
 	excused := d.LateJoiners()
 	// A rollback opens no port that was closed before the change.
-	futile := core.FlightOf(d.Next, name).Rollback != nil && d.etcdWasClosedBefore()
+	futile := d.Next.FlightOf(name).Rollback != nil && d.etcdWasClosedBefore()
 	if d.RepairedByReboot(name) && !futile {
 		excused = append(excused, name) // Its member may be unhealthy until this reboot.
 	}

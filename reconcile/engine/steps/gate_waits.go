@@ -72,7 +72,7 @@ func (w gateWait) keep() bool {
 
 // disrupting reports whether a machine is past the gates and has not returned.
 func disrupting(s *clusterstate.State, machine string) bool {
-	f := core.FlightOf(s, machine)
+	f := s.FlightOf(machine)
 	rolloutHasLock := s.Lock != nil && s.Lock.Holder == core.LockRollout
 	if rolloutHasLock && f.Rollout != nil && f.Rollout.Evacuation != nil {
 		return true

@@ -105,7 +105,7 @@ func AwaitGates(d *Decision, machine, owner string, r GateRequest) Progress {
 // have closed. A failing worker that still runs pods may also serve storage, and all workers may
 // share its failure, so it waits until a gate times out.
 func urgentRepair(d *Decision, machine string) bool {
-	if core.FlightOf(d.Next, machine).Rollback != nil {
+	if d.Next.FlightOf(machine).Rollback != nil {
 		return true
 	}
 	return core.NeedsRepair(d.In, d.Next, machine) && (d.Next.Machines[machine].Role == string(schema.RoleControlPlane) || !AcceptsPods(d.In, machine))

@@ -93,7 +93,7 @@ func rename(s *clusterstate.State, old, name string) {
 	if s.Bootstrap != nil {
 		to(&s.Bootstrap.Machine)
 	}
-	for _, f := range s.AllFlights() {
+	for _, f := range s.Flights {
 		if f.Intent != nil {
 			to(&f.Intent.Machine)
 			to(&f.Intent.Carrier)

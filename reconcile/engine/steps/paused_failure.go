@@ -50,7 +50,7 @@ func (d *Decision) heldCommit(name string) string {
 // TrackHeldCommits records the commit that each paused machine holds, so that later commits do not change it.
 func TrackHeldCommits(d *Decision) {
 	for name, memory := range d.Next.Machines {
-		if d.PausedItself(name) && core.FlightOf(d.Next, name).Machine() != "" {
+		if d.PausedItself(name) && d.Next.FlightOf(name).Machine() != "" {
 			memory.HeldCommit = d.heldCommit(name)
 		} else {
 			memory.HeldCommit = ""
@@ -79,7 +79,7 @@ func (d *Decision) WhilePaused(name string, failure core.Verdict) core.Verdict {
 	}
 	message := diag.Newf("%s; its pause does not end this failure", d.PastPause(name, failure.Message))
 	hasExit := slices.ContainsFunc(message.Remedies(), func(r remedy.Remedy) bool { return r.Condition == "" })
-	if !hasExit && core.FlightOf(d.Next, name).Rollback != nil {
+	if !hasExit && d.Next.FlightOf(name).Rollback != nil {
 		message = message.With(core.Unpause)
 	}
 	failure.Message = message.With(d.ContinueWithout(name))

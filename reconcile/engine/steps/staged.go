@@ -10,7 +10,7 @@ import (
 // StagedConfigWait explains why other work waits for a machine that would boot another config than it runs.
 func StagedConfigWait(s *clusterstate.State, name string) diag.Message {
 	cause := diag.Newf("a config is staged or being tried on %s", name)
-	r := core.FlightOf(s, name).Rollout
+	r := s.FlightOf(name).Rollout
 	if core.DrainFailed(r) {
 		withDrain := core.Reboot(name)
 		withDrain.Awaits = "you have let its pods be evicted"

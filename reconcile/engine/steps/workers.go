@@ -110,7 +110,7 @@ func WorkerDown(d *Decision, name string) bool {
 // drained reports whether a rollout or upgrade has drained the machine, so that its reboot takes
 // no further capacity from the cluster.
 func drained(s *clusterstate.State, name string) bool {
-	e := core.DrainOf(core.FlightOf(s, name))
+	e := core.DrainOf(s.FlightOf(name))
 	return e != nil && e.Drained && !(e.Cordoned && e.Lifted)
 }
 
@@ -119,7 +119,7 @@ func drained(s *clusterstate.State, name string) bool {
 // because its repair needs the lock.
 func waitsForMate(in *core.Input, name string) bool {
 	overdue := in.Cluster.Object.Spec.Rollout.Drain.Limit() + core.InstallTimeout(in.Timing) + in.Timing.Return
-	return core.InWave(in.State, name) && slices.ContainsFunc(in.State.Flights, func(f clusterstate.Flight) bool {
+	return core.InWave(in.State, name) && slices.ContainsFunc(in.State.Wave(), func(f clusterstate.Flight) bool {
 		e := core.DrainOf(f)
 		return f.Machine() != name && !core.Failed(f) && drain.Over(e) && in.Elapsed(e.Since) < overdue
 	})

@@ -9,6 +9,7 @@ import (
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 func TestRemedies_OmitRemovalDuringTry(t *testing.T) {
@@ -17,11 +18,11 @@ func TestRemedies_OmitRemovalDuringTry(t *testing.T) {
 		removal bool
 	}{
 		"no try":           {clusterstate.State{}, true},
-		"another's try":    {clusterstate.State{Rollout: &clusterstate.RolloutState{Machine: "b", Phase: core.PhaseTried}}, true},
-		"a stopped try":    {clusterstate.State{Rollout: &clusterstate.RolloutState{Machine: "a", Phase: core.PhaseTried, Stopped: "late"}}, true},
-		"a try being sent": {clusterstate.State{Rollout: &clusterstate.RolloutState{Machine: "a", Phase: core.PhaseTry}}, false},
-		"an active try":    {clusterstate.State{Rollout: &clusterstate.RolloutState{Machine: "a", Phase: core.PhaseTried}}, false},
-		"a try of CAs":     {clusterstate.State{Intent: &clusterstate.Intent{Machine: "a", Action: string(core.ActTryCAs)}}, false},
+		"another's try":    {clusterstate.State{Flights: statetest.RollingOut(&clusterstate.RolloutState{Machine: "b", Phase: core.PhaseTried})}, true},
+		"a stopped try":    {clusterstate.State{Flights: statetest.RollingOut(&clusterstate.RolloutState{Machine: "a", Phase: core.PhaseTried, Stopped: "late"})}, true},
+		"a try being sent": {clusterstate.State{Flights: statetest.RollingOut(&clusterstate.RolloutState{Machine: "a", Phase: core.PhaseTry})}, false},
+		"an active try":    {clusterstate.State{Flights: statetest.RollingOut(&clusterstate.RolloutState{Machine: "a", Phase: core.PhaseTried})}, false},
+		"a try of CAs":     {clusterstate.State{Flights: statetest.Calling(&clusterstate.Intent{Machine: "a", Action: string(core.ActTryCAs)})}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			silent := &schema.TalosMachine{}

@@ -139,7 +139,7 @@ func retry(t *clusterstate.Trial) {
 
 func recordParts(d *steps.Decision, t *clusterstate.Trial, a core.Action) {
 	m := t.Machines[a.Machine]
-	if m == nil || core.FlightOf(d.Next, a.Machine).Rollback != nil {
+	if m == nil || d.Next.FlightOf(a.Machine).Rollback != nil {
 		return
 	}
 	parts := partsOf(d, a)

@@ -67,7 +67,7 @@ func changeEnded(d *steps.Decision, name string) bool {
 	if steps.BeingChanged(d.Next, name) {
 		return false
 	}
-	return core.Stopped(core.FlightOf(d.Next, name)).None() || core.RunsReady(d.In.Seen[name])
+	return core.Stopped(d.Next.FlightOf(name)).None() || core.RunsReady(d.In.Seen[name])
 }
 
 // endChanges starts the check of each machine whose change has ended.

@@ -8,7 +8,6 @@ import (
 
 	"golang.org/x/mod/semver"
 
-	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
@@ -19,7 +18,7 @@ import (
 
 // declared returns a digest of the config, or of the labels and taints, that Git declares for a machine.
 func declared(d *steps.Decision, m *schema.TalosMachine, kind clusterstate.PartKind) (digest string, known bool) {
-	if core.FlightOf(d.Next, m.Metadata.Name).Rollback != nil {
+	if d.Next.FlightOf(m.Metadata.Name).Rollback != nil {
 		return "", false // The decision sees an earlier commit for this machine.
 	}
 	if kind == clusterstate.PartConfig {

@@ -2,7 +2,6 @@ package trial
 
 import (
 	"ichor.maesh.dev/problem/remedy"
-	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/statefile/clusterstate"
 )
@@ -14,7 +13,7 @@ func UndoChange(d *steps.Decision, name string) remedy.Remedy {
 	if !HasReached(t, name) || m == nil || t.Machines[name].Phase == clusterstate.MachinePassed {
 		return remedy.Remedy{}
 	}
-	if core.FlightOf(d.Next, name).Machine() != "" {
+	if d.Next.FlightOf(name).Machine() != "" {
 		return remedy.Remedy{}
 	}
 	if lacks(d, m, ConfigPart) { // The config in Git may be the repair, and only a pause can keep it back.

@@ -33,7 +33,7 @@ func askTalos(d *steps.Decision, step admit.Step, m *schema.TalosMachine, signed
 
 // hasStarted reports whether a machine is already being upgraded to an operation's image.
 func hasStarted(s *clusterstate.State, name string, signed *schema.NodeOperation) bool {
-	n := core.FlightOf(s, name).Node
+	n := s.FlightOf(name).Node
 	return n != nil && n.Image == signed.Image
 }
 

@@ -20,7 +20,7 @@ var earlyFailure = regexp.MustCompile(`^the installer exited with code \d+: (Err
 
 // trackBootEntry notices a return to an older system, and forgets an entry that is no longer in doubt.
 func trackBootEntry(d *steps.Decision, name string, seen core.Seen) {
-	memory, n := d.Next.Machines[name], core.FlightOf(d.Next, name).Node
+	memory, n := d.Next.Machines[name], d.Next.FlightOf(name).Node
 	switch read := seen.RunsDefaultEntry(); {
 	case seen.BootID == "", seen.BootID == memory.InstalledOn: // The record says how the install of this boot has ended.
 	case read == fact.Yes:

@@ -237,7 +237,7 @@ func awaitImage(d *steps.Decision, name string, i core.ImageChange, seen core.Se
 // componentsLeft counts the components that are behind Git, including those of the current steps.
 func componentsLeft(d *steps.Decision) (left int) {
 	queue, _ := kubernetesQueue(d)
-	for _, f := range d.Next.AllFlights() {
+	for _, f := range d.Next.Flights {
 		c := f.Component
 		if c == nil {
 			continue

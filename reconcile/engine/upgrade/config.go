@@ -83,7 +83,7 @@ func configToStage(d *steps.Decision, m *schema.TalosMachine, signed bool) (dige
 	if timingOf(d, name) != withUpgrade {
 		return "", diag.None
 	}
-	own := core.FlightOf(d.Next, name)
+	own := d.Next.FlightOf(name)
 	failedHere := own.Rollback != nil || own.Rollout != nil && own.Rollout.Stopped != "" && own.Rollout.Digest == seen.Config.Wanted
 	paired := core.ChangesContents(d.Next.Machines[name], seen)
 	objection = cmp.Or(admit.Send(d, *stageCall(d, m)).Message, admit.SharedWait(d, name))
@@ -162,7 +162,7 @@ func unsettledForInstall(d *steps.Decision, m *schema.TalosMachine, signed bool)
 
 // StagedForInstall reports whether a machine has an install and its config, and has yet to boot them.
 func StagedForInstall(d *steps.Decision, name string) bool {
-	memory, n := d.Next.Machines[name], core.FlightOf(d.Next, name).Node
+	memory, n := d.Next.Machines[name], d.Next.FlightOf(name).Node
 	if memory.StagedDigest == "" || memory.InstalledOn == "" {
 		return false
 	}

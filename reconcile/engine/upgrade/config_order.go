@@ -59,7 +59,7 @@ func ObjectionToStaged(d *steps.Decision, name string) diag.Message {
 		return diag.None
 	case hasFailedInstall(d.Next, name):
 		return diag.New("the install of its image has failed")
-	case core.FlightOf(d.Next, name).Node == nil: // As a canary, it would hold the machines that are upgraded before it.
+	case d.Next.FlightOf(name).Node == nil: // As a canary, it would hold the machines that are upgraded before it.
 		return diag.New("it waits for the machine's upgrade")
 	}
 	return diag.None
@@ -113,11 +113,11 @@ func awaitsImage(d *steps.Decision, name string, seen core.Seen) diag.Message {
 	if !bootsWithImage(d, name) {
 		return diag.None
 	}
-	if mayEndReportedHold(d, name) || core.FlightOf(d.Next, name).Component != nil {
+	if mayEndReportedHold(d, name) || d.Next.FlightOf(name).Component != nil {
 		return diag.None // The install waits for a hold or a Kubernetes step, which this config may end.
 	}
 	alone := keepImage(d.Next.Machines[name])
-	postponed := admit.Postponement(d, admit.Talos) != diag.None && core.FlightOf(d.Next, name).Node == nil
+	postponed := admit.Postponement(d, admit.Talos) != diag.None && d.Next.FlightOf(name).Node == nil
 	switch {
 	case postponed && seen.Config.Persistent == seen.Config.Wanted:
 		return diag.None // It was staged before the commit of the image.
@@ -205,7 +205,7 @@ func interrupted(d *steps.Decision) bool {
 
 // hasFailedInstall reports whether a machine's upgrade has stopped at its install.
 func hasFailedInstall(s *clusterstate.State, name string) bool {
-	n := core.FlightOf(s, name).Node
+	n := s.FlightOf(name).Node
 	return n != nil && phaseOf(n) == installFailed
 }
 

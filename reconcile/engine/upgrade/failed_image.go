@@ -32,7 +32,7 @@ func trackFailedEntry(memory *clusterstate.MachineState, seen core.Seen) {
 
 // LeaveFailedImage returns how a machine leaves a failed image, or no remedy.
 func LeaveFailedImage(d *steps.Decision, name string) remedy.Remedy {
-	memory, flight := d.Next.Machines[name], core.FlightOf(d.Next, name)
+	memory, flight := d.Next.Machines[name], d.Next.FlightOf(name)
 	seen, _ := d.In.Observed(name)
 	switch {
 	case memory.FailedEntry == nil, flight.Node != nil, flight.Rollback != nil:

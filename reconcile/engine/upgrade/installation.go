@@ -95,7 +95,7 @@ func trackIdentity(d *steps.Decision, m *schema.TalosMachine, seen core.Seen) {
 	if memory.BeforeUpgrade == (clusterstate.BootIdentity{}) || !core.ImagesCompared(seen) {
 		return
 	}
-	installing := core.FlightOf(d.Next, name).Node != nil || memory.InstalledOn != ""
+	installing := d.Next.FlightOf(name).Node != nil || memory.InstalledOn != ""
 	if !installing && deviation(d, name) == diag.None {
 		memory.BeforeUpgrade = clusterstate.BootIdentity{}
 	}

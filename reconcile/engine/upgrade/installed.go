@@ -72,7 +72,7 @@ func resumeInstalled(d *steps.Decision) steps.Result {
 
 // installedMessage warns of the version that a machine which was set aside boots next, or is "".
 func installedMessage(d *steps.Decision, name string) string {
-	if memory := d.Next.Machines[name]; awaitsBoot(memory) && core.FlightOf(d.Next, name).Node == nil {
+	if memory := d.Next.Machines[name]; awaitsBoot(memory) && d.Next.FlightOf(name).Node == nil {
 		return fmt.Sprintf("Talos %s is installed and starts at the next boot", memory.DefaultEntry.Version)
 	}
 	return ""

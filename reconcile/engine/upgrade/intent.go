@@ -28,7 +28,7 @@ func KeepsLock(*clusterstate.State, clusterstate.Intent, steps.Outcome) bool { r
 
 // RecordIntent makes the changes that are stored together with an upgrade's intent.
 func RecordIntent(s *clusterstate.State, a core.Action, intent clusterstate.Intent) {
-	n := core.FlightOf(s, intent.Machine).Node
+	n := s.FlightOf(intent.Machine).Node
 	switch kind := core.ActionKind(intent.Action); kind {
 	case core.ActForfeit:
 		n.Forfeited = true
@@ -67,7 +67,7 @@ var Resolvers = map[core.ActionKind]func(*steps.Decision, clusterstate.Intent) s
 // Resolve finds the outcome of an upgrade's intent and updates the next state.
 func Resolve(d *steps.Decision, intent clusterstate.Intent) steps.Outcome {
 	resolver := Resolvers[core.ActionKind(intent.Action)]
-	switch f := core.FlightOf(d.Next, intent.Machine); {
+	switch f := d.Next.FlightOf(intent.Machine); {
 	case resolver == nil:
 		return steps.Waiting(diag.New("another version of Ichor must finish it"))
 	case f.Node == nil && f.Component == nil || d.Next.Machines[intent.Machine] == nil:
@@ -84,7 +84,7 @@ func ReportIntent(d *steps.Decision, intent clusterstate.Intent, progress core.V
 		return progress
 	}
 	r := working("waiting for the %s call to %s", intent.Action, intent.Machine)
-	switch n := core.FlightOf(d.Next, intent.Machine).Node; {
+	switch n := d.Next.FlightOf(intent.Machine).Node; {
 	case n == nil:
 	case d.In.Sending[intent.Nonce]:
 		r = working("installing Talos %s on %s", withDigest(n.Version, n.Pulled), n.Machine)
@@ -105,7 +105,7 @@ func resolveRefusal(d *steps.Decision, intent clusterstate.Intent) steps.Outcome
 	if refused && d.In.IntentAge(intent) < 4*d.In.Timing.Retry {
 		return steps.Waiting(outcome.Failure)
 	}
-	if c := core.FlightOf(d.Next, intent.Machine).Component; c != nil {
+	if c := d.Next.FlightOf(intent.Machine).Component; c != nil {
 		if refused {
 			c.Failures++
 			if c.Failures >= maxFailures {
@@ -115,7 +115,7 @@ func resolveRefusal(d *steps.Decision, intent clusterstate.Intent) steps.Outcome
 		}
 		return outcome
 	}
-	n := node{Decision: d, NodeUpgrade: core.FlightOf(d.Next, intent.Machine).Node}
+	n := node{Decision: d, NodeUpgrade: d.Next.FlightOf(intent.Machine).Node}
 	switch core.ActionKind(intent.Action) {
 	case core.ActInstall, core.ActLegacyUpgrade:
 		d.Next.Machines[n.Machine].InstalledOn = ""
@@ -152,7 +152,7 @@ func resolveForfeit(d *steps.Decision, intent clusterstate.Intent) steps.Outcome
 }
 
 func resolveInstall(d *steps.Decision, intent clusterstate.Intent) steps.Outcome {
-	n := node{Decision: d, NodeUpgrade: core.FlightOf(d.Next, intent.Machine).Node}
+	n := node{Decision: d, NodeUpgrade: d.Next.FlightOf(intent.Machine).Node}
 	if intent.Outcome == "" || intent.Outcome == clusterstate.OutcomeUnknown {
 		var wait string
 		if intent, wait = n.readLostInstall(intent); wait != "" {
@@ -192,7 +192,7 @@ func (n node) installFailed(intent clusterstate.Intent) steps.Outcome {
 
 // resolveLegacyUpgrade waits for the reboot, which follows even a failed install.
 func resolveLegacyUpgrade(d *steps.Decision, intent clusterstate.Intent) steps.Outcome {
-	n := node{Decision: d, NodeUpgrade: core.FlightOf(d.Next, intent.Machine).Node}
+	n := node{Decision: d, NodeUpgrade: d.Next.FlightOf(intent.Machine).Node}
 	outcome := resolveReboot(d, intent)
 	if intent.Outcome == clusterstate.OutcomeFailed && outcome.Result != steps.ResolveWait {
 		return n.installFailed(intent)
@@ -212,7 +212,7 @@ func resolveReboot(d *steps.Decision, intent clusterstate.Intent) steps.Outcome 
 }
 
 func resolveSetImage(d *steps.Decision, intent clusterstate.Intent) steps.Outcome {
-	component, c := render.Talos, core.FlightOf(d.Next, intent.Machine).Component
+	component, c := render.Talos, d.Next.FlightOf(intent.Machine).Component
 	if c != nil {
 		component = render.Component(cmp.Or(intent.Facts[factComponent], c.Component))
 	}

@@ -39,7 +39,7 @@ func etcdSnapshotObjection(in *core.Input, from, to string) core.Verdict {
 
 // talosSnapshotObjection is etcdSnapshotObjection for the etcd that comes with a machine's target installation.
 func talosSnapshotObjection(d *steps.Decision, m *schema.TalosMachine, seen core.Seen) core.Verdict {
-	n := core.FlightOf(d.Next, m.Metadata.Name).Node
+	n := d.Next.FlightOf(m.Metadata.Name).Node
 	started := n != nil && n.Image == seen.Config.Installer.Image
 	if !core.IsControlPlane(m) || started {
 		return core.Verdict{}

@@ -90,7 +90,7 @@ func (n node) reboot() steps.Result {
 
 // rebootsBeforeInstall reports whether an upgrade's reboot only ends the boot of a failed install.
 func rebootsBeforeInstall(s *clusterstate.State, name string) bool {
-	n, memory := core.FlightOf(s, name).Node, s.Machines[name]
+	n, memory := s.FlightOf(name).Node, s.Machines[name]
 	switch {
 	case n.Installs > 0:
 		return false

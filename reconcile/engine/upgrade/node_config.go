@@ -94,7 +94,7 @@ func (n node) configOutdated() bool {
 }
 
 func resolveStage(d *steps.Decision, intent clusterstate.Intent) steps.Outcome {
-	n := node{Decision: d, NodeUpgrade: core.FlightOf(d.Next, intent.Machine).Node}
+	n := node{Decision: d, NodeUpgrade: d.Next.FlightOf(intent.Machine).Node}
 	switch view := n.seen().Config; {
 	case view.Active != "" && cmp.Or(view.Persistent, view.Active) == intent.Digest:
 		memory := d.Next.Machines[n.Machine]
@@ -127,7 +127,7 @@ func (n node) configFailed() bool {
 	if n.NeedsConfig && n.arrived() {
 		return false // The new image may not work with the previous config.
 	}
-	if f := core.FlightOf(n.Next, n.Machine); f.Rollout != nil || f.Rollback != nil {
+	if f := n.Next.FlightOf(n.Machine); f.Rollout != nil || f.Rollback != nil {
 		return false
 	}
 	if n.seen().Config.Active != n.Config {
@@ -147,13 +147,13 @@ func (n node) rollBackConfig() {
 		rollback.Digest = seen.Config.Active
 		rollback.Superseded = true
 	}
-	core.EditFlight(n.Next, n.Machine, func(f *clusterstate.Flight) { f.Rollback = rollback })
+	n.Next.EditFlight(n.Machine, func(f *clusterstate.Flight) { f.Rollback = rollback })
 }
 
 // yieldToRollback returns the zero Result unless the machine is rolled back on its way to a newer config.
 // The upgrade then continues afterwards. A signed one pauses instead, because its operation holds the lock.
 func (n node) yieldToRollback() steps.Result {
-	rollback := core.FlightOf(n.Next, n.Machine).Rollback
+	rollback := n.Next.FlightOf(n.Machine).Rollback
 	if rollback == nil || !rollback.Superseded || n.signed != nil {
 		return steps.Result{}
 	}

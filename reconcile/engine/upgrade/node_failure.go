@@ -36,7 +36,7 @@ func (n node) withWaysOut(cause string) diag.Message {
 	switch {
 	case doubt == diag.None:
 		return message.With(retry.When("to try again"))
-	case core.FlightOf(n.Next, n.Machine).Rollback != nil:
+	case n.Next.FlightOf(n.Machine).Rollback != nil:
 		return diag.Newf("%s, and Ichor does not reboot it for the rollback", message).With(doubt.Remedies()...)
 	case core.InstallKeepsRunning(n.Next.Machines[n.Machine], seen):
 		return message.With(retry.When("to try again"))
@@ -63,7 +63,7 @@ func (n node) describeRunning() string {
 	switch {
 	case seen.Config.Active == n.Config:
 		config = "the new config"
-	case core.FlightOf(n.Next, n.Machine).Rollback != nil: // The decision sees the previous commit for this machine.
+	case n.Next.FlightOf(n.Machine).Rollback != nil: // The decision sees the previous commit for this machine.
 	case seen.Config.ActiveSettings == seen.Config.WantedSettings:
 		config = "the config in Git"
 	}

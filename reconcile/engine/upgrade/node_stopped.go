@@ -57,7 +57,7 @@ func (n node) giveUp() steps.Result {
 // watchStopped waits for the machine to reach its target, or for the target to change.
 func (n node) watchStopped() steps.Result {
 	switch {
-	case core.FlightOf(n.Next, n.Machine).Rollback != nil: // The decision sees the previous commit for this machine.
+	case n.Next.FlightOf(n.Machine).Rollback != nil: // The decision sees the previous commit for this machine.
 		return n.failure()
 	case n.signed != nil:
 		return n.failure()

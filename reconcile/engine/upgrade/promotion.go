@@ -182,7 +182,7 @@ func OnlySkipsSoak(cluster core.Cluster, s *clusterstate.State, spec *schema.Nod
 		return false
 	}
 	memory := s.Machines[spec.MachineRef.Name]
-	return memory != nil && memory.Upgrade == nil && memory.TalosVersion == imagename.TagOf(spec.Image) && core.FlightOf(s, spec.MachineRef.Name).Node == nil
+	return memory != nil && memory.Upgrade == nil && memory.TalosVersion == imagename.TagOf(spec.Image) && s.FlightOf(spec.MachineRef.Name).Node == nil
 }
 
 // SkipsKubernetesSoak is OnlySkipsSoak with the agent's observations.

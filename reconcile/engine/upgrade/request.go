@@ -43,7 +43,7 @@ func TrackRequests(d *steps.Decision) {
 				memory.DefaultEntry.Image = ""
 			}
 		}
-		inProgress := core.FlightOf(d.Next, name).Node != nil
+		inProgress := d.Next.FlightOf(name).Node != nil
 		if memory.Removed || !inProgress && nothingToInstall(seen, memory.Upgrade) {
 			memory.Upgrade = nil
 		}
@@ -79,7 +79,7 @@ func requestChanges(d *steps.Decision, previous *core.Previous) {
 		if from := before.Target(spec).Image; from != after.Target(m.Spec).Image {
 			restart(d)
 			memory.Upgrade = cmp.Or(memory.Upgrade, &clusterstate.UpgradeRequest{From: from})
-			if n := core.FlightOf(d.Next, name).Node; n != nil && phaseOf(n).stopped() && phaseOf(n) != secondDrainFailed {
+			if n := d.Next.FlightOf(name).Node; n != nil && phaseOf(n).stopped() && phaseOf(n) != secondDrainFailed {
 				node{Decision: d, NodeUpgrade: n}.giveUp() // The machine need not respond.
 			}
 		}
@@ -177,7 +177,7 @@ func Conditions(d *steps.Decision, name string, seen core.Seen) (pending, newer 
 		step = admit.Talos
 	}
 	next := cmp.Or(admit.Postponement(d, step), diag.New("it is queued"))
-	switch f := core.FlightOf(d.Next, name); {
+	switch f := d.Next.FlightOf(name); {
 	case f.Node != nil || f.Component != nil:
 		next = diag.New("it has started")
 	case NeedsRequest(d, name):

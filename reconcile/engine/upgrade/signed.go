@@ -33,7 +33,7 @@ func signedObjection(d *steps.Decision, m *schema.TalosMachine, spec *schema.Nod
 			With(remedy.Cancel.Then(remedy.Do("sign a new one, and if a patch sets the image, move it to spec.install.image")))
 	}
 	started := hasStarted(d.Next, name, spec)
-	own := node{Decision: d, NodeUpgrade: core.FlightOf(d.Next, name).Node}
+	own := node{Decision: d, NodeUpgrade: d.Next.FlightOf(name).Node}
 	if started && own.arrived() && !core.RunsReady(seen) {
 		return diag.Newf("%s already runs %s, and installing it again would overwrite the last working version", name, spec.Image).
 			With(remedy.Do("repair it"), goBack(name))
@@ -83,7 +83,7 @@ func AdvanceSigned(d *steps.Decision, m *schema.TalosMachine, op *clusterstate.O
 
 // drivenBy returns the Talos upgrade that an operation drives, or nil.
 func drivenBy(s *clusterstate.State, operation string) *clusterstate.NodeUpgrade {
-	for _, f := range s.AllFlights() {
+	for _, f := range s.Flights {
 		if f.Node != nil && f.Node.Operation == operation {
 			return f.Node
 		}
@@ -127,7 +127,7 @@ func startSigned(d *steps.Decision, m *schema.TalosMachine, op *clusterstate.Ope
 	if why := cmp.Or(CheckSigned(d, m, spec)); why != diag.None {
 		return waiting(why)
 	}
-	if n := core.FlightOf(d.Next, name).Node; n != nil && n.Stopped == "" {
+	if n := d.Next.FlightOf(name).Node; n != nil && n.Stopped == "" {
 		if n.Image != spec.Image {
 			return waiting(diag.Newf("%s is still being upgraded to %s", name, n.Image))
 		}
@@ -149,7 +149,7 @@ func startSigned(d *steps.Decision, m *schema.TalosMachine, op *clusterstate.Ope
 			return r
 		}
 	}
-	if n := core.FlightOf(d.Next, name).Node; n != nil {
+	if n := d.Next.FlightOf(name).Node; n != nil {
 		steps.ReleaseCordon(d.Next, name, n.Evacuation)
 	}
 	if seen, _ := d.In.Observed(name); !core.InstallKeepsRunning(d.Next.Machines[name], seen) {

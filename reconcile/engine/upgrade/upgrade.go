@@ -99,11 +99,11 @@ func resume(d *steps.Decision, f clusterstate.Flight) steps.Result {
 }
 
 func setNode(s *clusterstate.State, name string, n *clusterstate.NodeUpgrade) {
-	core.EditFlight(s, name, func(f *clusterstate.Flight) { f.Node = n })
+	s.EditFlight(name, func(f *clusterstate.Flight) { f.Node = n })
 }
 
 func setComponent(s *clusterstate.State, name string, c *clusterstate.ComponentUpgrade) {
-	core.EditFlight(s, name, func(f *clusterstate.Flight) { f.Component = c })
+	s.EditFlight(name, func(f *clusterstate.Flight) { f.Component = c })
 }
 
 // start selects the next machine or wave. Talos goes first, unless it needs the newer Kubernetes.
@@ -159,7 +159,7 @@ func dropIfFinished(d *steps.Decision) {
 
 // Interrupt stops an upgrade that waits for the machine. It continues if the machine recovers.
 func Interrupt(d *steps.Decision, name, why string) {
-	f := core.FlightOf(d.Next, name)
+	f := d.Next.FlightOf(name)
 	if f.Node == nil && f.Component == nil {
 		return
 	}
@@ -222,7 +222,7 @@ func Report(d *steps.Decision, name string, r steps.Result) {
 }
 
 func reportMachine(d *steps.Decision, name string, r steps.Result) {
-	if f := core.FlightOf(d.Next, name); !r.None() && (f.Node != nil || f.Component != nil) {
+	if f := d.Next.FlightOf(name); !r.None() && (f.Node != nil || f.Component != nil) {
 		d.Verdicts[name] = r.Verdict
 	}
 }

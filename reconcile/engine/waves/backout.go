@@ -20,7 +20,7 @@ func BacksOut(d *steps.Decision, wave []clusterstate.Flight, name string) bool {
 	if d.In.Unlisted.Has(name) || slices.Contains(d.SkipsDrain, name) {
 		return true
 	}
-	e := core.DrainOf(core.FlightOf(d.Next, name))
+	e := core.DrainOf(d.Next.FlightOf(name))
 	// A single drain keeps its progress through a brief outage, and its timeout bounds the wait.
 	if len(wave) < 2 || !drainsSlowly(d.In, e) {
 		return false

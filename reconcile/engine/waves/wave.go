@@ -87,7 +87,7 @@ func MayRefill(d *steps.Decision, running []clusterstate.Flight) bool {
 		return false
 	}
 	spec := d.In.GatedRollout()
-	if parallel, _ := spec.ParallelWorkers.Of(d.Workers().Total); len(running) >= parallel || len(healthgate.Of(spec)) > 0 || len(running) != len(core.Flights(d.Next)) {
+	if parallel, _ := spec.ParallelWorkers.Of(d.Workers().Total); len(running) >= parallel || len(healthgate.Of(spec)) > 0 || len(running) != len(d.Next.Flights) {
 		return false
 	}
 	return !slices.ContainsFunc(running, func(f clusterstate.Flight) bool { return !onCourse(d, f) })
@@ -155,7 +155,7 @@ func waveSize(d *steps.Decision, c canary.Change, w Wave) int {
 	spec, proved := d.In.GatedRollout(), d.Next.Proved[string(c)]
 	// Storage rebuilds its replicas after each reboot, and its gates judge one machine at a time.
 	storage := healthgate.HasStorage(spec) || d.In.Gates.Storage.Unknown(d.In.Cluster.Object)
-	if proved == 0 || len(d.Next.Flights) > len(w.Running) || storage && w.Drains {
+	if proved == 0 || len(d.Next.Wave()) > len(w.Running) || storage && w.Drains {
 		return 0
 	}
 	workers := d.Workers()

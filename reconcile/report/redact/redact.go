@@ -59,7 +59,7 @@ func Messages(s *clusterstate.State, scrubber *scrub.Scrubber) {
 	if s.Lock != nil {
 		redactText(&s.Lock.Reason)
 	}
-	for _, f := range s.AllFlights() {
+	for _, f := range s.Flights {
 		if f.Intent != nil {
 			redactText(&f.Intent.Message)
 		}

@@ -38,7 +38,7 @@ func deadlineFor(s *clusterstate.State, wait core.Wait) (_ clusterstate.Deadline
 	case core.ForWorkloads:
 		return clusterstate.Deadline{Subject: wait.Machine, Step: core.ReasonCheckingWorkloads}, true
 	case core.ForStep:
-		if step := workOf(core.FlightOf(s, wait.Machine)).Step; step != "" {
+		if step := workOf(s.FlightOf(wait.Machine)).Step; step != "" {
 			return clusterstate.Deadline{Subject: wait.Machine, Step: step}, true
 		}
 		op := core.FindOperation(s, func(op *clusterstate.OperationState) bool {

@@ -201,7 +201,7 @@ func AddProblemDetails(c *ClusterStatus, details *clusterstate.Details) {
 
 // leading returns the flight that stands for its work in a status: a stopped one, or else the first.
 func leading(s *clusterstate.State, part func(clusterstate.Flight) clusterstate.Flight) (lead clusterstate.Flight) {
-	for _, f := range s.AllFlights() {
+	for _, f := range s.Flights {
 		if f = part(f); lead.Machine() == "" || core.Stopped(lead).None() && !core.Stopped(f).None() {
 			lead = f
 		}

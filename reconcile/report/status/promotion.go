@@ -60,7 +60,7 @@ func HaltOf(s *clusterstate.State) *clusterstate.Standstill {
 	switch {
 	case c.Sync.Result == clusterstate.ResultFailure && c.Verdict.NeedsPerson && !continues, c.Reason == "Paused":
 		return halt
-	case c.Freeze != nil && !c.Ready && !slices.ContainsFunc(s.AllFlights(), unfinished) && c.anyMember(MachineStatus.outOfSync):
+	case c.Freeze != nil && !c.Ready && !slices.ContainsFunc(s.Flights, unfinished) && c.anyMember(MachineStatus.outOfSync):
 		halt.Until = c.Freeze.Until
 		return halt
 	}

@@ -89,7 +89,7 @@ func restOfWork(c ClusterStatus, s *clusterstate.State, waits core.Waits, limits
 // awaitsDowngrade reports whether a machine has failed with a reverted version, and nothing else is due.
 func awaitsDowngrade(c ClusterStatus, s *clusterstate.State) bool {
 	pending := core.FindOperation(s, func(op *clusterstate.OperationState) bool { return op.Phase == clusterstate.OperationPending })
-	if pending != nil || slices.ContainsFunc(s.AllFlights(), unfinished) || c.anyMember(MachineStatus.outOfSync) {
+	if pending != nil || slices.ContainsFunc(s.Flights, unfinished) || c.anyMember(MachineStatus.outOfSync) {
 		return false
 	}
 	return c.anyMember(func(m MachineStatus) bool { return m.downgrade() != nil })
@@ -147,12 +147,12 @@ func workAdvances(s *clusterstate.State) bool {
 	if s.Observing {
 		return false
 	}
-	return core.FindRollout(s, core.Advances) != nil || activity.Upgrade.HasLock(s) && slices.ContainsFunc(s.AllFlights(), unfinished)
+	return core.FindRollout(s, core.Advances) != nil || activity.Upgrade.HasLock(s) && slices.ContainsFunc(s.Flights, unfinished)
 }
 
 // workMayResume reports whether a retry, a rollback, an uncordon or an operation can follow without a person.
 func workMayResume(c ClusterStatus, s *clusterstate.State, waits core.Waits) bool {
-	for _, f := range s.AllFlights() {
+	for _, f := range s.Flights {
 		if !s.Observing && unfinished(f) && !waits.NeedsPerson(f.Machine()) {
 			return true
 		}
@@ -225,7 +225,7 @@ func unfinished(f clusterstate.Flight) bool {
 
 // inFlight reports whether the agent has started something that it should not abandon.
 func inFlight(s *clusterstate.State) bool {
-	if !s.Observing && slices.ContainsFunc(s.AllFlights(), unfinished) {
+	if !s.Observing && slices.ContainsFunc(s.Flights, unfinished) {
 		return true
 	}
 	return len(s.Cordons) > 0 || slices.ContainsFunc(s.Operations, func(op *clusterstate.OperationState) bool {

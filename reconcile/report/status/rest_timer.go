@@ -56,7 +56,7 @@ func (t *RestTimer) NoteProgress(plan core.Plan) bool {
 	for name, m := range plan.Next.Machines {
 		t.reach(machineReason{name, m.Ready.Reason})
 	}
-	for _, f := range plan.Next.AllFlights() {
+	for _, f := range plan.Next.Flights {
 		if r := f.Rollout; r != nil {
 			t.reach(failedAttempt{r.Machine, min(r.Failures, countedAttempts)})
 		}

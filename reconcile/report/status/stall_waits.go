@@ -102,7 +102,7 @@ func sharedWait(machines []string, why string, message diag.Message, waits core.
 // awaitedMachines returns the machines whose call or change is under way, or else those that are next.
 func awaitedMachines(s *clusterstate.State, waits core.Waits) (names []string) {
 	names = xslices.Map(s.Intents(), func(intent *clusterstate.Intent) string { return intent.Machine })
-	for _, f := range s.AllFlights() {
+	for _, f := range s.Flights {
 		if unfinished(f) {
 			names = append(names, f.Machine())
 		}

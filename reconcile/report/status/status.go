@@ -312,7 +312,7 @@ func StatusOf(s *clusterstate.State, lease *statefile.LeaseStatus) ClusterStatus
 		Name: s.Cluster.Name, ID: s.Cluster.ID, Ready: s.Ready.Status, Reason: s.Ready.Reason, Message: s.Ready.Message, Observing: s.Observing,
 		Revision: RevisionStatus{Observed: s.Revision.Observed, Applied: s.Revision.Applied, Problem: s.Revision.Problem, NotYet: s.Revision.NotYet},
 		Lock:     s.Lock, Machines: []MachineStatus{}, Backups: []BackupStatus{}, Operations: []OperationStatus{},
-		Rollout: rolloutStatus(s), Upgrade: upgradeStatus(s), InFlight: core.Wave(s), Rotation: rotationStatus(s.Rotation), since: s.Ready.Since,
+		Rollout: rolloutStatus(s), Upgrade: upgradeStatus(s), InFlight: xslices.Map(s.Wave(), clusterstate.Flight.Machine), Rotation: rotationStatus(s.Rotation), since: s.Ready.Since,
 	}
 	if s.Revision.Refused != nil {
 		status.Revision.Refused = &RefusedRevision{Commit: s.Revision.Refused.Commit, Findings: s.Revision.Refused.Findings, diagnosis: s.Revision.Refused.Diagnosis}
@@ -375,8 +375,8 @@ func machineStatus(s *clusterstate.State, name string, planned core.Downtime) Ma
 	status := MachineStatus{Name: name, Role: m.Role, Address: m.Address, Ready: m.Ready.Status, Reason: m.Ready.Reason, Message: m.Ready.Message,
 		Conditions: append([]clusterstate.Condition{m.Ready}, m.Conditions...), TalosVersion: m.TalosVersion, BootID: m.BootID, UUID: m.UUID, Hostname: m.Hostname,
 		KubernetesVersion: m.Kubernetes, EtcdMember: m.MemberID, Managed: m.Managed, Removed: m.Removed, starting: planned.Starting(name)}
-	status.Cordoned, status.Work = cordoned(s, name), workOf(core.FlightOf(s, name))
-	flight := core.FlightOf(s, name)
+	status.Cordoned, status.Work = cordoned(s, name), workOf(s.FlightOf(name))
+	flight := s.FlightOf(name)
 	status.rolledBack = flight.Rollback != nil || flight.Rollout != nil && flight.Rollout.Digest != m.ConfigDigest
 	status.excused = status.starting || planned.Explains(name)
 	status.Healthy = isHealthy(s, name)

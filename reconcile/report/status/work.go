@@ -61,7 +61,7 @@ func workOf(f clusterstate.Flight) Work {
 // cordoned reports whether Ichor or anyone else has cordoned a machine.
 func cordoned(s *clusterstate.State, name string) bool {
 	memory := s.Machines[name]
-	return core.FindCondition(memory, core.ConditionUnschedulable) != nil || drain.CordonPending(core.DrainOf(core.FlightOf(s, name))) ||
+	return core.FindCondition(memory, core.ConditionUnschedulable) != nil || drain.CordonPending(core.DrainOf(s.FlightOf(name))) ||
 		slices.ContainsFunc(s.Cordons, func(c clusterstate.LeftCordon) bool { return c.Machine == name }) ||
 		slices.ContainsFunc(s.Operations, func(op *clusterstate.OperationState) bool {
 			return op.Target == name && drain.CordonPending(op.Evacuation)

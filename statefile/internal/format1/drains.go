@@ -17,7 +17,7 @@ func (o object) count(key string) int64 {
 
 // convertFailedDrains moves each count of failed drains from a rollout or an upgrade to its machine.
 func convertFailedDrains(state object) {
-	for _, flight := range flights(state) {
+	for _, flight := range state.children("flights") {
 		convertRolloutDrain(state, flight.child("rollout"))
 		convertUpgradeDrain(state, flight.child("node"))
 	}

@@ -33,6 +33,7 @@ func Migrate(content []byte) ([]byte, error) {
 		return nil, errors.New("it is null")
 	}
 
+	convertFlights(state)
 	convertWaits(state)
 	convertTrial(state)
 	convertHandover(state.child("handover"))
@@ -45,12 +46,4 @@ func Migrate(content []byte) ([]byte, error) {
 	state["audit"] = raw.Audit
 	state["schemaVersion"] = 2
 	return json.Marshal(state)
-}
-
-// flights returns the work on each machine. The first one has the state's own fields, which may concern several.
-func flights(state object) []object {
-	upgrade := state.child("upgrade")
-	own := object{"intent": state["intent"], "rollout": state["rollout"], "rollback": state["rollback"],
-		"node": upgrade["node"], "component": upgrade["component"]}
-	return append([]object{own}, state.children("flights")...)
 }

@@ -121,10 +121,8 @@ func partOfCheck(state, check object) object {
 	component := check.text("component")
 	receivedDuringUpgrade := check.text("from") != "" && check.text("versions") == ""
 	if component == "Talos" || receivedDuringUpgrade {
-		for _, flight := range flights(state) {
-			if node := flight.child("node"); node.text("machine") == check.text("machine") {
-				return object{"kind": "talos", "to": node["image"]}
-			}
+		if node := flightOf(state, check.text("machine")).child("node"); node != nil {
+			return object{"kind": "talos", "to": node["image"]}
 		}
 		return object{"kind": "talos", "to": "installer:" + machine.text("talosVersion")}
 	}

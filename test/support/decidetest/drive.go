@@ -119,7 +119,7 @@ func (d *Drive) Pass() (*core.Action, error) {
 		Carrier: a.Via, Member: MemberHex(a.Member), Digest: a.Digest, Facts: a.Facts, Operation: a.Operation, Attempt: a.Attempt, Writer: next.Writer, At: core.Stamp(d.Model.Now)})
 	d.State = next
 	d.Log = append(d.Log, a.String())
-	intent := core.FlightOf(next, a.Machine).Intent
+	intent := next.FlightOf(a.Machine).Intent
 	intent.Outcome, intent.Message = d.Model.Apply(a)
 	return &a, nil
 }

@@ -94,11 +94,11 @@ func (s *Story) Do(line string) {
 		s.Drive.State = &clusterstate.State{SchemaVersion: clusterstate.SchemaVersion, Writer: clusterstate.Writer{ID: "agent-2", Epoch: 1, Since: s.Drive.Model.Now}}
 	case "outcome": // outcome refused <message>: what the call is answered with
 		s.Drive.State = core.CloneState(s.Drive.State)
-		s.Drive.State.Intent.Outcome = clusterstate.Outcome(arguments[0])
-		s.Drive.State.Intent.Message = strings.Join(arguments[1:], " ")
+		s.Drive.State.LoneIntent().Outcome = clusterstate.Outcome(arguments[0])
+		s.Drive.State.LoneIntent().Message = strings.Join(arguments[1:], " ")
 	case "forget-outcome": // the writer died before it wrote the outcome
 		s.Drive.State = core.CloneState(s.Drive.State)
-		s.Drive.State.Intent.Outcome = ""
+		s.Drive.State.LoneIntent().Outcome = ""
 	case "show":
 		s.show(arguments)
 	default:

@@ -58,34 +58,36 @@
 - name: upgrade, changing a machine
   state:
     lock: {holder: upgrade, reason: the upgrade of w-1}
-    upgrade: {reason: Upgrading, node: {machine: w-1}}
+    upgrade: {reason: Upgrading}
+    flights: [node: {machine: w-1}]
 - name: upgrade, waiting or stopped
   state:
     upgrade: {reason: UpgradeStopped}
 - name: upgrade, signed and paused
   state:
-    upgrade: {node: {machine: w-1}}
+    upgrade: {}
+    flights: [node: {machine: w-1}]
     operations: [{<<: *op, kind: node, action: upgrade, phase: Paused}]
 - name: rollout, trying a config
   state:
     lock: &rollout {holder: rollout, reason: w-1}
-    rollout: {machine: w-1, phase: tried}
+    flights: [rollout: {machine: w-1, phase: tried}]
 - name: rollout, changing a machine
   state:
     lock: *rollout
-    rollout: {machine: w-1, phase: settle}
+    flights: [rollout: {machine: w-1, phase: settle}]
 - name: rollout, changing a machine without the lock
   state:
-    rollout: {machine: w-1, phase: drain}
+    flights: [rollout: {machine: w-1, phase: drain}]
 - name: rollout, waiting to retry
   state:
-    rollout: {machine: w-1, phase: again}
+    flights: [rollout: {machine: w-1, phase: again}]
 - name: rollout, waiting to drain again
   state:
-    rollout: {machine: w-1, phase: reboot-later}
+    flights: [rollout: {machine: w-1, phase: reboot-later}]
 - name: rollout, stopped
   state:
-    rollout: {machine: w-1, phase: settle, stopped: w-1 is not Ready}
+    flights: [rollout: {machine: w-1, phase: settle, stopped: w-1 is not Ready}]
 - name: join repair
   state:
     lock: {holder: joins, reason: cp-3}

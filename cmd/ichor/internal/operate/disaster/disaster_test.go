@@ -193,7 +193,7 @@ func TestWhatAnAgentHadBegunIsWaitedOut(t *testing.T) {
 			require.NoError(t, agent.Create(t.Context(), &clusterstate.State{SchemaVersion: clusterstate.SchemaVersion, Cluster: clusterstate.ClusterIdentity{Name: "prod"}}))
 			begin := func() {
 				require.NoError(t, agent.Swap(t.Context(), func(s *clusterstate.State) error {
-					s.Intent = &clusterstate.Intent{Nonce: objectstore.NewNonce(), Action: action, Machine: "cp-2", At: clock.Now().Add(-test.age)}
+					s.AddIntent(&clusterstate.Intent{Nonce: objectstore.NewNonce(), Action: action, Machine: "cp-2", At: clock.Now().Add(-test.age)})
 					return nil
 				}))
 			}

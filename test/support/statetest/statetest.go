@@ -1,0 +1,36 @@
+// Package statetest builds and reads the work in a state, for tests in which one machine has any.
+package statetest
+
+import (
+	"cmp"
+
+	"ichor.maesh.dev/statefile/clusterstate"
+)
+
+// Calling returns the flights of a state that has one pending call.
+func Calling(intent *clusterstate.Intent) []clusterstate.Flight {
+	return []clusterstate.Flight{{Intent: intent}}
+}
+
+// RollingOut returns the flights of a state that has one rollout.
+func RollingOut(r *clusterstate.RolloutState) []clusterstate.Flight {
+	return []clusterstate.Flight{{Rollout: r}}
+}
+
+// Alone returns the records of the work that is not part of a wave. They may concern different machines.
+func Alone(s *clusterstate.State) (alone clusterstate.Flight) {
+	inWave := map[string]bool{}
+	for _, f := range s.Wave() {
+		inWave[f.Machine()] = true
+	}
+	for _, f := range s.Flights {
+		if !inWave[f.Machine()] {
+			alone.Intent = cmp.Or(alone.Intent, f.Intent)
+			alone.Rollout = cmp.Or(alone.Rollout, f.Rollout)
+			alone.Rollback = cmp.Or(alone.Rollback, f.Rollback)
+			alone.Node = cmp.Or(alone.Node, f.Node)
+			alone.Component = cmp.Or(alone.Component, f.Component)
+		}
+	}
+	return alone
+}
