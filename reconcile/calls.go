@@ -274,7 +274,8 @@ func (cs *callSender) settleUnsent(s *clusterstate.State) {
 	defer cs.mu.Unlock()
 	for _, i := range s.Intents() {
 		if i.Outcome == "" && slices.Contains(cs.unsent, i.Nonce) {
-			i.Outcome, i.Message, i.OutcomeAt = clusterstate.OutcomeRefused, clusterstate.WithdrawnMessage("writing its intent was not acknowledged in time"), core.Stamp(cs.clock.Now())
+			i.Withdraw("writing its intent was not acknowledged in time")
+			i.OutcomeAt = core.Stamp(cs.clock.Now())
 		}
 	}
 }

@@ -8,7 +8,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/objectstore"
 )
 
@@ -51,7 +50,7 @@ func TestRestore_StoppedAtEveryWrite(t *testing.T) {
 		require.NoError(t, err)
 		for _, intent := range m.Intents {
 			require.NotEmpty(t, intent.Outcome, "write %d: %s on %s", write, intent.Action, intent.Machine)
-			if intent.Message == clusterstate.WithdrawnMessage("the process is stopping") {
+			if intent.Message == "not sent: the process is stopping" {
 				withdrawn++
 			}
 		}

@@ -93,7 +93,7 @@ func TestAClockThatIsSetForwardHasNothingDoneTooEarly(t *testing.T) {
 			wait: timing.BootstrapQuiet,
 			begin: func(s *clusterstate.State, at time.Time) {
 				s.Bootstrap = &clusterstate.BootstrapRecord{Machine: "cp-3"}
-				s.AddIntent(&clusterstate.Intent{Action: string(core.ActBootstrap), Machine: "cp-3", BootID: "boot", At: at, Nonce: "n", Writer: s.Writer, Outcome: clusterstate.OutcomeOK})
+				s.AddIntent(&clusterstate.Intent{Action: string(core.ActBootstrap), Owner: clusterstate.OwnerBootstrap, Machine: "cp-3", BootID: "boot", At: at, Nonce: "n", Writer: s.Writer, Outcome: clusterstate.OutcomeOK})
 			},
 			spoil: func(s *ops.Situation) {
 				for _, name := range []string{"cp-1", "cp-2", "cp-3"} {
@@ -108,7 +108,7 @@ func TestAClockThatIsSetForwardHasNothingDoneTooEarly(t *testing.T) {
 		"a machine that was asked to wipe itself isn't asked again": {
 			wait: timing.Return / 2,
 			begin: func(s *clusterstate.State, at time.Time) {
-				s.AddIntent(&clusterstate.Intent{Action: string(core.ActResetMachine), Machine: "cp-3", BootID: "boot", At: at, Nonce: "n", Writer: s.Writer, Outcome: clusterstate.OutcomeOK,
+				s.AddIntent(&clusterstate.Intent{Action: string(core.ActResetMachine), Owner: clusterstate.OwnerOperation, Machine: "cp-3", BootID: "boot", At: at, Nonce: "n", Writer: s.Writer, Outcome: clusterstate.OutcomeOK,
 					Operation: "d1"})
 			},
 			over: func(in *core.Input, s *clusterstate.State, etcd core.EtcdView) bool {
@@ -120,7 +120,7 @@ func TestAClockThatIsSetForwardHasNothingDoneTooEarly(t *testing.T) {
 			wait: timing.MendCap,
 			begin: func(s *clusterstate.State, at time.Time) {
 				s.Joins = map[string]*clusterstate.JoinState{"9": {Machine: "cp-3", FirstSeen: at, Step: converge.StepReset, BootID: "before", ActAt: at, Acts: 2}}
-				s.AddIntent(&clusterstate.Intent{Action: string(core.ActReset), Machine: "cp-3", Member: "9", BootID: "before", At: at, Nonce: "n", Writer: s.Writer, Outcome: clusterstate.OutcomeOK})
+				s.AddIntent(&clusterstate.Intent{Action: string(core.ActReset), Owner: clusterstate.OwnerJoin, Machine: "cp-3", Member: "9", BootID: "before", At: at, Nonce: "n", Writer: s.Writer, Outcome: clusterstate.OutcomeOK})
 			},
 			spoil: func(s *ops.Situation) {
 				decidetest.ChangeSeen(*s, "cp-3", func(seen *core.Seen) { seen.Etcd.MemberID = 0 })
@@ -200,8 +200,8 @@ func TestWhoTakesOverLateLooksForAsLongAsASilenceTakes(t *testing.T) {
 			clock, known := &aClock{wall: s.In.Now}, &core.KnownMoments{}
 			state := &clusterstate.State{Writer: clusterstate.Writer{ID: "me", Epoch: 2}, Machines: s.Next.Machines,
 				Operations: []*clusterstate.OperationState{{Digest: "d1", Name: "op", Phase: clusterstate.OperationRunning, SilentSince: clock.wall}},
-				Flights: statetest.Calling(&clusterstate.Intent{Action: string(kind), Machine: "cp-3", BootID: "boot", At: clock.wall, Nonce: "n", Writer: clusterstate.Writer{Epoch: 1}, Operation: "d1",
-					Outcome: clusterstate.OutcomeOK, Facts: map[string]string{"then": "powers off"}})}
+				Flights: statetest.Calling(&clusterstate.Intent{Action: string(kind), Owner: clusterstate.OwnerOperation, Machine: "cp-3", BootID: "boot", At: clock.wall, Nonce: "n", Writer: clusterstate.Writer{Epoch: 1}, Operation: "d1",
+					Outcome: clusterstate.OutcomeOK, Facts: clusterstate.Facts{PowersOff: true}})}
 			clock.set(time.Hour)
 			at := func() steps.Resolution {
 				*s.In.WriterAge = clock.passed
@@ -247,16 +247,19 @@ func TestACallOfAWriterWithAnotherClockIsSettledInTime(t *testing.T) {
 			in := s.In
 			in.WriterAge = &test.since
 			in.State = &clusterstate.State{Writer: clusterstate.Writer{ID: "me", Epoch: 2}, Machines: s.Next.Machines, Bootstrap: &clusterstate.BootstrapRecord{Machine: "cp-3"}}
-			intent := clusterstate.Intent{Action: string(test.action), Machine: "cp-3", BootID: "boot", Member: "3", At: in.Now.Add(test.clock), Writer: clusterstate.Writer{ID: "other", Epoch: 1}}
+			intent := clusterstate.Intent{Action: string(test.action), Owner: clusterstate.OwnerJoin, Machine: "cp-3", BootID: "boot", Member: "3", At: in.Now.Add(test.clock), Writer: clusterstate.Writer{ID: "other", Epoch: 1}}
 			switch test.action {
 			case core.ActFirstConfig:
+				intent.Owner = clusterstate.OwnerFirstConfig
 				intent.BootID = "print"
 				decidetest.ChangeSeen(s, "cp-3", func(seen *core.Seen) { seen.Mode, seen.Fingerprint = talos.ModeMaintenance, "print" })
 			case core.ActBootstrap:
+				intent.Owner = clusterstate.OwnerBootstrap
 				for _, name := range []string{"cp-1", "cp-2", "cp-3"} {
 					decidetest.ChangeSeen(s, name, func(seen *core.Seen) { seen.Etcd = talos.EtcdObservation{Data: fact.No, Service: "Failed"} })
 				}
 			case core.ActReboot, core.ActResetMachine:
+				intent.Owner = clusterstate.OwnerOperation
 				intent.Operation = "d1"
 				in.State.Operations = []*clusterstate.OperationState{{Digest: "d1", Name: "op", Phase: clusterstate.OperationRunning}}
 			}
@@ -270,12 +273,12 @@ func TestACallOfAWriterWithAnotherClockIsSettledInTime(t *testing.T) {
 
 // TestACallThatOnlyALostEtcdCouldSettleSaysTheWayOut: no operation begins over it, so that a restore must be made by command.
 func TestACallThatOnlyALostEtcdCouldSettleSaysTheWayOut(t *testing.T) {
-	for _, operation := range []string{"", "d1"} {
+	for operation, owner := range map[string]clusterstate.Owner{"": clusterstate.OwnerJoin, "d1": clusterstate.OwnerOperation} {
 		s := decidetest.Restorable()
 		decidetest.SilenceMachine(s, "cp-1", "cp-2", "cp-3")
 		s.In.State.Operations = []*clusterstate.OperationState{{Digest: "d1", Name: "op", Phase: clusterstate.OperationRunning}}
 		next := core.CloneState(s.In.State)
-		next.AddIntent(&clusterstate.Intent{Action: string(core.ActRemoveMember), Machine: "cp-3", Member: "3", Operation: operation, At: s.In.Now})
+		next.AddIntent(&clusterstate.Intent{Action: string(core.ActRemoveMember), Machine: "cp-3", Member: "3", Owner: owner, Operation: operation, At: s.In.Now})
 		_, say := decide.Resolve(s.In, next, s.Etcd, *next.LoneIntent())
 		require.Contains(t, say.String(), "etcd has not returned a member list since")
 		require.NotContains(t, say.String(), "recover-cluster")

@@ -15,7 +15,6 @@ import (
 	"ichor.maesh.dev/reconcile/engine/converge"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/decidetest"
@@ -149,8 +148,9 @@ func (s *search) pass() {
 		return
 	}
 	next := core.CloneState(d.State)
-	converge.RecordIntent(next, a, clusterstate.Intent{Action: string(a.Kind), Machine: a.Machine, UUID: a.UUID, BootID: a.Boot, Carrier: a.Via,
-		Member: decidetest.MemberHex(a.Member), Digest: a.Digest, Facts: a.Facts, Attempt: a.Attempt, Writer: next.Writer, At: core.Stamp(m.Now)})
+	intent := a.Intent()
+	intent.Writer, intent.At = next.Writer, core.Stamp(m.Now)
+	converge.RecordIntent(next, a, intent)
 	d.State = next
 	s.note("%s", a)
 	if s.random.IntN(6) == 0 {

@@ -179,7 +179,7 @@ func TestARolledRebootThatCutsItsMachineOffStopsWithTheWayToItsConsole(t *testin
 	in := d.Input()
 	next := core.CloneState(d.State)
 	next.Flights = statetest.RollingOut(&clusterstate.RolloutState{Machine: "w-1", Phase: core.PhaseReboot})
-	intent := clusterstate.Intent{Action: string(core.ActReboot), Machine: "w-1", BootID: "boot-2", Digest: "new", Attempt: 1, Outcome: clusterstate.OutcomeOK, At: in.Now.Add(-in.Timing.Return)}
+	intent := clusterstate.Intent{Action: string(core.ActReboot), Owner: clusterstate.OwnerRollout, Machine: "w-1", BootID: "boot-2", Digest: "new", Attempt: 1, Outcome: clusterstate.OutcomeOK, At: in.Now.Add(-in.Timing.Return)}
 	converge.Resolver(intent)(&steps.Decision{In: &in, Next: next}, intent)
 	require.Contains(t, statetest.Alone(next).Rollout.Stopped, "check its console")
 	require.NotContains(t, statetest.Alone(next).Rollout.Stopped, "ichor node reboot", "no call reaches it")

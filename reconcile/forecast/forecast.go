@@ -205,9 +205,9 @@ func (f *forecaster) act(plan core.Plan) (acted, refused bool) {
 			return true, false
 		}
 		next := f.in.State
-		converge.RecordIntent(next, action, clusterstate.Intent{Nonce: "forecast", Action: string(action.Kind), Machine: action.Machine, UUID: action.UUID,
-			BootID: action.Boot, Carrier: action.Via, Member: memberText(action.Member), Digest: action.Digest, Facts: action.Facts,
-			Attempt: action.Attempt, Operation: action.Operation, Writer: next.Writer, At: f.in.Timestamp(), Outcome: clusterstate.OutcomeOK})
+		intent := action.Intent()
+		intent.Nonce, intent.Writer, intent.At, intent.Outcome = "forecast", next.Writer, f.in.Timestamp(), clusterstate.OutcomeOK
+		converge.RecordIntent(next, action, intent)
 		if action.Kind == core.ActFirstConfig {
 			next.DropIntent(action.Machine) // The response is sufficient proof.
 		}
@@ -261,13 +261,6 @@ func (f *forecaster) refusals(state *clusterstate.State) func(core.Action) strin
 		}
 		return ""
 	}
-}
-
-func memberText(id uint64) string {
-	if id == 0 {
-		return ""
-	}
-	return core.HexID(id)
 }
 
 // ClusterOf extracts one cluster from a fleet, as the agent does.

@@ -114,7 +114,7 @@ func (w *clusterModel) kubernetes() *core.KubernetesView {
 func (w *clusterModel) apply(a core.Action) {
 	switch a.Kind {
 	case core.ActCordon:
-		w.cordons[a.Machine] = a.Owner
+		w.cordons[a.Machine] = a.Holder
 		w.schedulable(a.Machine)
 		return
 	case core.ActUncordon:
@@ -131,7 +131,7 @@ func (w *clusterModel) apply(a core.Action) {
 		w.drained[a.Drain] = &kube.Drain{}
 		return
 	case core.ActRestartService:
-		w.moveVIP(a.Machine, a.Facts[virtualip.Fact])
+		w.moveVIP(a.Machine, a.VirtualIP)
 		return
 	}
 	s := w.seen[a.Machine]

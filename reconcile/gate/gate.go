@@ -230,16 +230,17 @@ func (g *Gate) send(ctx context.Context, d *checkedCall, started statefile.Insta
 		},
 		Send: func(ctx context.Context) error { return d.spec.send(ctx, d.delivery) },
 		Record: func(ctx context.Context, result intent.Result) error {
-			outcome, message := result.Outcome, result.Message
+			ended := d.intent
+			ended.Outcome, ended.Message = result.Outcome, result.Message
 			if result.Withdrawn {
-				message = clusterstate.WithdrawnMessage(message)
+				ended.Withdraw(result.Message)
 			}
 			level := slog.LevelInfo
-			if outcome != clusterstate.OutcomeOK {
+			if ended.Outcome != clusterstate.OutcomeOK {
 				level = slog.LevelWarn
 			}
-			g.Log.Log(ctx, level, "call returned", "action", d.Action.Kind, "machine", d.Action.Machine, "outcome", outcome, "message", message)
-			return outcomes.record(ctx, d, outcome, message)
+			g.Log.Log(ctx, level, "call returned", "action", d.Action.Kind, "machine", d.Action.Machine, "outcome", ended.Outcome, "message", ended.Message)
+			return outcomes.record(ctx, ended)
 		},
 		Unsent: func() {
 			if g.NotSent != nil {

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"sync"
 
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/reconcile/engine/converge"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/statefile"
@@ -22,13 +23,10 @@ type checkedCall struct {
 
 // newIntent returns the record of a call that is about to be sent.
 func newIntent(a Attempt) clusterstate.Intent {
-	intent := clusterstate.Intent{
-		Nonce: objectstore.NewNonce(), Action: string(a.Action.Kind), Machine: a.Action.Machine, UUID: a.UUID, BootID: a.Boot,
-		Carrier: a.Action.Via, Digest: a.Action.Digest, Operation: a.Action.Operation, Facts: a.Action.Facts, Attempt: max(1, a.Action.Attempt),
-	}
-	if a.Action.Member != 0 {
-		intent.Member = core.HexID(a.Action.Member)
-	}
+	intent := a.Action.Intent()
+	intent.Nonce = objectstore.NewNonce()
+	intent.UUID = a.UUID
+	intent.Attempt = max(1, intent.Attempt)
 	return intent
 }
 
@@ -90,21 +88,20 @@ type outcomeWriter struct {
 	next *outcomeBatch
 }
 
-// outcomeBatch is the audit events of the outcomes in one write, and its result.
+// outcomeBatch is the calls whose outcomes share one write, and its result.
 type outcomeBatch struct {
-	events  []statefile.Event
+	calls   []clusterstate.Intent
 	written bool
 	err     error
 }
 
-func (w *outcomeWriter) record(ctx context.Context, c *checkedCall, outcome clusterstate.Outcome, message string) error {
+func (w *outcomeWriter) record(ctx context.Context, ended clusterstate.Intent) error {
 	w.mu.Lock()
 	if w.next == nil {
 		w.next = &outcomeBatch{}
 	}
 	batch := w.next
-	batch.events = append(batch.events, statefile.Event{Action: "Outcome", Machine: c.Action.Machine, Operation: c.Action.Operation, Message: message,
-		Details: map[string]string{"call": c.intent.Action, "nonce": c.intent.Nonce, "outcome": string(outcome)}})
+	batch.calls = append(batch.calls, ended)
 	w.mu.Unlock()
 
 	w.writing <- struct{}{}
@@ -113,17 +110,24 @@ func (w *outcomeWriter) record(ctx context.Context, c *checkedCall, outcome clus
 		w.mu.Lock()
 		w.next = nil
 		w.mu.Unlock()
-		batch.written, batch.err = true, w.write(ctx, batch.events)
+		batch.written, batch.err = true, w.write(ctx, batch.calls)
 	}
 	return batch.err
 }
 
-func (w *outcomeWriter) write(ctx context.Context, events []statefile.Event) error {
+func (w *outcomeWriter) write(ctx context.Context, calls []clusterstate.Intent) error {
+	events := xslices.Map(calls, func(c clusterstate.Intent) statefile.Event {
+		return statefile.Event{Action: "Outcome", Machine: c.Machine, Operation: c.Operation, Message: c.Message,
+			Details: map[string]string{"call": c.Action, "nonce": c.Nonce, "outcome": string(c.Outcome)}}
+	})
 	return w.gate.State.Swap(ctx, func(s *clusterstate.State) error {
 		err := core.ErrStale // A repair may have ended some of the intents.
-		for _, e := range events {
-			if intent := findIntent(s, e.Details["nonce"]); intent != nil {
-				intent.Outcome, intent.Message, intent.OutcomeAt = clusterstate.Outcome(e.Details["outcome"]), e.Message, core.Stamp(w.gate.Clock.Now())
+		for _, ended := range calls {
+			if intent := findIntent(s, ended.Nonce); intent != nil {
+				intent.Outcome = ended.Outcome
+				intent.Withdrawn = ended.Withdrawn
+				intent.Message = ended.Message
+				intent.OutcomeAt = core.Stamp(w.gate.Clock.Now())
 				err = nil
 			}
 		}

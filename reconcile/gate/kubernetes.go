@@ -32,7 +32,7 @@ func (g *Gate) doIdempotent(ctx context.Context, c Call, spec callSpec) error {
 func (d delivery) node() kube.Node { return kube.Node{Name: d.Action.Node, UID: d.Action.NodeUID} }
 
 func sendCordon(ctx context.Context, d delivery) error {
-	err := d.api.Cordon(ctx, d.node(), d.Action.Owner)
+	err := d.api.Cordon(ctx, d.node(), d.Action.Holder)
 	if _, ok := errors.AsType[*kube.CordonedError](err); ok {
 		return nil // Any cordon will do. The next observation shows its owner.
 	}
@@ -40,7 +40,7 @@ func sendCordon(ctx context.Context, d delivery) error {
 }
 
 func sendUncordon(ctx context.Context, d delivery) error {
-	_, err := d.api.Uncordon(ctx, d.node(), d.Action.Owner)
+	_, err := d.api.Uncordon(ctx, d.node(), d.Action.Holder)
 	return err
 }
 
@@ -59,7 +59,7 @@ func sendUpdateNode(ctx context.Context, d delivery) error {
 }
 
 func sendReleaseLease(ctx context.Context, d delivery) error {
-	return d.api.ReleaseManagerLease(ctx, d.Action.Owner)
+	return d.api.ReleaseManagerLease(ctx, d.Action.Holder)
 }
 
 func sendPatchStorage(ctx context.Context, d delivery) error {

@@ -317,57 +317,6 @@ type BootstrapWait struct {
 	Failure string `json:"failure,omitempty"`
 }
 
-// Outcome is the known result of a call.
-type Outcome string
-
-// Call outcomes. An empty Outcome means that the intent is recorded and the call may or may not
-// have been sent.
-const (
-	OutcomeOK      Outcome = "ok"
-	OutcomeRefused Outcome = "refused"
-	OutcomeUnknown Outcome = "unknown"
-	// OutcomeFailed is an install that ran and failed.
-	OutcomeFailed Outcome = "failed"
-)
-
-// Intent is a mutating call that is about to be made. It is written before the call.
-type Intent struct {
-	// Nonce is a random value by which a writer recognizes its own unacknowledged write.
-	Nonce  string `json:"nonce"`
-	Action string `json:"action"`
-	// Machine, UUID and BootID identify the target. In maintenance mode, BootID is the certificate
-	// fingerprint.
-	Machine string `json:"machine"`
-	UUID    string `json:"uuid"`
-	BootID  string `json:"bootID"`
-	// Carrier is the machine that receives the call if that is not Machine, as when an etcd member
-	// is removed through another member. UUID and BootID then identify Carrier.
-	Carrier string `json:"carrier,omitempty"`
-	// Member is the hex ID of the affected etcd member.
-	Member string `json:"member,omitempty"`
-	// Digest is the digest of the config being sent.
-	Digest string `json:"digest,omitempty"`
-	// Operation is the digest of the requesting operation, or empty for automatic actions.
-	Operation string `json:"operation,omitempty"`
-	// InWave is set if the call may overlap those to the other workers of a wave.
-	InWave bool `json:"inWave,omitempty"`
-	// Facts are the action's preconditions, as observed on the connection used for the call.
-	Facts   map[string]string `json:"facts,omitempty"`
-	Attempt int               `json:"attempt"`
-	Writer  Writer            `json:"writer"`
-	At      time.Time         `json:"at"`
-	Outcome Outcome           `json:"outcome,omitempty"`
-	// Message is the node's response, with secrets redacted.
-	Message   string    `json:"message,omitempty"`
-	OutcomeAt time.Time `json:"outcomeAt,omitzero"`
-}
-
-// UnstartedCall is a call whose outcome was lost, and that a boot of a machine never started.
-type UnstartedCall struct {
-	Action string `json:"action"`
-	BootID string `json:"bootID"`
-}
-
 // Lock is the cluster lock, which serializes disruptive actions.
 type Lock struct {
 	Holder string    `json:"holder"`

@@ -233,7 +233,7 @@ func (o *monitor) once(t taken, i *meant, what string) {
 		}
 	case "reboot", "shutdown", "reset-ephemeral", "reset-machine":
 		// What another operation or another change asks for is another matter than what the first one asked for.
-		key := strings.Join([]string{t.Action, t.Machine.UUID, t.Machine.BootID(), i.Operation, i.Digest, i.Facts["image"]}, " ")
+		key := strings.Join([]string{t.Action, t.Machine.UUID, t.Machine.BootID(), i.Operation, i.Digest, i.Facts.Image}, " ")
 		before := o.onBoot[key]
 		again := t.Action == "reset-machine" && len(before) == 1 && time.Since(before[0]) >= 10*time.Minute
 		// A call that the model dropped, and whose answer was never stored, may be repeated once.

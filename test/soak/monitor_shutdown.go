@@ -15,7 +15,7 @@ func (o *monitor) clusterShutdown(t taken, i *meant, state *clusterstate.State, 
 	n := slices.IndexFunc(state.Operations, func(op *clusterstate.OperationState) bool { return op.Digest == i.Operation && op.Kind == kindShutdown })
 	if n < 0 {
 		stage := state.ShutdownStage()
-		if stage == clusterstate.ShutdownStopping && t.Action == "restart-service" && i.Facts["hung"] != "" {
+		if stage == clusterstate.ShutdownStopping && t.Action == "restart-service" && i.Owner == clusterstate.OwnerHungKubelet {
 			return true // It prepares the machine's shutdown.
 		}
 		if stage != "" && state.Writer == i.Writer {

@@ -3,7 +3,6 @@ package converge
 import (
 	"cmp"
 	"fmt"
-	"maps"
 
 	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/problem/diag"
@@ -16,12 +15,9 @@ import (
 // A bootstrap stops the etcd service and replaces it. A second one therefore cancels the image pull
 // of the first, or stops its etcd during the first writes, which leaves data without voters.
 
-// factEtcdService is the intent's fact that identifies the service that the bootstrap replaces.
-const factEtcdService = "service"
-
 // BootstrapAction returns the call that starts etcd on a machine without data.
 func BootstrapAction(name string, seen core.Seen, why string) *core.Action {
-	return &core.Action{Kind: core.ActBootstrap, Machine: name, UUID: seen.UUID, Boot: seen.BootID, Lock: core.LockBootstrap, Attempt: 1,
+	return &core.Action{Kind: core.ActBootstrap, Owner: clusterstate.OwnerBootstrap, Machine: name, UUID: seen.UUID, Boot: seen.BootID, Lock: core.LockBootstrap, Attempt: 1,
 		Service: etcdServiceID(seen), Facts: map[string]string{"data": "absent"}, Why: why}
 }
 
@@ -34,8 +30,6 @@ func etcdServiceID(seen core.Seen) string {
 }
 
 func recordBootstrap(s *clusterstate.State, a core.Action, intent clusterstate.Intent) {
-	s.LoneIntent().Facts = map[string]string{factEtcdService: a.Service}
-	maps.Copy(s.LoneIntent().Facts, a.Facts)
 	if core.AwaitsEtcd(s) {
 		return // The call is a repeat.
 	}
@@ -98,7 +92,7 @@ func resolveBootstrap(d *steps.Decision, intent clusterstate.Intent) steps.Outco
 		wait.Refusal = ""
 	}
 	etcd := seen.Etcd
-	untouched := etcdServiceID(seen) != "" && etcdServiceID(seen) == intent.Facts[factEtcdService]
+	untouched := etcdServiceID(seen) != "" && etcdServiceID(seen) == intent.Facts.Service
 	switch {
 	case etcd.Data == fact.Yes:
 		return steps.Waiting(cmp.Or(etcdFailure(d.In, intent.Machine, d.In.IntentAge(intent)), diag.New("it has etcd data, but etcd has not responded yet")))

@@ -69,7 +69,7 @@ func uncordonOrphan(d *steps.Decision, name string) *core.Action {
 	if node.CordonedBy == "" {
 		return nil
 	}
-	return &core.Action{Kind: core.ActUncordon, Machine: name, Node: node.Name, NodeUID: node.UID, Owner: node.CordonedBy,
+	return &core.Action{Kind: core.ActUncordon, Machine: name, Node: node.Name, NodeUID: node.UID, Holder: node.CordonedBy,
 		Why: fmt.Sprintf("uncordoning %s, because the work that cordoned it has ended", name)}
 }
 

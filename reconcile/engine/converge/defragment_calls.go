@@ -20,7 +20,7 @@ func DatabaseSize(seen core.Seen) string {
 
 // DefragmentAction returns the call that defragments a member. cause is like "for operation NAME".
 func DefragmentAction(name string, seen core.Seen, cause string) *core.Action {
-	return &core.Action{Kind: core.ActDefragment, Machine: name, UUID: seen.UUID, Boot: seen.BootID, Attempt: 1,
+	return &core.Action{Kind: core.ActDefragment, Owner: clusterstate.OwnerDefragment, Machine: name, UUID: seen.UUID, Boot: seen.BootID, Attempt: 1,
 		Facts: map[string]string{"leads": core.YesNo(seen.Leads())},
 		Why:   fmt.Sprintf("defragmenting etcd on %s %s (%s)", name, cause, DatabaseSize(seen))}
 }
@@ -54,7 +54,7 @@ const mostForfeits = 2
 
 // ForfeitAction returns the call that moves leadership away from the leader.
 func ForfeitAction(name string, seen core.Seen, cause string) *core.Action {
-	return &core.Action{Kind: core.ActForfeit, Machine: name, UUID: seen.UUID, Boot: seen.BootID, Attempt: 1,
+	return &core.Action{Kind: core.ActForfeit, Owner: clusterstate.OwnerDefragment, Machine: name, UUID: seen.UUID, Boot: seen.BootID, Attempt: 1,
 		Facts: map[string]string{"leads": "yes"}, Why: fmt.Sprintf("moving etcd leadership away from %s %s", name, cause)}
 }
 

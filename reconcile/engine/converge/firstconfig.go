@@ -139,7 +139,7 @@ func firstConfig(in *core.Input, next *clusterstate.State, m *schema.TalosMachin
 		facts[factInstalls] = "yes"
 	}
 	return &core.Action{
-		Kind: core.ActFirstConfig, Machine: name, UUID: seen.UUID, Boot: seen.Fingerprint, Digest: seen.Config.Wanted, Approval: key,
+		Kind: core.ActFirstConfig, Owner: clusterstate.OwnerFirstConfig, Machine: name, UUID: seen.UUID, Boot: seen.Fingerprint, Digest: seen.Config.Wanted, Approval: key,
 		Facts: facts, Attempt: attempt, EmptyDisk: seen.Preinstalled == fact.No,
 		Why: fmt.Sprintf("applying the first config to %s, which is in maintenance mode and approved (%s)", name, key),
 	}, refusalOr(memory, seen.Config.Wanted, core.Verdictf("Configuring", "applying the first config to %s", name))
@@ -225,14 +225,14 @@ func resolveFirstConfig(d *steps.Decision, intent clusterstate.Intent) (outcome 
 		memory.ConfigSentFor = ""
 		memory.ConfigSentTo = ""
 		memory.ConfigSentAt = time.Time{}
-		if intent.Outcome == clusterstate.OutcomeRefused && !intent.Withdrawn() {
+		if intent.Outcome == clusterstate.OutcomeRefused && !intent.Withdrawn {
 			core.DropCondition(memory, conditionRefused) // Its time starts the wait for the next retry.
 			core.RaiseCondition(d.In, memory, conditionRefused,
 				diag.Newf("%s refused its config: %s", intent.Machine, intent.Message).With(upgrade.FirstConfigRemedies(seen)...))
 			return steps.Ineffective("the machine refused it: " + intent.Message)
 		}
 		// A slow machine may still boot with a config that was sent, and must then be adopted. A lost config is found by its digest.
-		if intent.Withdrawn() && !core.LostOnlyConfig(d.Next, intent.Machine, seen) {
+		if intent.Withdrawn && !core.LostOnlyConfig(d.Next, intent.Machine, seen) {
 			memory.ConfigDigest = ""
 		}
 		return steps.Ineffective("the machine is still in maintenance mode and has not rebooted, so the config did not arrive")

@@ -19,9 +19,6 @@ import (
 // avoid the wait, but it skips the orderly stop of pods and etcd, needs Talos 1.12, and has no
 // counterpart for a shutdown or a reset.
 
-// factHung marks the intent of such a restart.
-const factHung = "hung"
-
 // RestartHungKubelet postpones the planned calls that would wait for a hung kubelet, and restarts
 // the first such kubelet once no other call is left. The owner of a postponed call plans it again
 // with all its guards. A restart that was sent is not repeated, whatever its result.
@@ -35,7 +32,8 @@ func RestartHungKubelet(d *steps.Decision) {
 		}
 		call := steps.RestartAction(a.Machine, seen, health.Kubelet,
 			fmt.Sprintf("restarting the unhealthy kubelet on %s before the machine goes down, because Talos may wait 20 minutes for it", a.Machine))
-		call.Lock, call.InWave, call.Facts[factHung] = a.Lock, a.InWave, "yes"
+		call.Owner = clusterstate.OwnerHungKubelet
+		call.Lock, call.InWave, call.Facts["hung"] = a.Lock, a.InWave, "yes"
 		restart = append(restart, *call)
 		return true
 	})
@@ -47,7 +45,7 @@ func RestartHungKubelet(d *steps.Decision) {
 // recordKubeletRestart records the attempt with its intent. The machine's next call clears it.
 func recordKubeletRestart(s *clusterstate.State, intent clusterstate.Intent) {
 	if memory := s.Machines[intent.Machine]; memory != nil {
-		memory.KubeletRestarted = intent.Facts[factHung] != ""
+		memory.KubeletRestarted = intent.Owner == clusterstate.OwnerHungKubelet
 	}
 }
 
@@ -56,9 +54,9 @@ func resolveKubeletRestart(d *steps.Decision, intent clusterstate.Intent) steps.
 	seen, _ := d.In.Observed(intent.Machine)
 	kubelet, _ := talos.ServiceNamed(seen.Services, health.Kubelet)
 	switch {
-	case !kubelet.Started.IsZero() && core.StartedFact(seen.Services, health.Kubelet) != intent.Facts["started"]:
+	case !kubelet.Started.IsZero() && core.StartedFact(seen.Services, health.Kubelet) != intent.Facts.Started:
 		return steps.Done(diag.New("the kubelet restarted"))
-	case intent.Withdrawn(), intent.Outcome == "" && steps.Elapsed(d.In, d.Next, intent, d.In.Timing.Patience/2):
+	case intent.Withdrawn, intent.Outcome == "" && steps.Elapsed(d.In, d.Next, intent, d.In.Timing.Patience/2):
 		if memory := d.Next.Machines[intent.Machine]; memory != nil {
 			memory.KubeletRestarted = false
 		}

@@ -13,8 +13,7 @@ import (
 // owner returns the row of an intent. It returns the zero row for a call that an operation
 // resolves, or that this version does not know.
 func owner(intent clusterstate.Intent) row {
-	c := callOf(intent)
-	if n := slices.IndexFunc(table, func(r row) bool { return slices.Contains(r.owns, c) }); n >= 0 {
+	if n := slices.IndexFunc(table, func(r row) bool { return r.resolve != nil && r.owner == intent.Owner }); n >= 0 {
 		return table[n]
 	}
 	return row{}
@@ -28,7 +27,6 @@ func Resolver(intent clusterstate.Intent) func(*steps.Decision, clusterstate.Int
 // RecordIntent records an intent and all that must be stored atomically with it: the cluster lock,
 // an operation's count of calls, and the step of the work that owns it.
 func RecordIntent(s *clusterstate.State, a core.Action, intent clusterstate.Intent) {
-	intent.InWave = a.InWave
 	s.AddIntent(&intent)
 	virtualip.CountMove(s, intent)
 	recordKubeletRestart(s, intent)

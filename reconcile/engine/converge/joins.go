@@ -152,7 +152,7 @@ func repairByReset(in *core.Input, next *clusterstate.State, etcd core.EtcdView,
 
 // WipeAction returns the call that deletes the data of a former member, so that its machine joins again.
 func WipeAction(name string, seen core.Seen, why string) *core.Action {
-	return &core.Action{Kind: core.ActReset, Machine: name, UUID: seen.UUID, Boot: seen.BootID, Facts: map[string]string{"data": "present"}, Why: why}
+	return &core.Action{Kind: core.ActReset, Owner: clusterstate.OwnerJoin, Machine: name, UUID: seen.UUID, Boot: seen.BootID, Facts: map[string]string{"data": "present"}, Why: why}
 }
 
 // repairStaleName removes a member that has an empty machine's address but another name. It is left
@@ -218,6 +218,7 @@ func repairDeadService(in *core.Input, next *clusterstate.State, etcd core.EtcdV
 			"rebooting the machine, because Talos restarts etcd only at boot", name, seen.Etcd.Service, cmp.Or(seen.Etcd.ServiceMessage, "no message"))
 		if first == nil && mendable(name) {
 			first = steps.RebootAction(name, seen, fmt.Sprintf("%s has no etcd data and its etcd service is %s", name, seen.Etcd.Service))
+			first.Owner = clusterstate.OwnerJoin
 			first.Lock, first.Attempt, first.Facts = core.LockJoins, join.Acts+1, map[string]string{"data": "absent", "service": seen.Etcd.Service}
 		}
 	}
@@ -243,6 +244,7 @@ func awaitRepair(in *core.Input, join *clusterstate.JoinState, seen core.Seen) c
 func removal(in *core.Input, etcd core.EtcdView, mendable func(string) bool, name string, member talos.EtcdMember, attempt int, why string) *core.Action {
 	action := steps.RemoveMemberAction(in, etcd, mendable, name, member, why)
 	if action != nil {
+		action.Owner = clusterstate.OwnerJoin
 		action.Lock = core.LockJoins
 		action.Attempt = attempt
 	}

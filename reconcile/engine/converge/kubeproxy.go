@@ -153,7 +153,7 @@ func removeKubeProxy(d *steps.Decision) steps.Result {
 	default:
 		seen, _ := d.In.Observed(d.Wanted[0])
 		return steps.Result{Verdict: core.Verdictf("RemovingKubeProxy", "deleting the kube-proxy DaemonSet"), Action: &core.Action{
-			Kind: core.ActDeleteKubeProxy, Machine: d.Wanted[0], UUID: seen.UUID, Boot: seen.BootID, Attempt: removal.Attempts + 1,
+			Kind: core.ActDeleteKubeProxy, Owner: clusterstate.OwnerKubeProxy, Machine: d.Wanted[0], UUID: seen.UUID, Boot: seen.BootID, Attempt: removal.Attempts + 1,
 			Facts: map[string]string{core.FactDaemonSet: proxy.UID},
 			Why:   "Cilium replaces kube-proxy on every Node, and no control plane enables it",
 		}}
@@ -206,7 +206,7 @@ func recordKubeProxy(s *clusterstate.State, a core.Action, _ clusterstate.Intent
 func resolveKubeProxy(d *steps.Decision, intent clusterstate.Intent) steps.Outcome {
 	proxy, unknown := observedKubeProxy(d.In)
 	switch {
-	case unknown == "" && proxy.UID != intent.Facts[core.FactDaemonSet]:
+	case unknown == "" && proxy.UID != intent.Facts.ObjectUID:
 		return steps.Done(diag.New("the kube-proxy DaemonSet is deleted"))
 	case d.In.Kubernetes == nil || !steps.Elapsed(d.In, d.Next, intent, d.In.Timing.WriterQuiet+d.In.Timing.Call):
 		return steps.Waiting(diag.New("waiting for the kube-proxy DaemonSet to be deleted"))

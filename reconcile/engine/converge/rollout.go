@@ -206,7 +206,7 @@ func configAction(in *core.Input, kind core.ActionKind, name string, seen core.S
 		core.ActStage:   "the config of %s differs from Git and needs a reboot: staging it for the next boot",
 	}[kind]
 	action := &core.Action{
-		Kind: kind, Machine: name, UUID: seen.UUID, Boot: seen.BootID, Digest: seen.Config.Wanted, Lock: core.LockRollout, Attempt: 1,
+		Kind: kind, Owner: clusterstate.OwnerRollout, Machine: name, UUID: seen.UUID, Boot: seen.BootID, Digest: seen.Config.Wanted, Lock: core.LockRollout, Attempt: 1,
 		Facts: map[string]string{"active": seen.Config.Active, "persistent": seen.Config.Persistent, "ready": core.YesNo(core.RunsReady(seen))},
 		Why:   fmt.Sprintf(why, name),
 	}

@@ -146,7 +146,7 @@ func ineffectiveConfig(d *steps.Decision, r *clusterstate.RolloutState, intent c
 // refusedConfig handles a config that the machine rejected or that Ichor did not send.
 func refusedConfig(d *steps.Decision, r *clusterstate.RolloutState, intent clusterstate.Intent) steps.Outcome {
 	switch {
-	case !intent.Withdrawn():
+	case !intent.Withdrawn:
 		again(d.In, d.Next, r, "the machine refused it: "+intent.Message)
 		return steps.Ineffective("the machine refused it: " + intent.Message)
 	case intent.Action == string(core.ActConfirm):

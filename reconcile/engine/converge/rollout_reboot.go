@@ -264,6 +264,7 @@ func (f *roller) drain(m *schema.TalosMachine, r *clusterstate.RolloutState, see
 	if seen.Config.Active == r.Digest {
 		action = steps.RebootAction(name, seen, keyBoot)
 	}
+	action.Owner = clusterstate.OwnerRollout
 	action.Lock = core.LockRollout
 	action.Digest = r.Digest
 	return action

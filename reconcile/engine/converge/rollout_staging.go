@@ -200,7 +200,7 @@ func (f *roller) staysOutdated(m *schema.TalosMachine) bool {
 
 func (f *roller) unstage(name string, why diag.Message) *core.Action {
 	seen := f.In.Seen[name]
-	return &core.Action{Kind: core.ActStage, Machine: name, UUID: seen.UUID, Boot: seen.BootID, Digest: seen.Config.Active, Lock: core.LockRollout, Attempt: 1,
+	return &core.Action{Kind: core.ActStage, Owner: clusterstate.OwnerUnstage, Machine: name, UUID: seen.UUID, Boot: seen.BootID, Digest: seen.Config.Active, Lock: core.LockRollout, Attempt: 1,
 		Facts: map[string]string{"active": seen.Config.Active, "persistent": seen.Config.Persistent, canary.FactUnstage: "yes"},
 		Why:   fmt.Sprintf("removing the staged config from %s, because %s", name, why.Cause())}
 }
@@ -219,7 +219,7 @@ func resolveUnstage(d *steps.Decision, intent clusterstate.Intent) steps.Outcome
 		memory.StagedDigest = ""
 		memory.Unproved = nil
 		return steps.Done(diag.New("the machine has no staged config"))
-	case intent.Outcome == clusterstate.OutcomeRefused && !intent.Withdrawn():
+	case intent.Outcome == clusterstate.OutcomeRefused && !intent.Withdrawn:
 		memory.StagedDigest = "" // Repeating the call would hold up the rollout forever.
 		return steps.RefusedByMachine(intent)
 	case steps.NoEffect(d.In, d.Next, intent, min(d.In.Timing.TryTimeout, time.Minute)):

@@ -3,7 +3,6 @@ package converge
 import (
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile/engine/activity"
-	"ichor.maesh.dev/reconcile/engine/canary"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/reconcile/engine/upgrade"
@@ -22,9 +21,9 @@ type row struct {
 	// rows below if this one plans a call.
 	yields, needsWrites, alone bool
 
-	// owns lists its calls that store an intent. record makes the changes that are stored with the
+	// owner is in the intents of its calls. record makes the changes that are stored with such an
 	// intent, and resolve finds its outcome.
-	owns    []call
+	owner   clusterstate.Owner
 	record  func(*clusterstate.State, core.Action, clusterstate.Intent)
 	resolve func(*steps.Decision, clusterstate.Intent) steps.Outcome
 	// report, if set, replaces the cluster's status while the intent is pending.
@@ -38,66 +37,32 @@ var table = []row{
 	{work: activity.InitialManifests, next: createInitialManifests},
 	{work: activity.LostConfig, next: sendLostConfigs, alone: true}, // The next row resolves its calls.
 	{work: activity.FirstConfig, next: sendFirstConfigs, alone: true,
-		owns: []call{{kind: core.ActFirstConfig}}, record: recordFirstConfig, resolve: resolveFirstConfig},
+		owner: clusterstate.OwnerFirstConfig, record: recordFirstConfig, resolve: resolveFirstConfig},
 	// Signed operations have their own table, and consult the activity table themselves.
 	{next: func(d *steps.Decision) steps.Result { return d.Signed }},
 	{work: activity.Bootstrap, next: bootstrap,
-		owns: []call{{kind: core.ActBootstrap}}, record: recordBootstrap, resolve: resolveBootstrap, report: reportBootstrap},
+		owner: clusterstate.OwnerBootstrap, record: recordBootstrap, resolve: resolveBootstrap, report: reportBootstrap},
 	{work: activity.Join, next: joins,
-		owns: []call{{kind: core.ActRemoveMember}, {kind: core.ActReset}, {kind: core.ActReboot}}, record: recordRepair, resolve: resolveJoin},
+		owner: clusterstate.OwnerJoin, record: recordRepair, resolve: resolveJoin},
 	{work: activity.Upgrade, next: upgrade.Next, yields: true, keepsLock: upgrade.KeepsLock,
-		owns: []call{{mark: forUpgrade}}, record: upgrade.RecordIntent, resolve: upgrade.Resolve, report: upgrade.ReportIntent},
+		owner: clusterstate.OwnerUpgrade, record: upgrade.RecordIntent, resolve: upgrade.Resolve, report: upgrade.ReportIntent},
 	{work: activity.Manifests, next: upgrade.SyncManifests, yields: true},
 	{work: activity.Rollout, next: rollout, yields: true, keepsLock: rolloutKeepsLock,
-		owns:   []call{{kind: core.ActTry}, {kind: core.ActConfirm}, {kind: core.ActStage}, {core.ActReboot, forConfig}},
-		record: recordRollout, resolve: resolveRollout, report: reportRollout},
+		owner: clusterstate.OwnerRollout, record: recordRollout, resolve: resolveRollout, report: reportRollout},
 	{work: activity.Upkeep, next: uncordonLeftovers, needsWrites: true},
 	{work: activity.Upkeep, next: updateNodes, needsWrites: true},
 	{work: activity.KubeProxy, next: removeKubeProxy, needsWrites: true,
-		owns: []call{{kind: core.ActDeleteKubeProxy}}, record: recordKubeProxy, resolve: resolveKubeProxy},
+		owner: clusterstate.OwnerKubeProxy, record: recordKubeProxy, resolve: resolveKubeProxy},
 	{work: activity.Upkeep, next: steps.SyncEvictions, needsWrites: true},
 	{work: activity.Defragment, next: defragment, needsWrites: true,
-		owns: []call{{kind: core.ActDefragment}, {kind: core.ActForfeit}}, record: recordDefragmentation, resolve: resolveDefragmentation},
+		owner: clusterstate.OwnerDefragment, record: recordDefragmentation, resolve: resolveDefragmentation},
 	{work: activity.Upkeep, next: retryUncordon, needsWrites: true},
 
 	// The rollout, or a signed reboot, removes a staged config.
-	{owns: []call{{core.ActStage, forUnstaging}}, resolve: resolveUnstage},
+	{owner: clusterstate.OwnerUnstage, resolve: resolveUnstage},
 	// These kubelet restarts prepare the call of other work, which plans them.
-	{owns: []call{{kind: core.ActRestartService}}, resolve: virtualip.ResolveMove},
-	{owns: []call{{core.ActRestartService, forHungKubelet}}, resolve: resolveKubeletRestart},
-}
-
-// call identifies the purpose of an intent. The mark tells apart the users of one kind.
-type call struct {
-	kind core.ActionKind
-	mark int
-}
-
-const (
-	forUpgrade = iota + 1
-	forOperation
-	forConfig
-	forHungKubelet
-	forUnstaging
-)
-
-// callOf is the only code that derives an intent's purpose. An intent does not store its owner, so
-// these rules must keep matching every stored intent.
-func callOf(intent clusterstate.Intent) call {
-	switch kind := core.ActionKind(intent.Action); {
-	case intent.Facts[upgrade.FactImage] != "": // An upgrade owns all its calls, even if it is signed.
-		return call{mark: forUpgrade}
-	case intent.Operation != "" && kind != core.ActBootstrap:
-		return call{kind, forOperation}
-	case kind == core.ActReboot && intent.Digest != "":
-		return call{kind, forConfig}
-	case kind == core.ActStage && intent.Facts[canary.FactUnstage] != "":
-		return call{kind, forUnstaging}
-	case kind == core.ActRestartService && intent.Facts[factHung] != "":
-		return call{kind, forHungKubelet}
-	default:
-		return call{kind: kind}
-	}
+	{owner: clusterstate.OwnerVirtualIP, resolve: virtualip.ResolveMove},
+	{owner: clusterstate.OwnerHungKubelet, resolve: resolveKubeletRestart},
 }
 
 // Advance gives each row its turn. The first one that is not queued and has a call gets the plan.

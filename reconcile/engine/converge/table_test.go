@@ -3,7 +3,6 @@ package converge
 import (
 	"os"
 	"regexp"
-	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -15,26 +14,22 @@ import (
 	"ichor.maesh.dev/test/support/statetest"
 )
 
-func TestTable_EveryCallHasOneOwner(t *testing.T) {
-	owners := map[call]int{}
+func TestTable_EveryOwnerHasOneRow(t *testing.T) {
+	var owners []string
 	for n, r := range table {
-		require.Equal(t, len(r.owns) > 0, r.resolve != nil, "row %d (%s) needs both calls and a resolver, or neither", n, r.work)
-		for _, c := range r.owns {
-			owners[c]++
-			require.Equal(t, 1, owners[c], "%v", c)
+		require.Equal(t, r.owner != "", r.resolve != nil, "row %d (%s) needs both an owner and a resolver, or neither", n, r.work)
+		if r.owner != "" {
+			owners = append(owners, string(r.owner))
 		}
 	}
-	signedOnly := []core.ActionKind{core.ActShutdown, core.ActResetMachine, core.ActWipeDisks, core.ActDisarm, core.ActDeleteNode, core.ActTryCAs, core.ActSetCAs}
-	upgradeOnly := []core.ActionKind{core.ActInstall, core.ActLegacyUpgrade, core.ActSetImage}
-	source, err := os.ReadFile("../core/action.go")
+	source, err := os.ReadFile("../../../statefile/clusterstate/intent.go")
 	require.NoError(t, err)
-	kinds := regexp.MustCompile(`ActionKind = "(.*)"`).FindAllSubmatch(source, -1)
-	require.NotEmpty(t, kinds)
-	for _, match := range kinds {
-		kind := core.ActionKind(match[1])
-		unowned := core.Idempotent(kind) || slices.Contains(signedOnly, kind) || slices.Contains(upgradeOnly, kind)
-		require.Equal(t, unowned, Resolver(clusterstate.Intent{Action: string(kind)}) == nil, "%s", kind)
+	var declared []string
+	for _, match := range regexp.MustCompile(`Owner = "(.*)"`).FindAllSubmatch(source, -1) {
+		declared = append(declared, string(match[1]))
 	}
+	require.ElementsMatch(t, declared, append(owners, string(clusterstate.OwnerOperation)), "operations have their own table")
+	require.Nil(t, Resolver(clusterstate.Intent{Action: "reboot", Owner: "of a later version"}))
 }
 
 func TestTable_MatchesActivities(t *testing.T) {
@@ -47,34 +42,6 @@ func TestTable_MatchesActivities(t *testing.T) {
 		}
 	}
 	require.Len(t, works, len(activity.Own))
-}
-
-// The intents are spelled as they are stored, because stored ones must keep their owner.
-func TestOwner_StoredIntents(t *testing.T) {
-	image := map[string]string{"image": "installer:v1"}
-	for _, test := range []struct {
-		intent clusterstate.Intent
-		want   activity.Work
-	}{
-		{clusterstate.Intent{Action: "first-config", Digest: "c1"}, activity.FirstConfig},
-		{clusterstate.Intent{Action: "bootstrap"}, activity.Bootstrap},
-		{clusterstate.Intent{Action: "bootstrap", Operation: "d1"}, activity.Bootstrap},
-		{clusterstate.Intent{Action: "reboot"}, activity.Join},
-		{clusterstate.Intent{Action: "reboot", Digest: "c1"}, activity.Rollout},
-		{clusterstate.Intent{Action: "reboot", Facts: image}, activity.Upgrade},
-		{clusterstate.Intent{Action: "install", Facts: image, Operation: "d1"}, activity.Upgrade},
-		{clusterstate.Intent{Action: "forfeit-leadership", Facts: image}, activity.Upgrade},
-		{clusterstate.Intent{Action: "forfeit-leadership"}, activity.Defragment},
-		{clusterstate.Intent{Action: "delete-kube-proxy"}, activity.KubeProxy},
-	} {
-		require.Equal(t, test.want, owner(test.intent).work, "%+v", test.intent)
-	}
-	for _, action := range []string{"reboot", "forfeit-leadership", "restart-service", "remove-member"} {
-		require.Nil(t, Resolver(clusterstate.Intent{Action: action, Operation: "d1"}), "a signed %s belongs to its operation", action)
-	}
-	require.Nil(t, Resolver(clusterstate.Intent{Action: "of a later version"}))
-	require.NotEqual(t, callOf(clusterstate.Intent{Action: "restart-service", Facts: map[string]string{"vip": "192.0.2.1"}}),
-		callOf(clusterstate.Intent{Action: "restart-service", Facts: map[string]string{"hung": "yes"}}))
 }
 
 func TestQueued_LockHolderYieldsOnlyToAPlannedCall(t *testing.T) {

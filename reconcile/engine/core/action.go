@@ -61,7 +61,7 @@ const (
 	ActUncordon ActionKind = "uncordon"
 	// ActUpdateNode sets the labels and taints that a worker may not set itself. It is idempotent.
 	ActUpdateNode ActionKind = "update-node"
-	// ActReleaseLease makes the controller manager's lease expire if Owner holds it. It is idempotent.
+	// ActReleaseLease makes the controller manager's lease expire if Holder holds it. It is idempotent.
 	ActReleaseLease ActionKind = "release-lease"
 	// ActPatchStorage requests or undoes the eviction of a Longhorn Node. It is idempotent.
 	ActPatchStorage ActionKind = "patch-storage"
@@ -129,7 +129,9 @@ func Installs(k ActionKind) bool { return k == ActInstall || k == ActLegacyUpgra
 // Action is a call decided from one observation of the machines. It records the facts it depends
 // on, and the gate sends it only if they still hold.
 type Action struct {
-	Kind    ActionKind
+	Kind ActionKind
+	// Owner finds the outcome of a call that has an intent.
+	Owner   clusterstate.Owner
 	Machine string
 	// Via is the recipient if that is not Machine, as when a member is removed through a peer.
 	Via string
@@ -148,9 +150,9 @@ type Action struct {
 	Member uint64
 	// Lock is the holder of the cluster lock during the call, or "".
 	Lock string
-	// InWave is set for a call to a worker of a wave. Its intent is stored in the worker's flight.
+	// InWave is set for a call to a worker of a wave. It may overlap the calls to the others.
 	InWave bool
-	// Facts are preconditions, which the gate reads again on the call's connection.
+	// Facts are shown in the audit. The gate reads those again that it can, on the call's connection.
 	Facts map[string]string
 	// Why is the message for the log, status and audit log.
 	Why string
@@ -168,11 +170,16 @@ type Action struct {
 	// a CORRUPT alarm. PowerOff leaves the machine off after a reset.
 	Service         string
 	Force, PowerOff bool
+	// VirtualIP is the address that a restart moves, and StopsAgent is set if a shutdown goes to the agent's machine.
+	VirtualIP  string
+	StopsAgent bool
+	// Devices are the disks and partitions that an ActWipeDisks is expected to erase.
+	Devices []string
 	// WholeDisk extends ActResetMachine to the whole system disk.
 	WholeDisk bool
-	// Node and NodeUID identify the Node of a Kubernetes call. Owner owns its cordon, and Drain
+	// Node and NodeUID identify the Node of a Kubernetes call. Holder owns its cordon, and Drain
 	// identifies the drain that an eviction round belongs to.
-	Node, NodeUID, Owner, Drain string
+	Node, NodeUID, Holder, Drain string
 	// LastRound is the result of that drain's previous round, or nil.
 	LastRound *kube.Drain
 	// Set and Remove are labels and taints, as in kube.Node.Metadata.
@@ -204,6 +211,25 @@ type Exception string
 // Recipient returns the machine that receives the call.
 func Recipient(a Action) string {
 	return cmp.Or(a.Via, a.Machine)
+}
+
+// Intent returns the record of the call. The caller adds the nonce, the writer and the time.
+func (a Action) Intent() clusterstate.Intent {
+	intent := clusterstate.Intent{
+		Action: string(a.Kind), Owner: a.Owner, InWave: a.InWave, Operation: a.Operation, Attempt: a.Attempt,
+		Machine: a.Machine, Carrier: a.Via, UUID: a.UUID, BootID: a.Boot, Digest: a.Digest,
+		Facts: clusterstate.Facts{
+			Service: a.Service, Started: a.Facts["started"], VirtualIP: a.VirtualIP, Component: string(a.Component), Image: a.Image,
+			ObjectUID: cmp.Or(a.Facts["node"], a.Facts[FactDaemonSet]), Devices: a.Devices, PowersOff: a.PowerOff, StopsAgent: a.StopsAgent,
+		},
+	}
+	if a.Member != 0 {
+		intent.Member = HexID(a.Member)
+	}
+	if a.Kind == ActTryCAs || a.Kind == ActSetCAs {
+		intent.Facts.CAStage = a.Stage.String()
+	}
+	return intent
 }
 
 // String formats the action on one line.

@@ -98,7 +98,7 @@ func progress(d *steps.Decision, h *clusterstate.Handover, l lease) steps.Progre
 		return steps.Progress{}
 	case clusterstate.HandoverReleasing:
 		why := fmt.Sprintf("letting the controller manager's lease on %s expire, to test a changed one", h.Machine)
-		return steps.Progress{Act: &core.Action{Kind: core.ActReleaseLease, Machine: h.Machine, Owner: l.identity, Why: why}}
+		return steps.Progress{Act: &core.Action{Kind: core.ActReleaseLease, Machine: h.Machine, Holder: l.identity, Why: why}}
 	case clusterstate.HandoverTimedOut, clusterstate.HandoverFailed:
 		return steps.Progress{Stuck: stopMessage(d, h, l)}
 	}

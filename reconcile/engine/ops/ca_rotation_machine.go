@@ -16,9 +16,6 @@ import (
 	"ichor.maesh.dev/talos/secretbundle"
 )
 
-// factStage is the intent's fact for the stage that its config has.
-const factStage = "stage"
-
 // rotatable returns a machine's observation and stage, or why its CAs cannot be changed now.
 func (s Situation) rotatable(rotation secretbundle.Rotation, name string) (seen core.Seen, at secretbundle.CAStage, why diag.Message) {
 	m := s.In.Cluster.Machine(name)
@@ -85,7 +82,7 @@ func (s Situation) rotateMachine(r *clusterstate.CARotation, name string) steps.
 	kubernetes, controlPlane := rotation.Authority == secretbundle.AuthorityKubernetes, core.IsControlPlane(s.In.Cluster.Machine(name))
 	call := func(kind core.ActionKind, stage secretbundle.CAStage, why string) *core.Action {
 		return &core.Action{Kind: kind, Machine: name, UUID: seen.UUID, Boot: seen.BootID, Stage: stage, Why: why,
-			Facts: map[string]string{"active": seen.Config.Active, "persistent": seen.Config.Persistent, factStage: stage.String()}}
+			Facts: map[string]string{"active": seen.Config.Active, "persistent": seen.Config.Persistent, "stage": stage.String()}}
 	}
 	switch {
 	case at >= stage:
@@ -169,7 +166,7 @@ func resolveCAs(s Situation, intent clusterstate.Intent) steps.Outcome {
 	at, known := bundles.RotationOf(r).StageOf(seen.Active)
 	stored := seen.Config.Persistent == seen.Config.Active
 	switch {
-	case known && at.String() == intent.Facts[factStage] && (stored || intent.Action == string(core.ActTryCAs)):
+	case known && at.String() == intent.Facts.CAStage && (stored || intent.Action == string(core.ActTryCAs)):
 		if memory.ConfigDigest = seen.Config.Active; stored {
 			memory.PersistentDigest = seen.Config.Active
 		}

@@ -40,9 +40,6 @@ var stopSteps = map[stopGroup]string{
 // that are already off, so one call per pass would be slow in a large cluster.
 const StopBatch = 16
 
-// factLast marks the call that also stops this agent.
-const factLast = "last"
-
 func (c clusterShutdown) controlPlane(name string) bool {
 	return c.Next.Machines[name].Role == string(schema.RoleControlPlane)
 }
@@ -221,10 +218,11 @@ func (c clusterShutdown) stopGroup(group stopGroup, left []*clusterstate.Shutdow
 			return move{Pause: why}
 		}
 		// Force skips the drain, which has nowhere to move pods. Talos still stops them gracefully.
-		call := core.Action{Kind: core.ActShutdown, Machine: m.Name, UUID: seen.UUID, Boot: m.BootID, Force: true, Operation: c.Op.Digest,
+		call := core.Action{Kind: core.ActShutdown, Owner: clusterstate.OwnerOperation, Machine: m.Name, UUID: seen.UUID, Boot: m.BootID, Force: true, Operation: c.Op.Digest,
 			Lock: core.OperationLock(c.Op.Digest), Facts: map[string]string{"boot": m.BootID, "force": "yes"}, Why: "shutting down " + m.Name}
 		if group == groupAgent {
-			call.Facts[factLast] = "yes"
+			call.StopsAgent = true
+			call.Facts["last"] = "yes"
 		}
 		calls = append(calls, call)
 	}
@@ -253,7 +251,7 @@ func ShutdownSent(s *clusterstate.State, intent clusterstate.Intent) {
 		return
 	}
 	m.Sent, op.StepSince = true, intent.At // Timeouts count from the latest call.
-	if intent.Facts[factLast] != "" && intent.Outcome == clusterstate.OutcomeOK {
+	if intent.Facts.StopsAgent && intent.Outcome == clusterstate.OutcomeOK {
 		op.Phase = clusterstate.OperationShutDown
 		op.SetMessage(diag.New(offMessage(op.Shutdown)))
 		recordStep(op, clusterstate.ShutdownOff, intent.At)

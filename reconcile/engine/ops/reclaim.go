@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/problem/remedy"
@@ -134,7 +135,7 @@ func nextReclaim(s Situation) move {
 		return m
 	}
 	return move{Step: stepWipe, act: &core.Action{Kind: core.ActWipeDisks, Machine: name, UUID: seen.UUID, Boot: cmp.Or(seen.BootID, seen.Fingerprint), Attempt: 1,
-		Reclaim: r, Facts: map[string]string{"mode": string(seen.Mode), "devices": reclaim.Names(devices)},
+		Reclaim: r, Devices: xslices.Map(devices, func(d talos.DeviceWipe) string { return d.Name }), Facts: map[string]string{"mode": string(seen.Mode), "devices": reclaim.Names(devices)},
 		Why: fmt.Sprintf("wiping %s on %s for operation %s", reclaim.Names(devices), name, s.Op.Name)}}
 }
 
@@ -222,7 +223,7 @@ func resolveWipeDisks(s Situation, intent clusterstate.Intent) steps.Outcome {
 		s.Op.Answer = intent.Message
 		return steps.TimedOut(why)
 	}
-	return steps.Waiting(diag.Newf("wiping %s on %s: %s", intent.Facts["devices"], intent.Machine, why))
+	return steps.Waiting(diag.Newf("wiping %s on %s: %s", strings.Join(intent.Facts.Devices, ","), intent.Machine, why))
 }
 
 // afterReclaimReset requires maintenance mode, and deletes the Node that the kubelet has recreated.

@@ -51,7 +51,7 @@ func resolveWipe(s Situation, intent clusterstate.Intent) steps.Outcome {
 		return steps.Waiting(diag.Newf("waiting for the wipe of %s, requested at %s: %s", name, intent.At.Format("15:04:05Z"), steps.DescribeBoot(s.In, intent)))
 	}
 	off, say := GoneSilent(s.In, s.Op, name, s.In.Timing.Wiped)
-	if off && intent.Facts["then"] == "powers off" {
+	if off && intent.Facts.PowersOff {
 		return steps.Done(say)
 	}
 	if s.In.AwaitCall(intent, s.In.Timing.Wiped+s.In.Timing.Return).Expired() && s.In.WatchedFor(s.In.Timing.Wiped) {
@@ -74,7 +74,7 @@ func resolveDeleteNode(s Situation, intent clusterstate.Intent) steps.Outcome {
 		return steps.Waiting(diag.Newf("waiting for the Node of %s to be deleted: the Kubernetes API is unavailable: %s", intent.Machine, s.In.Kubernetes.Problem))
 	case s.In.Kubernetes.Problem != "":
 		return steps.TimedOut("the Kubernetes API is unavailable")
-	case !known || node.UID != intent.Facts["node"]:
+	case !known || node.UID != intent.Facts.ObjectUID:
 		return steps.Done(diag.New("the Node is deleted"))
 	case steps.NoEffect(s.In, s.Next, intent, s.In.Timing.WriterQuiet):
 		s.Op.Answer = intent.Message

@@ -46,7 +46,7 @@ func ResolveOperation(d *steps.Decision, intent clusterstate.Intent) steps.Outco
 func restartStep(d *steps.Decision, op *clusterstate.OperationState, intent clusterstate.Intent) {
 	switch core.ActionKind(intent.Action) {
 	case core.ActReboot, core.ActShutdown, core.ActRestartService, core.ActReset:
-		inherited := intent.Withdrawn() && intent.Writer.Epoch != d.Next.Writer.Epoch
+		inherited := intent.Withdrawn && intent.Writer.Epoch != d.Next.Writer.Epoch
 		if inherited || intent.Outcome != clusterstate.OutcomeRefused && intent.At.Sub(op.StepSince) > d.In.Timing.Patience {
 			op.StepSince = OperationTime(d)
 		}

@@ -77,10 +77,10 @@ func (s Situation) readyAgain(name, id string) move {
 
 // resolveRestartService waits until the service has started again and is healthy.
 func resolveRestartService(s Situation, intent clusterstate.Intent) steps.Outcome {
-	id, name := intent.Facts["service"], intent.Machine
+	id, name := intent.Facts.Service, intent.Machine
 	seen, ok := s.In.Observed(name)
 	service, _ := talos.ServiceNamed(seen.Services, id)
-	again := ok && service.State == "Running" && !service.Started.IsZero() && core.StartedFact(seen.Services, id) != intent.Facts["started"]
+	again := ok && service.State == "Running" && !service.Started.IsZero() && core.StartedFact(seen.Services, id) != intent.Facts.Started
 	age := s.In.IntentAge(intent)
 	switch {
 	case again && service.Healthy != fact.No:

@@ -383,6 +383,9 @@ func ApplyMove(d *steps.Decision, op *clusterstate.OperationState, proc Procedur
 	case m.act != nil:
 		act := *m.act
 		act.Operation, act.Lock = op.Digest, ""
+		if act.Owner != clusterstate.OwnerUpgrade && act.Owner != clusterstate.OwnerBootstrap {
+			act.Owner = clusterstate.OwnerOperation
+		}
 		if proc.lock && op.Phase == clusterstate.OperationRunning {
 			act.Lock = core.OperationLock(op.Digest)
 		}

@@ -124,7 +124,7 @@ func DrainNode(in *core.Input, machine, owner string, kept **clusterstate.Evacua
 		return Progress{}
 	case drain.Cordon:
 		e.Cordoned, e.Lifted = true, false
-		return Progress{Act: &core.Action{Kind: core.ActCordon, Machine: machine, Node: node.Name, NodeUID: node.UID, Owner: owner,
+		return Progress{Act: &core.Action{Kind: core.ActCordon, Machine: machine, Node: node.Name, NodeUID: node.UID, Holder: owner,
 			Why: fmt.Sprintf("cordoning %s", machine)}}
 	case drain.CordonTimedOut:
 		return Progress{Stuck: diag.Newf("could not cordon %s within %s", machine, limit).
@@ -136,7 +136,7 @@ func DrainNode(in *core.Input, machine, owner string, kept **clusterstate.Evacua
 		return Progress{Stuck: diag.Newf("could not drain %s in %s (the limit is %s): %s",
 			machine, duration.Format(since.Round(time.Second)), duration.Format(limit), drain.Remaining(last)).With(adviceRemedies(last.Advice())...)}
 	}
-	return Progress{Act: &core.Action{Kind: core.ActEvict, Machine: machine, Node: e.Node, NodeUID: e.NodeUID, Owner: e.Owner, Drain: core.DrainKey(machine, e),
+	return Progress{Act: &core.Action{Kind: core.ActEvict, Machine: machine, Node: e.Node, NodeUID: e.NodeUID, Holder: e.Owner, Drain: core.DrainKey(machine, e),
 		LastRound: last, Force: in.Cluster.Object.Spec.Rollout.Drain.Force, Why: fmt.Sprintf("draining %s: %s", machine, drain.Remaining(last))}}
 }
 
@@ -156,6 +156,6 @@ func Uncordon(in *core.Input, machine string, e *clusterstate.Evacuation) Progre
 		e.Lifted = true
 		return Progress{}
 	}
-	return Progress{Act: &core.Action{Kind: core.ActUncordon, Machine: name, Node: node.Name, NodeUID: node.UID, Owner: e.Owner,
+	return Progress{Act: &core.Action{Kind: core.ActUncordon, Machine: name, Node: node.Name, NodeUID: node.UID, Holder: e.Owner,
 		Why: fmt.Sprintf("uncordoning %s", machine)}}
 }

@@ -30,7 +30,7 @@ func ResolveWithEvidence(d *Decision, intent clusterstate.Intent, resolve Resolv
 		return resolve(d, NeverStarted(d, intent))
 	}
 	outcome := resolve(d, intent)
-	if repeated && outcome.Result != ResolveWait && !intent.Withdrawn() {
+	if repeated && outcome.Result != ResolveWait && !intent.Withdrawn {
 		memory.Unstarted = clusterstate.UnstartedCall{}
 	}
 	return outcome
@@ -39,7 +39,7 @@ func ResolveWithEvidence(d *Decision, intent clusterstate.Intent, resolve Resolv
 // NeverStarted records that the node has not started a call, and returns its intent as withdrawn.
 func NeverStarted(d *Decision, intent clusterstate.Intent) clusterstate.Intent {
 	d.Next.Machines[intent.Machine].Unstarted = clusterstate.UnstartedCall{Action: intent.Action, BootID: intent.BootID}
-	intent.Outcome, intent.Message = clusterstate.OutcomeRefused, clusterstate.WithdrawnMessage("the machine shows that it never started")
+	intent.Withdraw("the machine shows that it never started")
 	return intent
 }
 
@@ -58,9 +58,9 @@ func leftNoTrace(in *core.Input, intent clusterstate.Intent) (arrives time.Durat
 	case core.ActLegacyUpgrade: // It pulls its image before its sequence starts.
 		return core.LegacyUpgradeTimeout(in.Timing) + arrives, true
 	case core.ActRestartService: // The restarts that prepare other calls count their own attempts.
-		id := intent.Facts["service"]
+		id := intent.Facts.Service
 		service, _ := talos.ServiceNamed(seen.Services, id)
-		return arrives, intent.Operation != "" && service.State == "Running" && core.StartedFact(seen.Services, id) == intent.Facts["started"]
+		return arrives, intent.Operation != "" && service.State == "Running" && core.StartedFact(seen.Services, id) == intent.Facts.Started
 	}
 	return 0, false
 }

@@ -76,7 +76,7 @@ func TimedOut(message string) Outcome {
 
 // RefusedByMachine returns the outcome of a call that was rejected or never sent.
 func RefusedByMachine(intent clusterstate.Intent) Outcome {
-	if intent.Withdrawn() {
+	if intent.Withdrawn {
 		return Ineffective(intent.Message)
 	}
 	return Outcome{Result: ResolveNoEffect, Message: diag.New("the machine refused it: " + intent.Message),

@@ -162,7 +162,7 @@ func setImages(d *steps.Decision, c *clusterstate.ComponentUpgrade, seen core.Se
 	set.Scheduler = set.With.Scheduler
 	set.Why = describeStep(c)
 	if string(set.Component) != c.Component {
-		set.Facts[factComponent] = string(set.Component)
+		set.Facts["component"] = string(set.Component)
 	}
 	return sending(d.Queued(activity.Upgrade), set)
 }

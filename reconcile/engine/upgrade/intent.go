@@ -14,14 +14,8 @@ import (
 	"ichor.maesh.dev/talos/render"
 )
 
-// FactImage holds the image of a call, and marks its intent as an upgrade's, signed or not.
-const FactImage = "image"
-
 // FactBeforeInstall marks a reboot that starts no new image.
 const FactBeforeInstall = "beforeInstall"
-
-// factComponent names the component of FactImage in the second call of a step.
-const factComponent = "component"
 
 // KeepsLock is true because an upgrade releases the lock itself, when it is no longer Active.
 func KeepsLock(*clusterstate.State, clusterstate.Intent, steps.Outcome) bool { return true }
@@ -214,10 +208,10 @@ func resolveReboot(d *steps.Decision, intent clusterstate.Intent) steps.Outcome 
 func resolveSetImage(d *steps.Decision, intent clusterstate.Intent) steps.Outcome {
 	component, c := render.Talos, d.Next.FlightOf(intent.Machine).Component
 	if c != nil {
-		component = render.Component(cmp.Or(intent.Facts[factComponent], c.Component))
+		component = render.Component(intent.Facts.Component)
 	}
 	switch seen, _ := d.In.Observed(intent.Machine); {
-	case seen.Config.Images.Of(component) == intent.Facts[FactImage] && !steps.HasStaged(seen):
+	case seen.Config.Images.Of(component) == intent.Facts.Image && !steps.HasStaged(seen):
 		memory := d.Next.Machines[intent.Machine]
 		memory.ConfigDigest = seen.Config.Active
 		memory.PersistentDigest = seen.Config.Active

@@ -59,8 +59,8 @@ func unsettled(s *clusterstate.State, name string, seen core.Seen) diag.Message 
 func action(d *steps.Decision, kind core.ActionKind, name string, c render.Component, image string) *core.Action {
 	seen, _ := d.In.Observed(name)
 	return &core.Action{
-		Kind: kind, Machine: name, UUID: seen.UUID, Boot: seen.BootID, Attempt: 1,
-		Component: c, Image: image, Facts: map[string]string{FactImage: image},
+		Kind: kind, Owner: clusterstate.OwnerUpgrade, Machine: name, UUID: seen.UUID, Boot: seen.BootID, Attempt: 1,
+		Component: c, Image: image, Facts: map[string]string{"image": image},
 	}
 }
 

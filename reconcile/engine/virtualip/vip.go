@@ -21,9 +21,6 @@ import (
 // a correction.
 const maxVIPMoves = 3
 
-// Fact marks the intent of a move, and holds the address.
-const Fact = "vip"
-
 // Move takes the virtual IP off a machine whose API server is about to restart. It is done at
 // once if there is nothing to gain.
 func Move(in *core.Input, next *clusterstate.State, controlPlanes []string, name string) steps.Progress {
@@ -45,7 +42,9 @@ func Move(in *core.Input, next *clusterstate.State, controlPlanes []string, name
 		return steps.Progress{}
 	}
 	action := steps.RestartAction(name, seen, health.Kubelet, fmt.Sprintf("moving the virtual IP %s off %s before its API server restarts, by restarting its kubelet", vip, name))
-	action.Attempt, action.Facts[Fact] = moves+1, vip
+	action.Owner = clusterstate.OwnerVirtualIP
+	action.VirtualIP = vip
+	action.Attempt, action.Facts["vip"] = moves+1, vip
 	if next.Lock != nil {
 		action.Lock = next.Lock.Holder
 	}
@@ -54,7 +53,7 @@ func Move(in *core.Input, next *clusterstate.State, controlPlanes []string, name
 
 // CountMove updates a machine's count of moves for a new intent. The next change starts again.
 func CountMove(s *clusterstate.State, intent clusterstate.Intent) {
-	if memory := s.Machines[intent.Machine]; memory != nil && intent.Facts[Fact] != "" {
+	if memory := s.Machines[intent.Machine]; memory != nil && intent.Facts.VirtualIP != "" {
 		memory.VIPMoves++
 	} else if memory != nil && intent.Action != string(core.ActStage) { // The count also explains a kubelet that is restarting.
 		memory.VIPMoves = 0
@@ -64,7 +63,7 @@ func CountMove(s *clusterstate.State, intent clusterstate.Intent) {
 // ResolveMove waits until the machine has released the address and another one holds it. While
 // both hold it, clients may still reach the old holder.
 func ResolveMove(d *steps.Decision, intent clusterstate.Intent) steps.Outcome {
-	vip := intent.Facts[Fact]
+	vip := intent.Facts.VirtualIP
 	holders := slices.DeleteFunc(core.ControlPlaneNames(d.In), func(name string) bool {
 		seen, _ := d.In.Observed(name)
 		return !slices.Contains(seen.Addresses, vip)

@@ -29,7 +29,7 @@ func TestResolveVIPMove(t *testing.T) {
 		"never taken":    {nil, true, steps.TimedOut("no other machine has taken the virtual IP 10.0.0.10, so the endpoint may be interrupted")},
 	} {
 		t.Run(name, func(t *testing.T) {
-			intent := clusterstate.Intent{Machine: "a", At: time.Unix(0, 0), Facts: map[string]string{Fact: vip}}
+			intent := clusterstate.Intent{Machine: "a", At: time.Unix(0, 0), Facts: clusterstate.Facts{VirtualIP: vip}}
 			in := &core.Input{Now: intent.At, State: &clusterstate.State{}, Seen: map[string]core.Seen{}, Cluster: core.Cluster{Object: &schema.TalosCluster{}}}
 			in.Timing.Patience = time.Minute
 			if c.late {

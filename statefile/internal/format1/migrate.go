@@ -34,6 +34,9 @@ func Migrate(content []byte) ([]byte, error) {
 	}
 
 	convertFlights(state)
+	for _, flight := range state.children("flights") {
+		convertIntent(flight)
+	}
 	convertWaits(state)
 	convertTrial(state)
 	convertHandover(state.child("handover"))

@@ -115,8 +115,9 @@ func (d *Drive) Pass() (*core.Action, error) {
 		return &a, nil
 	}
 	next := core.CloneState(d.State)
-	converge.RecordIntent(next, a, clusterstate.Intent{Nonce: fmt.Sprint(len(d.Log)), Action: string(a.Kind), Machine: a.Machine, UUID: a.UUID, BootID: a.Boot,
-		Carrier: a.Via, Member: MemberHex(a.Member), Digest: a.Digest, Facts: a.Facts, Operation: a.Operation, Attempt: a.Attempt, Writer: next.Writer, At: core.Stamp(d.Model.Now)})
+	record := a.Intent()
+	record.Nonce, record.Writer, record.At = fmt.Sprint(len(d.Log)), next.Writer, core.Stamp(d.Model.Now)
+	converge.RecordIntent(next, a, record)
 	d.State = next
 	d.Log = append(d.Log, a.String())
 	intent := next.FlightOf(a.Machine).Intent
@@ -138,13 +139,6 @@ func (d *Drive) Check(a core.Action, in core.Input) error {
 		Boot: a.Boot, Facts: a.Facts, State: d.State, Etcd: core.ViewEtcd(&in), LeaseHeld: true, Mode: talos.ApplyNoReboot, HasDeadline: true,
 		Partitions: []gate.Wipe{{Label: "EPHEMERAL", Wipe: true}}, Worker: d.Model.Nodes[a.Machine].Role != schema.RoleControlPlane}
 	return gate.Refuse(at)
-}
-
-func MemberHex(id uint64) string {
-	if id == 0 {
-		return ""
-	}
-	return core.HexID(id)
 }
 
 // Operation is a signed operation that was accepted and verified.

@@ -173,9 +173,9 @@ func (m *Scripted) send(ctx context.Context, a core.Action) error {
 	case core.ActDisarm:
 		return s.DisarmAlarms(ctx)
 	case core.ActCordon:
-		return api.Cordon(ctx, node, a.Owner)
+		return api.Cordon(ctx, node, a.Holder)
 	case core.ActUncordon:
-		_, err := api.Uncordon(ctx, node, a.Owner)
+		_, err := api.Uncordon(ctx, node, a.Holder)
 		return err
 	case core.ActEvict:
 		drain, err := api.Evict(ctx, node, kube.EvictOptions{})
