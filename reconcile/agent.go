@@ -369,7 +369,7 @@ func (a *Agent) trying() bool {
 func (a *Agent) preparingReboot() bool {
 	return slices.ContainsFunc(a.Report().Clusters, func(c ClusterReport) bool {
 		return c.State != nil && !c.Blocked && slices.ContainsFunc(c.State.Flights, func(f clusterstate.Flight) bool {
-			draining := f.Rollout != nil && f.Rollout.Phase == core.PhaseDrain && f.Rollout.Stopped == "" && c.State.Lock != nil
+			draining := f.Rollout != nil && f.Rollout.Phase == clusterstate.PhaseDrain && f.Rollout.Stopped == "" && c.State.Lock != nil
 			return draining || f.Intent != nil && f.Intent.Outcome == "" && f.Intent.Action == string(core.ActReboot)
 		})
 	})

@@ -224,7 +224,7 @@ func TestOnePassSeesATriedConfigThrough(t *testing.T) {
 		report, err := New(l.config("agent-2")).Once(t.Context())
 		require.NoError(t, err)
 		rollout := statetest.Alone(report.Clusters[0].State).Rollout
-		require.True(t, rollout == nil || rollout.Phase == core.PhaseConfirm || rollout.Phase == core.PhaseSettle, "%+v", rollout)
+		require.True(t, rollout == nil || rollout.Phase == clusterstate.PhaseConfirm || rollout.Phase == clusterstate.PhaseSettle, "%+v", rollout)
 		require.Equal(t, map[string]int{"cp-1": 3}, l.accepted("ApplyConfiguration"), "a first config, one try, one confirmation")
 	})
 }

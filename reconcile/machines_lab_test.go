@@ -395,7 +395,7 @@ func TestTimeCheck_WorksWithCurrentRoles(t *testing.T) {
 	var working string
 	l.run(l.config("agent"), func(r Report) bool {
 		if len(r.Clusters) > 0 && r.Clusters[0].State != nil {
-			working = r.Clusters[0].State.Machines["cp-1"].Paths.Working
+			working = strings.Join(r.Clusters[0].State.Machines["cp-1"].Paths.Working, " ")
 		}
 		return working != ""
 	})

@@ -108,7 +108,7 @@ var ErrIncompleteFleet = errors.New("it has too much YAML, or a directory that c
 // mayFinishChange reports whether a machine's health could complete its change. A rollback has ended that change.
 func mayFinishChange(s *clusterstate.State) bool {
 	open := core.FindRollout(s, func(r *clusterstate.RolloutState) bool {
-		rolledBack := r.Stopped != "" && r.Phase == core.PhaseAgain
+		rolledBack := r.Stopped != "" && r.Phase == clusterstate.PhaseAgain
 		return !rolledBack
 	})
 	return open != nil || len(core.Upgrades(s)) > 0

@@ -253,7 +253,7 @@ func (rd *restoreDriver) begin(ctx context.Context, desired core.Cluster, r *res
 		view.Done, view.Cancelled, view.Say = true, true, "its marker is gone or was replaced by a finished restore, so there is nothing to resume"
 		return nil
 	case r.order.Marked && (found == nil || found.Phase == recovery.PhaseDone):
-		view.Undo = recovery.UndoEnd
+		view.Undo = clusterstate.UndoEnd
 		return fmt.Errorf("%w (%s); it can only be cancelled", errRestoreLost, backup.DisplayLocation(file.Location()))
 	case r.order.Marked:
 		return fmt.Errorf("%w: %s", errRestoreLost, backup.DisplayLocation(file.Location()))
@@ -333,7 +333,7 @@ func readMarker(ctx context.Context, file *backup.Marker) (*recovery.Marker, err
 
 // resume makes this process the driver of the restore that a marker speaks of.
 func (rd *restoreDriver) resume(ctx context.Context, desired core.Cluster, r *restoration, file *backup.Marker, found *recovery.Marker, view *core.RestoreView) (err error) {
-	if !r.order.Cancel || found.Undo() != recovery.UndoRejoin { // a cancel must not fail for want of a snapshot
+	if !r.order.Cancel || found.Undo() != clusterstate.UndoRejoin { // a cancel must not fail for want of a snapshot
 		if err := found.RaiseAbove(r.state.RaisedRevision); err != nil {
 			return err
 		}

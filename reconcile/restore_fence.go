@@ -41,7 +41,7 @@ func (f restoreFence) reserve(ctx context.Context, raised int64) error {
 // accepted: a cancel that was accepted before is what this very write finds.
 func (f restoreFence) Begin(ctx context.Context, i recovery.Intent) error {
 	return f.write(ctx, func(_ *clusterstate.State, op *clusterstate.OperationState) error {
-		if i.Action != recovery.ActReset || op.Undo == string(recovery.UndoEnd) {
+		if i.Action != recovery.ActReset || op.Undo == clusterstate.UndoEnd {
 			return nil
 		}
 		if op.Cancelling && i.Facts["reason"] == "old" {

@@ -7,37 +7,25 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/internal/helper/fact"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
-)
-
-// Undo is what a cancel would do to a restore.
-type Undo string
-
-// Effects of a cancel.
-const (
-	// UndoNothing means that the restore cannot be cancelled at this point.
-	UndoNothing Undo = ""
-	// UndoRejoin means that no data is lost yet, and the members that left the old etcd rejoin it.
-	UndoRejoin Undo = "rejoin"
-	// UndoEnd means that etcd has recovered, and normal reconciliation handles the remaining joins.
-	UndoEnd Undo = "end"
 )
 
 // Undo returns the effect of cancelling now. From the first reset intent until etcd has recovered,
 // there is no etcd to return to.
-func (m *Marker) Undo() Undo {
+func (m *Marker) Undo() clusterstate.Undo {
 	switch m.Phase {
 	case PhaseLeaving, PhaseConfiguring:
 		if m.Holder != "" && !slices.ContainsFunc(m.Intents, func(i Intent) bool { return i.Action == ActReset }) {
-			return UndoRejoin
+			return clusterstate.UndoRejoin
 		}
 	case PhaseCancelling:
-		return UndoRejoin
+		return clusterstate.UndoRejoin
 	case PhaseJoining, PhaseReconciling, PhaseDone:
-		return UndoEnd
+		return clusterstate.UndoEnd
 	case PhaseRecovering:
 	}
-	return UndoNothing
+	return clusterstate.UndoNothing
 }
 
 // cancel turns a restore round, or says why that can't be done any more.
@@ -45,9 +33,9 @@ func (d *decision) cancel() nextStep {
 	switch undo := d.m.Undo(); {
 	case d.m.Phase == PhaseCancelling:
 		return nextStep{}
-	case undo == UndoRejoin:
+	case undo == clusterstate.UndoRejoin:
 		return nextStep{Phase: PhaseCancelling}
-	case undo == UndoEnd:
+	case undo == clusterstate.UndoEnd:
 		notes := []string{"cancelled after etcd was recovered; Ichor will join the remaining control planes"}
 		notes = append(notes, d.cordonRemarks()...)
 		return nextStep{Phase: PhaseDone, Note: strings.Join(notes, "; ")}

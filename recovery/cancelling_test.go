@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 )
 
@@ -103,7 +104,7 @@ func TestAfterTheFirstWipeWasBegunThereIsNothingToGoBackTo(t *testing.T) {
 	for s.count("reset") == 0 {
 		require.NoError(t, r.step(ctx))
 	}
-	require.Equal(t, UndoNothing, r.marker.Undo())
+	require.Equal(t, clusterstate.UndoNothing, r.marker.Undo())
 	r.Cancel = true
 	err := r.step(ctx)
 	var stopped *StoppedError
@@ -113,7 +114,7 @@ func TestAfterTheFirstWipeWasBegunThereIsNothingToGoBackTo(t *testing.T) {
 	for r.marker.Phase != PhaseJoining {
 		require.NoError(t, r.step(ctx))
 	}
-	require.Equal(t, UndoEnd, r.marker.Undo())
+	require.Equal(t, clusterstate.UndoEnd, r.marker.Undo())
 	r.Cancel = true
 	m, err := r.Go(ctx)
 	require.NoError(t, err)

@@ -23,8 +23,8 @@ func collectUpgrade(out output, cluster string, s *clusterstate.State) {
 	out.truth(upgradingMetric, running, cluster)
 	out.truth(upgradeStoppedMetric, u.Reason != "" && !running, cluster)
 	if u.Stage != "" {
-		out.gauge(upgradeStepsMetric, float64(u.Done), cluster, u.Stage, "done")
-		out.gauge(upgradeStepsMetric, float64(u.Left), cluster, u.Stage, "left")
+		out.gauge(upgradeStepsMetric, float64(u.Done), cluster, string(u.Stage), "done")
+		out.gauge(upgradeStepsMetric, float64(u.Left), cluster, string(u.Stage), "left")
 	}
 	for name, machine := range s.Machines {
 		if reason := machine.Ready.Reason; running && (reason == "Upgrading" || reason == "ChangePending") {

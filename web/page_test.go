@@ -33,7 +33,7 @@ func hostileReport() reconcile.Report {
 	s.Backups = map[string]*clusterstate.BackupState{hostile("backup"): {Ready: clusterstate.Condition{Reason: hostile("stale"), Message: hostile("message")},
 		LastError: hostile("error"), Drill: &clusterstate.BackupDrill{Snapshot: hostile("snapshot"), At: noon.Add(-time.Hour), Problem: hostile("drill"),
 			Resources: map[string]int64{hostile("resource"): 1}},
-		Snapshots: []clusterstate.BackupSnapshot{{Name: hostile("snapshot"), Time: noon.Add(-time.Hour), Size: 1, Drill: hostile("failed")}}}}
+		Snapshots: []clusterstate.BackupSnapshot{{Name: hostile("snapshot"), Time: noon.Add(-time.Hour), Size: 1, Drill: clusterstate.DrillResult(hostile("failed"))}}}}
 	s.Operations = []*clusterstate.OperationState{{Name: hostile("operation"), Digest: "ab", Kind: hostile("kind"), Action: hostile("act"), Target: hostile("machine"),
 		Phase: clusterstate.OperationPaused, Pause: 1, Step: hostile("step"), Steps: []clusterstate.OperationStep{{Name: hostile("step"), At: noon.Add(-time.Minute)}},
 		Signer: hostile("signer"), Message: hostile("says"), FailureReason: hostile("failure"), FirstSeen: noon.Add(-time.Hour), StartedAt: noon.Add(-time.Hour)}}

@@ -91,7 +91,7 @@ func TestKeeper_RetriesWhenCredentialsChange(t *testing.T) {
 }
 
 func TestKeeper_KeepsMarkedSnapshotsForSevenDays(t *testing.T) {
-	for kind, digest := range map[string]string{"pre-upgrade": clusterstate.UpgradeSnapshotPrefix + "1:Talos", "requested": "d1"} {
+	for kind, digest := range map[string]string{"pre-upgrade": "upgrade:1:Talos", "requested": "d1"} {
 		t.Run(kind, func(t *testing.T) {
 			h, data := newHost(t)
 			k := h.keep(t, "prod", streaming{data})
@@ -100,7 +100,7 @@ func TestKeeper_KeepsMarkedSnapshotsForSevenDays(t *testing.T) {
 			h.clock.Step(time.Minute)
 			require.NoError(t, k.state.Swap(t.Context(), func(s *clusterstate.State) error {
 				s.Operations = []*clusterstate.OperationState{{Digest: "d1", Kind: string(schema.OperationEtcdBackup)}}
-				s.Backups["hourly"].Request = &clusterstate.BackupRequest{Digest: digest}
+				s.Backups["hourly"].Request = &clusterstate.BackupRequest{Digest: digest, PreUpgrade: kind == "pre-upgrade"}
 				return nil
 			}))
 			k.keeper.Once(t.Context(), k.want)

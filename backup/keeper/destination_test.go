@@ -138,7 +138,7 @@ func TestKeeper_RetakesAnInterruptedSnapshot(t *testing.T) {
 	}))
 	k.keeper.Once(t.Context(), k.want)
 	m := k.memory()
-	require.True(t, m.Request.Stored(), m.Request.Outcome)
+	require.True(t, m.Request.Stored, m.Request.Outcome)
 	require.Zero(t, m.Failures)
 	require.Len(t, m.Snapshots, 2)
 }

@@ -91,7 +91,7 @@ func forgetDrills(m *clusterstate.BackupState) {
 // newestUsable returns the time of the newest snapshot that exists and has not failed a drill, or zero.
 func newestUsable(m *clusterstate.BackupState) time.Time {
 	for _, s := range m.Available() {
-		if s.Drill != word(false) {
+		if s.Drill != clusterstate.DrillFailed {
 			return s.Time
 		}
 	}
@@ -107,16 +107,16 @@ func entry(s backup.Snapshot) clusterstate.BackupSnapshot {
 	e := clusterstate.BackupSnapshot{Name: s.Name, Time: s.Time, Size: s.Size, Revision: s.Revision, Missing: s.Missing && !s.Deleting, Deleting: s.Deleting,
 		PreRestore: s.PreRestore, Requested: s.Requested}
 	if s.Drill != nil {
-		e.Drill = word(s.Drill.Passed)
+		e.Drill = drillResult(s.Drill.Passed)
 	}
 	return e
 }
 
-func word(passed bool) string {
+func drillResult(passed bool) clusterstate.DrillResult {
 	if passed {
-		return "passed"
+		return clusterstate.DrillPassed
 	}
-	return "failed"
+	return clusterstate.DrillFailed
 }
 
 // noteDrill takes a snapshot's drill as the newest one if it is. One that was made by command stands in the index alone.
@@ -174,7 +174,10 @@ func succeeded(m *clusterstate.BackupState, snapshot backup.Snapshot, at time.Ti
 	if !slices.ContainsFunc(m.Snapshots, func(have clusterstate.BackupSnapshot) bool { return have.Name == snapshot.Name }) {
 		m.Snapshots = newestFirst(append(m.Snapshots, entry(snapshot)))
 	}
-	answer(m, clusterstate.StoredOutcome(snapshot.Name), at)
+	if r := servedRequest(m); r != nil {
+		r.Stored = true
+	}
+	answer(m, "stored "+snapshot.Name, at)
 	m.Attempt = nil
 }
 

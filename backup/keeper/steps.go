@@ -479,7 +479,7 @@ func (t *tender) restore(ctx context.Context, place *Place, snapshot backup.Snap
 		trouble = t.verdict(&problem{err: err}).Message
 	}
 	if !result.At.IsZero() {
-		events = append(events, statefile.Event{Action: "BackupDrilled", Message: fmt.Sprintf("%s: %s %s", t.name, snapshot.Name, word(result.Passed)),
+		events = append(events, statefile.Event{Action: "BackupDrilled", Message: fmt.Sprintf("%s: %s %s", t.name, snapshot.Name, drillResult(result.Passed)),
 			Details: map[string]string{"backup": t.name, "snapshot": snapshot.Name}})
 	}
 	return t.write(ctx, func(_ *clusterstate.State, m *clusterstate.BackupState) {
@@ -491,7 +491,7 @@ func (t *tender) restore(ctx context.Context, place *Place, snapshot backup.Snap
 		noteDrill(m, snapshot)
 		for n := range m.Snapshots {
 			if m.Snapshots[n].Name == snapshot.Name {
-				m.Snapshots[n].Drill = word(result.Passed)
+				m.Snapshots[n].Drill = drillResult(result.Passed)
 			}
 		}
 	}, events...)

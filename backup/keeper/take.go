@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/backup/survivor"
@@ -41,10 +40,10 @@ func (t *tender) take(ctx context.Context, place *Place, c backup.Contents, now 
 		return nil, ofSpool(err)
 	}
 	names := t.request().Survivors
-	if names == "" {
+	if len(names) == 0 {
 		return nil, ofMember(err)
 	}
-	copied, failure := t.copySurvivor(ctx, strings.Split(names, ","), now)
+	copied, failure := t.copySurvivor(ctx, names, now)
 	if failure != nil {
 		return nil, failure
 	}
@@ -68,7 +67,7 @@ func (t *tender) nodes() []backup.Node {
 	if !t.precedesRestore() {
 		return want.Nodes
 	}
-	survivors := strings.Split(t.request().Survivors, ",")
+	survivors := t.request().Survivors
 	named := xslices.Filter(want.Excluded, func(node backup.Node) bool { return slices.Contains(survivors, node.Name()) })
 	return slices.Concat(want.Nodes, named)
 }
@@ -128,7 +127,7 @@ func (t *tender) describe(place *Place, taken *backup.Taken) backup.Snapshot {
 	}
 	snapshot := place.Describe(taken, talosVersion, kubernetesVersion)
 	snapshot.CAs = want.CAs
-	snapshot.PreUpgrade = strings.HasPrefix(request.Digest, clusterstate.UpgradeSnapshotPrefix)
+	snapshot.PreUpgrade = request.PreUpgrade
 	snapshot.PreRestore = taken.Blamed || t.precedesRestore()
 	snapshot.Requested = t.isRequested()
 	return snapshot

@@ -119,7 +119,7 @@ func TestAClockThatIsSetForwardHasNothingDoneTooEarly(t *testing.T) {
 		"etcd data that may be new after a mending isn't wiped again": {
 			wait: timing.MendCap,
 			begin: func(s *clusterstate.State, at time.Time) {
-				s.Joins = map[string]*clusterstate.JoinState{"9": {Machine: "cp-3", FirstSeen: at, Step: converge.StepReset, BootID: "before", ActAt: at, Acts: 2}}
+				s.Joins = map[string]*clusterstate.JoinState{"9": {Machine: "cp-3", FirstSeen: at, Step: clusterstate.JoinReset, BootID: "before", ActAt: at, Acts: 2}}
 				s.AddIntent(&clusterstate.Intent{Action: string(core.ActReset), Owner: clusterstate.OwnerJoin, Machine: "cp-3", Member: "9", BootID: "before", At: at, Nonce: "n", Writer: s.Writer, Outcome: clusterstate.OutcomeOK})
 			},
 			spoil: func(s *ops.Situation) {

@@ -155,7 +155,7 @@ func TestARolledRebootThatDidNothingYetGivesTheLockBackWhileEtcdHasTooManyMember
 	}}
 	d.Wanted = "config-2"
 	for range 50 {
-		if plan := decide.Decide(d.Input()); statetest.Alone(plan.Next).Rollout != nil && statetest.Alone(plan.Next).Rollout.Phase == core.PhaseDrain {
+		if plan := decide.Decide(d.Input()); statetest.Alone(plan.Next).Rollout != nil && statetest.Alone(plan.Next).Rollout.Phase == clusterstate.PhaseDrain {
 			d.State = plan.Next
 			break
 		}
@@ -178,7 +178,7 @@ func TestARolledRebootThatCutsItsMachineOffStopsWithTheWayToItsConsole(t *testin
 	d.Overlay = map[string]func(*core.Seen){"w-1": func(seen *core.Seen) { *seen = core.Seen{Observation: talos.Observation{Problem: "no route"}} }}
 	in := d.Input()
 	next := core.CloneState(d.State)
-	next.Flights = statetest.RollingOut(&clusterstate.RolloutState{Machine: "w-1", Phase: core.PhaseReboot})
+	next.Flights = statetest.RollingOut(&clusterstate.RolloutState{Machine: "w-1", Phase: clusterstate.PhaseReboot})
 	intent := clusterstate.Intent{Action: string(core.ActReboot), Owner: clusterstate.OwnerRollout, Machine: "w-1", BootID: "boot-2", Digest: "new", Attempt: 1, Outcome: clusterstate.OutcomeOK, At: in.Now.Add(-in.Timing.Return)}
 	converge.Resolver(intent)(&steps.Decision{In: &in, Next: next}, intent)
 	require.Contains(t, statetest.Alone(next).Rollout.Stopped, "check its console")

@@ -2,7 +2,7 @@ package decide
 
 import (
 	"cmp"
-	"strings"
+	"slices"
 
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile/engine/core"
@@ -17,7 +17,7 @@ import (
 func trackPaths(d *steps.Decision) {
 	for name, memory := range d.Next.Machines {
 		noteUntested(d, name)
-		if memory.Paths != (clusterstate.PathBaseline{}) && !needsPaths(d, name) {
+		if !memory.Paths.IsZero() && !needsPaths(d, name) {
 			memory.Paths = clusterstate.PathBaseline{}
 			memory.UntestedPaths = nil
 		}
@@ -28,11 +28,11 @@ func trackPaths(d *steps.Decision) {
 		}
 		memory := d.Next.Machines[a.Machine]
 		config := cmp.Or(memory.Paths.Config, d.In.Seen[a.Machine].Config.Active)
-		working := core.WorkingPaths(d.In, d.Next, a, strings.Fields(memory.Paths.Working))
+		working := core.WorkingPaths(d.In, d.Next, a, slices.Clone(memory.Paths.Working))
 		memory.UntestedPaths = core.UntestedPaths(d.In, a.Machine, working, memory.UntestedPaths)
 		memory.Paths = clusterstate.PathBaseline{}
 		if len(working)+len(memory.UntestedPaths) > 0 {
-			memory.Paths = clusterstate.PathBaseline{Config: config, Working: strings.Join(working, " ")}
+			memory.Paths = clusterstate.PathBaseline{Config: config, Working: append([]string(nil), working...)}
 		}
 	}
 }
@@ -42,7 +42,7 @@ func trackPaths(d *steps.Decision) {
 func noteUntested(d *steps.Decision, name string) {
 	memory := d.Next.Machines[name]
 	active := d.In.Seen[name].Config.Active
-	if memory.Paths == (clusterstate.PathBaseline{}) || active == "" {
+	if memory.Paths.IsZero() || active == "" {
 		if d.In.Previous() != nil && d.In.State.Ready.Status {
 			core.DropCondition(memory, core.ConditionPathUntested)
 		}

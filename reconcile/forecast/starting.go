@@ -47,10 +47,10 @@ func (f *forecaster) jumpFailsABoot(start time.Time) bool {
 
 // awaitedBoot returns since when a flight has waited for its machine to return from a reboot.
 func awaitedBoot(f clusterstate.Flight) (since time.Time, awaited bool) {
-	if n := f.Node; n != nil && n.Stopped == "" && n.Phase == core.UpgradeReboot {
+	if n := f.Node; n != nil && n.Stopped == "" && n.Phase == clusterstate.UpgradeReboot {
 		return n.Since, true
 	}
-	if r := f.Rollout; core.Advances(r) && r.Phase == core.PhaseReboot {
+	if r := f.Rollout; core.Advances(r) && r.Phase == clusterstate.PhaseReboot {
 		return r.Since, true
 	}
 	return time.Time{}, false

@@ -60,6 +60,7 @@ func (f *forecaster) storeSnapshots(plan core.Plan) (stored bool) {
 			break
 		}
 		f.in.State = core.CloneState(f.in.State)
+		f.in.State.Upgrade.SnapshotOccasion = order.Occasion
 		f.in.State.Upgrade.Snapshot, stored = order.Digest, true
 		f.result.Steps = append(f.result.Steps, Step{Event: EventSnapshot})
 	}

@@ -63,7 +63,7 @@ func TestRefuse_RebootWithoutADrain(t *testing.T) {
 			for _, key := range neededFacts(a.Action) {
 				a.Action.Facts[key], a.Facts[key] = "absent", "absent"
 			}
-			a.State.Flights = statetest.RollingOut(&clusterstate.RolloutState{Machine: "cp-2", Phase: core.PhaseDrain, Evacuation: c.drain})
+			a.State.Flights = statetest.RollingOut(&clusterstate.RolloutState{Machine: "cp-2", Phase: clusterstate.PhaseDrain, Evacuation: c.drain})
 			requireRefusal(t, a, c.refusal)
 		})
 	}

@@ -86,8 +86,8 @@ func rebooting(in *core.Input, seen map[string]talos.Observation, after time.Tim
 	}
 	for _, f := range in.State.Flights {
 		r, n := f.Rollout, f.Node
-		forConfig := core.Advances(r) && r.Phase == core.PhaseReboot
-		forUpgrade := n != nil && n.Stopped == "" && n.Phase == core.UpgradeReboot
+		forConfig := core.Advances(r) && r.Phase == clusterstate.PhaseReboot
+		forUpgrade := n != nil && n.Stopped == "" && n.Phase == clusterstate.UpgradeReboot
 		sent := forConfig && r.Since.After(after) || forUpgrade && n.Since.After(after)
 		if o := seen[f.Machine()]; sent && o.Stage != "running" && o.Stage != "booting" {
 			return f.Machine()
@@ -204,9 +204,9 @@ func bootedConfigOf(f clusterstate.Flight) string {
 	switch {
 	case f.Rollback != nil:
 		return f.Rollback.Digest
-	case f.Rollout != nil && f.Rollout.Phase == core.PhaseReboot:
+	case f.Rollout != nil && f.Rollout.Phase == clusterstate.PhaseReboot:
 		return f.Rollout.Digest
-	case f.Node != nil && f.Node.Phase == core.UpgradeReboot:
+	case f.Node != nil && f.Node.Phase == clusterstate.UpgradeReboot:
 		return f.Node.Config
 	}
 	return ""

@@ -86,13 +86,16 @@ type BackupRequest struct {
 	At      time.Time `json:"at"`
 	Started time.Time `json:"started,omitzero"`
 	Done    time.Time `json:"done,omitzero"`
-	// Survivors names the control planes, separated by commas, whose databases are copied if etcd
-	// provides no snapshot.
-	Survivors string `json:"survivors,omitempty"`
+	// Survivors names the control planes whose databases are copied if etcd provides no snapshot.
+	Survivors []string `json:"survivors,omitempty"`
 	// Unread describes the survivors that could not be copied, although another one was.
 	Unread string `json:"unread,omitempty"`
 	// Unusable is set if every survivor's database was damaged, or older than the last snapshot. The next snapshot clears it.
 	Unusable bool `json:"unusable,omitempty"`
+	// PreUpgrade is set if an upgrade waits for the snapshot.
+	PreUpgrade bool `json:"preUpgrade,omitempty"`
+	// Stored is set if the request has ended with a stored snapshot.
+	Stored bool `json:"stored,omitempty"`
 	// Outcome describes the result. It is empty until Done is set.
 	Outcome string `json:"outcome,omitempty"`
 }
@@ -117,9 +120,8 @@ type BackupSnapshot struct {
 	// PreRestore marks the safety snapshot of a restore.
 	PreRestore bool `json:"preRestore,omitempty"`
 	// Requested marks a snapshot that a person asked for.
-	Requested bool `json:"requested,omitempty"`
-	// Drill is "passed", "failed" or empty.
-	Drill string `json:"drill,omitempty"`
+	Requested bool        `json:"requested,omitempty"`
+	Drill     DrillResult `json:"drill,omitempty"`
 	// Missing means that the object is gone from the bucket or has changed. Lost means that the
 	// index no longer lists it although it was not pruned.
 	Missing bool `json:"missing,omitempty"`
@@ -127,6 +129,16 @@ type BackupSnapshot struct {
 	// Deleting is set during pruning, so that the snapshot is not reported as lost.
 	Deleting bool `json:"deleting,omitempty"`
 }
+
+// DrillResult is the result of a snapshot's last drill.
+type DrillResult string
+
+// The results.
+const (
+	NotDrilled  DrillResult = ""
+	DrillPassed DrillResult = "passed"
+	DrillFailed DrillResult = "failed"
+)
 
 // Available returns the snapshots that the destination holds, newest first.
 func (b *BackupState) Available() []BackupSnapshot {

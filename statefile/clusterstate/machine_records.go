@@ -13,20 +13,6 @@ type Unhealthy struct {
 	Instance string `json:"instance,omitempty"`
 }
 
-// Rollback returns one machine to its previous config. No other machine changes meanwhile.
-type Rollback struct {
-	Machine string `json:"machine"`
-	// Digest is the config that failed, and To the one that the machine ran before.
-	Digest string `json:"digest"`
-	To     string `json:"to"`
-	// Cause names the failing component.
-	Cause string `json:"cause"`
-	// Commit is the last one with which the machine was compared. A later one may have corrected the config.
-	Commit string `json:"commit,omitempty"`
-	// Superseded is set while Git has replaced the failed config. The rollback then fails no commit.
-	Superseded bool `json:"superseded,omitempty"`
-}
-
 // UnprovedChange is a config that a machine has not yet been seen to be healthy with.
 type UnprovedChange struct {
 	// Change is its key in State.Proved, or "" if it will not count there.

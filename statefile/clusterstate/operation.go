@@ -134,20 +134,39 @@ type OperationState struct {
 	// Marked is set once the restore marker is written. The operation then keeps the cluster lock,
 	// even while paused.
 	Marked bool `json:"marked,omitempty"`
-	// Undo is the effect of cancelling a restore after its marker is written: "rejoin" (no data is
-	// lost, and members that left etcd rejoin), "end" (etcd has recovered) or empty (a cancel is
-	// refused). Cancelling is set while a signed cancel is in progress.
-	Undo       string `json:"undo,omitempty"`
-	Cancelling bool   `json:"cancelling,omitempty"`
+	// Undo is the effect of cancelling a restore after its marker is written.
+	// Cancelling is set while a signed cancel is in progress.
+	Undo       Undo `json:"undo,omitempty"`
+	Cancelling bool `json:"cancelling,omitempty"`
 	// WayOut is the command that finishes the restore manually, once the marker is written.
 	WayOut string `json:"wayOut,omitempty"`
 	// Reinstall is set if the machine of an upgrade already showed its target.
 	Reinstall bool `json:"reinstall,omitempty"`
 	// Shutdown is the progress of a cluster shutdown. It is cleared when the operation ends.
 	Shutdown *ClusterShutdown `json:"shutdown,omitempty"`
-	// QueuedBoots has the boot IDs, by machine, that a shutdown found when it was accepted. The prefix
-	// "restart:" marks a boot that other work has caused since, and stands alone until that boot is seen.
-	QueuedBoots map[string]string `json:"queuedBoots,omitempty"`
+	// QueuedBoots has the boots, by machine, that a shutdown found when it was accepted.
+	QueuedBoots map[string]QueuedBoot `json:"queuedBoots,omitempty"`
+}
+
+// Undo is what a cancel would do to a restore.
+type Undo string
+
+// Effects of a cancel.
+const (
+	// UndoNothing means that the restore cannot be cancelled at this point.
+	UndoNothing Undo = ""
+	// UndoRejoin means that no data is lost yet, and the members that left the old etcd rejoin it.
+	UndoRejoin Undo = "rejoin"
+	// UndoEnd means that etcd has recovered, and normal reconciliation handles the remaining joins.
+	UndoEnd Undo = "end"
+)
+
+// QueuedBoot is the boot of a machine that a waiting shutdown is meant for.
+type QueuedBoot struct {
+	// BootID is empty from a restart by other work until the new boot is seen.
+	BootID string `json:"bootID,omitempty"`
+	// Restarted is set if other work has caused that boot. Any later one, as after a power cut, is not excused.
+	Restarted bool `json:"restarted,omitempty"`
 }
 
 // LockHolder is the holder of the cluster lock while the operation has it.

@@ -330,44 +330,23 @@ type JoinState struct {
 	FirstSeen time.Time `json:"firstSeen"`
 	// Acts counts the repair actions taken.
 	Acts int `json:"acts,omitempty"`
-	// Step is the repair in progress: "remove", "reset", "reboot" or empty.
-	Step string `json:"step,omitempty"`
+	// Step is empty unless a repair is in progress.
+	Step JoinStep `json:"step,omitempty"`
 	// BootID identifies the boot that was sent the last reset or reboot.
 	BootID string    `json:"bootID,omitempty"`
 	ActAt  time.Time `json:"actAt,omitzero"`
 }
 
-// RolloutState tracks a config change that is applied to one machine at a time.
-type RolloutState struct {
-	Machine string    `json:"machine"`
-	Digest  string    `json:"digest"`
-	Phase   string    `json:"phase"`
-	Since   time.Time `json:"since"`
-	// From is the digest that the machine ran before, and WasReady whether it was Ready then.
-	From     string `json:"from,omitempty"`
-	WasReady bool   `json:"wasReady,omitempty"`
-	// Failing lists the components that failed before the change, separated by commas.
-	Failing string `json:"failing,omitempty"`
-	// Passed lists the outside checks that passed before a live change, separated by commas.
-	Passed string `json:"passed,omitempty"`
-	// Cause is the latest reason why the change, or the drain for it, was failing.
-	Cause string `json:"cause,omitempty"`
-	// DrainSettings are those with which the drain failed.
-	DrainSettings string `json:"drainSettings,omitempty"`
-	// Epoch identifies the writer that tried the change. A later writer may retry a change that was
-	// reverted when its predecessor crashed.
-	Epoch uint64 `json:"epoch,omitempty"`
-	// BootID identifies the boot on which the change was tried.
-	BootID string `json:"bootID,omitempty"`
-	// Failures counts the unsuccessful calls to this machine.
-	Failures int `json:"failures,omitempty"`
-	// Evacuation is the progress of the drain before the reboot.
-	Evacuation *Evacuation `json:"evacuation,omitempty"`
-	// Stopped is set if a machine did not recover, which halts the rollout.
-	Stopped string `json:"stopped,omitempty"`
-	// Diagnosis is Stopped as data, if that has remedies.
-	Diagnosis diag.Message `json:"diagnosis,omitzero"`
-}
+// JoinStep is the step of a member's repair.
+type JoinStep string
+
+// The steps.
+const (
+	JoinRemove  JoinStep = "remove"  // Its removal from etcd has started.
+	JoinRemoved JoinStep = "removed" // It has left etcd. Any remaining data is wiped next.
+	JoinReset   JoinStep = "reset"   // Its machine's EPHEMERAL was reset.
+	JoinReboot  JoinStep = "reboot"  // Its machine had no data and a dead etcd service, and was rebooted.
+)
 
 // AuditHead is the end of the chain of audit events.
 type AuditHead struct {

@@ -99,8 +99,8 @@ type TrialMachine struct {
 	Phase MachinePhase `json:"phase"`
 	// Parts has what the machine was sent, from before the trial to its latest change.
 	Parts []Part `json:"parts,omitempty"`
-	// Edits has NAME:VALUE, as keyed digests, for the latest value of each setting that its configs have changed, up to a limit.
-	Edits string `json:"edits,omitempty"`
+	// Edits has the latest value of each setting that its configs have changed, up to a limit.
+	Edits []Edit `json:"edits,omitempty"`
 	// Commit was applied when the machine got its latest part.
 	Commit string `json:"commit,omitempty"`
 	// Before is what worked on the machine, or was starting when it was drained. Only devices and
@@ -119,6 +119,12 @@ type TrialMachine struct {
 	Probe *PodProbe `json:"probe,omitempty"`
 	// PassedHold is set while the machine takes a change that a hold has let through.
 	PassedHold bool `json:"passedHold,omitempty"`
+}
+
+// Edit is a changed setting. Both fields are keyed digests, and Value is the same for a list's entry at any position.
+type Edit struct {
+	Setting string `json:"setting"`
+	Value   string `json:"value"`
 }
 
 // PodProbe says when a probe pod last started on a changed machine. It is empty until one has.
@@ -152,7 +158,7 @@ type Part struct {
 	// Commit is the latest one for which Ichor has planned a call with To.
 	Commit string `json:"commit,omitempty"`
 	// Lines has a digest of each setting that the configs have changed, in the order of those configs, unless there are many.
-	Lines string `json:"lines,omitempty"`
+	Lines []string `json:"lines,omitempty"`
 	// Revert is set only in a Finding.
 	Revert RevertPhase `json:"revert,omitempty"`
 }
@@ -209,7 +215,7 @@ type Finding struct {
 	Commit string    `json:"commit,omitempty"`
 	Parts  []Part    `json:"parts,omitempty"`
 	// Edits is TrialMachine.Edits as of the held commit. No further machine gets one of them.
-	Edits string `json:"edits,omitempty"`
+	Edits []Edit `json:"edits,omitempty"`
 	// Working is set for pods that have no Node. It is the most pods of their owner that have worked beside them or, once
 	// Ichor sends a newer commit, those that worked before it. Worsened is set while fewer do, and holds that commit.
 	Working  int  `json:"working,omitempty"`

@@ -31,16 +31,18 @@ type Upgrade struct {
 	Since time.Time `json:"since"`
 	// Kubernetes permits the agent to raise Kubernetes to the version in Git.
 	Kubernetes bool `json:"kubernetes,omitempty"`
-	// SkippedSoaks lists the versions that an override has freed from spec.rollout.after, separated by commas.
-	SkippedSoaks string `json:"skippedSoaks,omitempty"`
-	// Stage is "Talos" or "Kubernetes". Done and Left count its machines or components.
-	Stage string `json:"stage,omitempty"`
-	Done  int    `json:"done,omitempty"`
-	Left  int    `json:"left,omitempty"`
+	// SkippedSoaks lists the versions that an override has freed from spec.rollout.after.
+	SkippedSoaks []SkippedSoak `json:"skippedSoaks,omitempty"`
+	// Done and Left count the machines or components of Stage.
+	Stage UpgradeStage `json:"stage,omitempty"`
+	Done  int          `json:"done,omitempty"`
+	Left  int          `json:"left,omitempty"`
 	// Reason is "Upgrading" or why the upgrade has stopped. It is empty while it is postponed.
 	Reason string `json:"reason,omitempty"`
-	// Snapshot is the last BackupRequest.Digest of this upgrade that succeeded.
-	Snapshot string `json:"snapshot,omitempty"`
+	// Snapshot is the last BackupRequest.Digest of this upgrade that succeeded, and SnapshotOccasion
+	// the change that it preceded.
+	Snapshot         string `json:"snapshot,omitempty"`
+	SnapshotOccasion string `json:"snapshotOccasion,omitempty"`
 	// Order is absent unless a step has failed with a config that Git has replaced.
 	Order UpgradeOrder `json:"order,omitempty"`
 }
@@ -54,8 +56,48 @@ const (
 	ConfigFirst  UpgradeOrder = "ConfigFirst"
 )
 
-// UpgradeSnapshotPrefix starts the BackupRequest.Digest of a snapshot that precedes an upgrade.
-const UpgradeSnapshotPrefix = "upgrade:"
+// UpgradeStage is what an upgrade is changing. It is empty until the first step.
+type UpgradeStage string
+
+// The stages.
+const (
+	StageTalos      UpgradeStage = "Talos"
+	StageKubernetes UpgradeStage = "Kubernetes"
+)
+
+// SkippedSoak is a version that need not wait for another cluster.
+type SkippedSoak struct {
+	Stage   UpgradeStage `json:"stage"`
+	Version string       `json:"version"`
+}
+
+// UpgradePhase is the step of one machine's Talos upgrade.
+type UpgradePhase string
+
+// The phases of a Talos upgrade.
+const (
+	UpgradeDrain      UpgradePhase = "drain"
+	UpgradeInstall    UpgradePhase = "install"    // Drained. Nothing is installed yet.
+	UpgradeInstalling UpgradePhase = "installing" // The install was sent, and its end is not known.
+	UpgradeInstalled  UpgradePhase = "installed"  // The installer has ended.
+	UpgradeReboot     UpgradePhase = "reboot"
+	UpgradeUncordon   UpgradePhase = "uncordon"
+)
+
+// UpgradeFailure is how a Talos upgrade has failed. Each value is also a reason of the status.
+type UpgradeFailure string
+
+// The failures.
+const (
+	UpgradeDrainFailed   UpgradeFailure = "DrainFailed"
+	UpgradeInstallFailed UpgradeFailure = "InstallFailed"
+	// UpgradeRolledBack means that the machine has booted its previous installation.
+	UpgradeRolledBack UpgradeFailure = "RolledBack"
+	// UpgradeNeedsApproval means that it has come back in maintenance mode.
+	UpgradeNeedsApproval UpgradeFailure = "NeedsApproval"
+	// UpgradeStopped is any other failure.
+	UpgradeStopped UpgradeFailure = "UpgradeStopped"
+)
 
 // NodeUpgrade is the Talos upgrade of one machine.
 type NodeUpgrade struct {
@@ -84,9 +126,9 @@ type NodeUpgrade struct {
 	// extensions or kernel arguments, or refuses one of its flags.
 	NeedsConfig bool `json:"needsConfig,omitempty"`
 	// Operation is the digest of the signed operation that drives the upgrade, if any.
-	Operation string    `json:"operation,omitempty"`
-	Phase     string    `json:"phase"`
-	Since     time.Time `json:"since"`
+	Operation string       `json:"operation,omitempty"`
+	Phase     UpgradePhase `json:"phase"`
+	Since     time.Time    `json:"since"`
 	// BootID is the boot that the upgrade is to end.
 	BootID     string      `json:"bootID,omitempty"`
 	Evacuation *Evacuation `json:"evacuation,omitempty"`
@@ -96,9 +138,9 @@ type NodeUpgrade struct {
 	Confirmed bool `json:"confirmed,omitempty"`
 	// Failures counts refused calls.
 	Failures int `json:"failures,omitempty"`
-	// Reason and Stopped are set once the upgrade has failed.
-	Reason  string `json:"reason,omitempty"`
-	Stopped string `json:"stopped,omitempty"`
+	// Failure and Stopped are set once the upgrade has failed. Phase then stays that of the failure.
+	Failure UpgradeFailure `json:"failure,omitempty"`
+	Stopped string         `json:"stopped,omitempty"`
 	// Diagnosis is Stopped as data, if that has remedies.
 	Diagnosis diag.Message `json:"diagnosis,omitzero"`
 }
@@ -112,24 +154,28 @@ type BootIdentity struct {
 
 // ComponentUpgrade changes the images of Kubernetes components on one machine.
 type ComponentUpgrade struct {
-	Machine   string `json:"machine"`
-	Component string `json:"component"`
-	// From and To are images. They are equal while the step is being reverted.
-	From string `json:"from"`
-	To   string `json:"to"`
-	// These pairs are set for the other components that the step changes.
-	SchedulerFrom         string    `json:"schedulerFrom,omitempty"`
-	SchedulerTo           string    `json:"schedulerTo,omitempty"`
-	ControllerManagerFrom string    `json:"controllerManagerFrom,omitempty"`
-	ControllerManagerTo   string    `json:"controllerManagerTo,omitempty"`
-	ProxyFrom             string    `json:"proxyFrom,omitempty"`
-	ProxyTo               string    `json:"proxyTo,omitempty"`
-	KubeletFrom           string    `json:"kubeletFrom,omitempty"`
-	KubeletTo             string    `json:"kubeletTo,omitempty"`
-	Since                 time.Time `json:"since"`
+	Machine string `json:"machine"`
+	// Images has the component that leads the step, and then those that change with it.
+	Images []ImageChange `json:"images"`
+	Since  time.Time     `json:"since"`
 	// Failures counts refused calls.
 	Failures int    `json:"failures,omitempty"`
 	Stopped  string `json:"stopped,omitempty"`
 	// Diagnosis is Stopped as data, if that has remedies.
 	Diagnosis diag.Message `json:"diagnosis,omitzero"`
+}
+
+// Lead returns the image that names the step.
+func (c *ComponentUpgrade) Lead() ImageChange {
+	if len(c.Images) == 0 {
+		return ImageChange{}
+	}
+	return c.Images[0]
+}
+
+// ImageChange is one component's part in a step. From and To are equal while the step is being reverted.
+type ImageChange struct {
+	Component string `json:"component"`
+	From      string `json:"from"`
+	To        string `json:"to"`
 }

@@ -20,7 +20,9 @@ type KernelBaseline struct {
 // PathBaseline records which of the paths to and from a machine worked before its change.
 type PathBaseline struct {
 	// Config is the digest of the config that the machine ran then.
-	Config string `json:"config"`
-	// Working lists the paths, separated by spaces.
-	Working string `json:"working"`
+	Config  string   `json:"config"`
+	Working []string `json:"working,omitempty"`
 }
+
+// IsZero reports whether no baseline is recorded.
+func (b PathBaseline) IsZero() bool { return b.Config == "" && len(b.Working) == 0 }

@@ -59,7 +59,7 @@ func TestFullEtcd_RepairOvertakesOtherWork(t *testing.T) {
 	t.Parallel()
 	onWorker := func(phase string) func(*clusterstate.State) bool {
 		return func(state *clusterstate.State) bool {
-			return statetest.Alone(state).Rollout != nil && statetest.Alone(state).Rollout.Machine == "w-1" && statetest.Alone(state).Rollout.Phase == phase
+			return statetest.Alone(state).Rollout != nil && statetest.Alone(state).Rollout.Machine == "w-1" && statetest.Alone(state).Rollout.Phase == clusterstate.RolloutPhase(phase)
 		}
 	}
 	for name, c := range map[string]struct {

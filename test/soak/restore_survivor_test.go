@@ -181,7 +181,7 @@ func TestRestore_InterruptedBeforeItsMarkerTakesANewPreRestoreSnapshot(t *testin
 			s.requireApplied(clusterstate.ResultSuccess, "")
 			require.True(s.t, s.restore(s.cluster, 0, ""))
 			require.Nil(s.t, s.apply(func(p *process) { killAt(p, point) }))
-			require.True(s.t, s.state().Backups[backupName].Request.Stored())
+			require.True(s.t, s.state().Backups[backupName].Request.Stored)
 			s.sleep(30 * time.Second)
 			var written int64
 			s.locked(func() {

@@ -205,7 +205,7 @@ func TestObserve_KeepsARevertThatWasNotSent(t *testing.T) {
 		s.bump("v1.13.6", "v1.36.2")
 		s.await("the revert", func(state *clusterstate.State) bool {
 			step := statetest.Alone(state).Component
-			return step.From == step.To
+			return step.Lead().From == step.Lead().To
 		})
 		s.enterObserveMode()
 		s.locked(func() { staged = false })

@@ -189,7 +189,7 @@ func changingMachine(s *clusterstate.State) Conflict {
 
 func tryingConfig(s *clusterstate.State) Conflict {
 	for _, f := range s.Flights {
-		if r := f.Rollout; r != nil && r.Stopped == "" && (r.Phase == core.PhaseTry || r.Phase == core.PhaseTried) {
+		if r := f.Rollout; r != nil && r.Stopped == "" && (r.Phase == clusterstate.PhaseTry || r.Phase == clusterstate.PhaseTried) {
 			return conflict(nil, "waiting for the config change on %s to finish", r.Machine)
 		}
 	}

@@ -33,7 +33,9 @@ func downAfterReturn(d *steps.Decision, name string) bool {
 
 // passesReboot reports whether a machine would change without a reboot while the rollout awaits that of another.
 func passesReboot(d *steps.Decision, name string) bool {
-	rebooting := core.FindRollout(d.Next, func(r *clusterstate.RolloutState) bool { return r.Machine != name && r.Phase == core.PhaseReboot })
+	rebooting := core.FindRollout(d.Next, func(r *clusterstate.RolloutState) bool {
+		return r.Machine != name && r.Phase == clusterstate.PhaseReboot
+	})
 	return rebooting != nil && !d.In.Seen[name].Config.NeedsReboot
 }
 

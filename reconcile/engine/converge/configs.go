@@ -82,7 +82,7 @@ func FollowStaged(memory *clusterstate.MachineState, view core.ConfigView) {
 // tries reports whether the rollout's config is active but not yet persisted.
 func tries(r *clusterstate.RolloutState, view core.ConfigView) bool {
 	switch r.Phase {
-	case core.PhaseTry, core.PhaseTried, core.PhaseConfirm:
+	case clusterstate.PhaseTry, clusterstate.PhaseTried, clusterstate.PhaseConfirm:
 		return view.Active == r.Digest && view.Persistent != r.Digest
 	}
 	return false

@@ -65,7 +65,7 @@ func watch(in *core.Input, next *clusterstate.State, etcd core.EtcdView) {
 		if joinEnded(in, etcd, join, phase) {
 			delete(next.Joins, key)
 		} else if phase == removalSeen {
-			join.Step = stepRemoved
+			join.Step = clusterstate.JoinRemoved
 		}
 	}
 	if len(next.Joins) == 0 {
@@ -126,7 +126,7 @@ func repairByReset(in *core.Input, next *clusterstate.State, etcd core.EtcdView,
 	for _, key := range joinKeys(next) {
 		join := next.Joins[key]
 		seen, ok := in.Observed(join.Machine)
-		removed := join.Step == stepRemoved || join.Step == StepReset
+		removed := join.Step == clusterstate.JoinRemoved || join.Step == clusterstate.JoinReset
 		if !removed || !ok || seen.Etcd.Data != fact.Yes {
 			continue
 		}

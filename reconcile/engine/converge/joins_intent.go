@@ -29,12 +29,12 @@ func recordRepair(s *clusterstate.State, a core.Action, intent clusterstate.Inte
 	join.ActAt = intent.At
 	switch a.Kind {
 	case core.ActRemoveMember:
-		join.Step = stepRemove
+		join.Step = clusterstate.JoinRemove
 	case core.ActReset:
-		join.Step = StepReset
+		join.Step = clusterstate.JoinReset
 		join.BootID = a.Boot
 	case core.ActReboot:
-		join.Step = stepReboot
+		join.Step = clusterstate.JoinReboot
 		join.BootID = a.Boot
 	}
 }
@@ -48,7 +48,7 @@ func resolveJoin(d *steps.Decision, intent clusterstate.Intent) steps.Outcome {
 	switch {
 	case d.Etcd.Known && !d.Etcd.Has(id):
 		if join != nil {
-			join.Step = stepRemoved
+			join.Step = clusterstate.JoinRemoved
 		}
 		return steps.Done(diag.Newf("member %s is no longer in etcd", intent.Member))
 	case d.Etcd.Known && steps.NoEffect(d.In, d.Next, intent, d.In.Timing.WriterQuiet):

@@ -13,14 +13,6 @@ import (
 //
 // Its machine then joins as a new member, with a new record.
 
-// The steps of a member repair, as stored in JoinState.Step.
-const (
-	stepRemove  = "remove"  // removal from etcd has started
-	stepRemoved = "removed" // removed from etcd; any remaining data is wiped next
-	StepReset   = "reset"   // its machine's EPHEMERAL was reset
-	stepReboot  = "reboot"  // a machine without data and with a dead etcd service was rebooted
-)
-
 // joinPhase combines the stored step of a record in State.Joins with etcd's member list.
 type joinPhase int
 
@@ -48,7 +40,7 @@ func joinPhaseOf(etcd core.EtcdView, key string, join *clusterstate.JoinState) j
 		switch {
 		case stillJoins(member):
 			return joining
-		case join.Step == stepRemove:
+		case join.Step == clusterstate.JoinRemove:
 			return promotedDuringRemoval
 		}
 		return promoted
@@ -56,9 +48,9 @@ func joinPhaseOf(etcd core.EtcdView, key string, join *clusterstate.JoinState) j
 	switch join.Step {
 	case "":
 		return removedByOthers
-	case stepRemove:
+	case clusterstate.JoinRemove:
 		return removalSeen
-	case StepReset:
+	case clusterstate.JoinReset:
 		return wiping
 	}
 	return awaitingWipe
@@ -107,7 +99,7 @@ const (
 
 func repairPhaseOf(in *core.Input, join *clusterstate.JoinState, boot string) repairPhase {
 	if join.BootID == "" {
-		if join.Step != stepRemoved && tooSoon(in, join) {
+		if join.Step != clusterstate.JoinRemoved && tooSoon(in, join) {
 			return repairRefused
 		}
 		return repairDue

@@ -84,22 +84,23 @@ func TestBootstrapPhase(t *testing.T) {
 func TestJoinPhase(t *testing.T) {
 	const voter, learner, unnamed, gone = "1", "2", "3", "4"
 	for name, c := range map[string]struct {
-		key, step string
-		data      fact.Fact
-		want      joinPhase
-		ended     bool
+		key   string
+		step  clusterstate.JoinStep
+		data  fact.Fact
+		want  joinPhase
+		ended bool
 	}{
 		"learner":         {learner, "", fact.Yes, joining, false},
-		"unnamed":         {unnamed, stepRemove, fact.No, joining, false},
+		"unnamed":         {unnamed, clusterstate.JoinRemove, fact.No, joining, false},
 		"voter":           {voter, "", fact.Yes, promoted, true},
-		"late voter":      {voter, stepRemove, fact.Yes, promotedDuringRemoval, false},
-		"removed":         {gone, stepRemove, fact.No, removalSeen, false},
+		"late voter":      {voter, clusterstate.JoinRemove, fact.Yes, promotedDuringRemoval, false},
+		"removed":         {gone, clusterstate.JoinRemove, fact.No, removalSeen, false},
 		"removed by hand": {gone, "", fact.Yes, removedByOthers, true},
-		"has old data":    {gone, stepRemoved, fact.Yes, awaitingWipe, false},
-		"had no data":     {gone, stepRemoved, fact.No, awaitingWipe, true},
-		"wipe not shown":  {gone, StepReset, fact.Unknown, wiping, false},
-		"wiped":           {gone, StepReset, fact.No, wiping, true},
-		"dead service":    {core.MachineKey("cp-2"), stepReboot, fact.No, restartingService, false},
+		"has old data":    {gone, clusterstate.JoinRemoved, fact.Yes, awaitingWipe, false},
+		"had no data":     {gone, clusterstate.JoinRemoved, fact.No, awaitingWipe, true},
+		"wipe not shown":  {gone, clusterstate.JoinReset, fact.Unknown, wiping, false},
+		"wiped":           {gone, clusterstate.JoinReset, fact.No, wiping, true},
+		"dead service":    {core.MachineKey("cp-2"), clusterstate.JoinReboot, fact.No, restartingService, false},
 	} {
 		in := inputWith(talos.EtcdObservation{Data: c.data})
 		etcd := core.EtcdView{Members: []talos.EtcdMember{{ID: 1, Name: "a"}, {ID: 2, Name: "b", Learner: true}, {ID: 3}}}
@@ -114,16 +115,17 @@ func TestJoinPhase(t *testing.T) {
 
 func TestRepairPhase(t *testing.T) {
 	for name, c := range map[string]struct {
-		step, boot string
-		age        time.Duration
-		want       repairPhase
+		step clusterstate.JoinStep
+		boot string
+		age  time.Duration
+		want repairPhase
 	}{
-		"just removed":     {stepRemoved, "", 0, repairDue},
-		"just refused":     {StepReset, "", 0, repairRefused},
-		"refused long ago": {StepReset, "", time.Hour, repairDue},
-		"sent":             {stepReboot, "current", 0, repairSent},
-		"sent long ago":    {stepReboot, "current", core.DefaultTiming().MendCap, repairIgnored},
-		"rebooted":         {stepReboot, "previous", 0, repairDue},
+		"just removed":     {clusterstate.JoinRemoved, "", 0, repairDue},
+		"just refused":     {clusterstate.JoinReset, "", 0, repairRefused},
+		"refused long ago": {clusterstate.JoinReset, "", time.Hour, repairDue},
+		"sent":             {clusterstate.JoinReboot, "current", 0, repairSent},
+		"sent long ago":    {clusterstate.JoinReboot, "current", core.DefaultTiming().MendCap, repairIgnored},
+		"rebooted":         {clusterstate.JoinReboot, "previous", 0, repairDue},
 	} {
 		join := &clusterstate.JoinState{Machine: "cp-2", Acts: 1, Step: c.step, BootID: c.boot, ActAt: phaseTime.Add(-c.age)}
 		require.Equal(t, c.want, repairPhaseOf(inputWith(talos.EtcdObservation{}), join, "current"), name)

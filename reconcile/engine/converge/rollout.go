@@ -3,6 +3,7 @@ package converge
 import (
 	"cmp"
 	"fmt"
+	"strings"
 
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/problem/remedy"
@@ -16,22 +17,24 @@ import (
 	"ichor.maesh.dev/statefile/clusterstate"
 )
 
-var phaseDescriptions = map[string]string{
-	core.PhaseTry:      "applying in try mode",
-	core.PhaseTried:    "in try mode",
-	core.PhaseConfirm:  "confirming",
-	core.PhaseSettle:   "settling",
-	core.PhaseRecover:  "recovering",
-	core.PhaseStage:    "staging",
-	core.PhaseAgain:    "waiting to retry",
-	core.PhaseDrain:    "draining",
-	core.PhaseReboot:   "rebooting",
-	core.PhaseUncordon: "uncordoning",
-	core.PhaseLater:    "waiting to retry the drain",
+var phaseDescriptions = map[clusterstate.RolloutPhase]string{
+	clusterstate.PhaseTry:      "applying in try mode",
+	clusterstate.PhaseTried:    "in try mode",
+	clusterstate.PhaseConfirm:  "confirming",
+	clusterstate.PhaseSettle:   "settling",
+	clusterstate.PhaseRecover:  "recovering",
+	clusterstate.PhaseStage:    "staging",
+	clusterstate.PhaseAgain:    "waiting to retry",
+	clusterstate.PhaseDrain:    "draining",
+	clusterstate.PhaseReboot:   "rebooting",
+	clusterstate.PhaseUncordon: "uncordoning",
+	clusterstate.PhaseLater:    "waiting to retry the drain",
 }
 
 // DescribePhase returns a rollout phase as shown to users.
-func DescribePhase(phase string) string { return cmp.Or(phaseDescriptions[phase], phase) }
+func DescribePhase(phase clusterstate.RolloutPhase) string {
+	return cmp.Or(phaseDescriptions[phase], string(phase))
+}
 
 // maxFailures is the number of ineffective attempts on a machine that stops a rollout.
 const maxFailures = 3
@@ -210,8 +213,8 @@ func configAction(in *core.Input, kind core.ActionKind, name string, seen core.S
 		Facts: map[string]string{"active": seen.Config.Active, "persistent": seen.Config.Persistent, "ready": core.YesNo(core.RunsReady(seen))},
 		Why:   fmt.Sprintf(why, name),
 	}
-	if failing := problemKeys(seen); failing != "" {
-		action.Facts["failing"] = failing
+	if failing := problemKeys(seen); len(failing) > 0 {
+		action.Facts["failing"] = strings.Join(failing, ",")
 	}
 	if passed := core.PassedChecks(in, name); passed != "" && kind == core.ActTry {
 		action.Facts["passed"] = passed

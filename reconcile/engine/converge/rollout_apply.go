@@ -148,7 +148,7 @@ func again(in *core.Input, next *clusterstate.State, r *clusterstate.RolloutStat
 		r.SetStopped(diag.Newf("the change failed on %s %d times (last error: %s); the rollout is stopped until Git changes", r.Machine,
 			r.Failures, why))
 	}
-	r.Phase = core.PhaseAgain
+	r.Phase = clusterstate.PhaseAgain
 	r.Since = in.Timestamp()
 	releaseLock(next)
 }

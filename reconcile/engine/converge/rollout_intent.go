@@ -2,6 +2,7 @@ package converge
 
 import (
 	"cmp"
+	"strings"
 	"time"
 
 	"ichor.maesh.dev/problem/diag"
@@ -18,16 +19,16 @@ func recordRollout(s *clusterstate.State, a core.Action, intent clusterstate.Int
 	r := s.FlightOf(a.Machine).Rollout
 	switch a.Kind {
 	case core.ActTry:
-		r = newRollout(s, a, core.PhaseTry, intent)
+		r = newRollout(s, a, clusterstate.PhaseTry, intent)
 	case core.ActStage:
 		canary.RecordStaged(s, a)
-		r = newRollout(s, a, core.PhaseStage, intent)
+		r = newRollout(s, a, clusterstate.PhaseStage, intent)
 	case core.ActConfirm:
-		r = cmp.Or(r, newRollout(s, a, core.PhaseConfirm, intent))
-		r.Phase = core.PhaseConfirm
+		r = cmp.Or(r, newRollout(s, a, clusterstate.PhaseConfirm, intent))
+		r.Phase = clusterstate.PhaseConfirm
 		r.Since = intent.At
 	case core.ActReboot:
-		r.Phase = core.PhaseReboot
+		r.Phase = clusterstate.PhaseReboot
 		r.Since = intent.At
 		r.BootID = a.Boot
 	}
@@ -38,10 +39,10 @@ func recordRollout(s *clusterstate.State, a core.Action, intent clusterstate.Int
 }
 
 // newRollout starts a rollout on a machine, keeping earlier failures of the same config.
-func newRollout(s *clusterstate.State, a core.Action, phase string, intent clusterstate.Intent) *clusterstate.RolloutState {
+func newRollout(s *clusterstate.State, a core.Action, phase clusterstate.RolloutPhase, intent clusterstate.Intent) *clusterstate.RolloutState {
 	r := &clusterstate.RolloutState{Machine: a.Machine, Digest: a.Digest, Phase: phase, Since: intent.At, BootID: a.Boot,
-		From: cmp.Or(a.Facts["persistent"], a.Facts["active"]), WasReady: a.Facts["ready"] == "yes", Failing: a.Facts["failing"],
-		Passed: a.Facts["passed"], Epoch: s.Writer.Epoch}
+		From: cmp.Or(a.Facts["persistent"], a.Facts["active"]), WasReady: a.Facts["ready"] == "yes", Failing: listedFact(a, "failing"),
+		Passed: listedFact(a, "passed"), Epoch: s.Writer.Epoch}
 	if had := s.FlightOf(a.Machine).Rollout; had != nil && had.Digest == a.Digest {
 		r.Failures = had.Failures
 		r.WasReady = had.WasReady
@@ -61,7 +62,9 @@ func reportRollout(d *steps.Decision, intent clusterstate.Intent, progress core.
 	return progress
 }
 
-func rebootSent(r *clusterstate.RolloutState) bool { return r != nil && r.Phase == core.PhaseReboot }
+func rebootSent(r *clusterstate.RolloutState) bool {
+	return r != nil && r.Phase == clusterstate.PhaseReboot
+}
 
 func resolveRollout(d *steps.Decision, intent clusterstate.Intent) steps.Outcome {
 	switch r := d.Next.FlightOf(intent.Machine).Rollout; {
@@ -96,7 +99,7 @@ func resolveConfig(d *steps.Decision, r *clusterstate.RolloutState, intent clust
 	stored := view.Persistent == intent.Digest
 	switch kind := core.ActionKind(intent.Action); {
 	case kind == core.ActTry && active:
-		r.Phase = core.PhaseTried
+		r.Phase = clusterstate.PhaseTried
 		r.Since = d.In.Timestamp()
 		core.RestartQuietPeriod(d.In, intent.Machine, memory)
 		return steps.Done(diag.New("the config is active in try mode"))
@@ -104,7 +107,7 @@ func resolveConfig(d *steps.Decision, r *clusterstate.RolloutState, intent clust
 		memory.ConfigDigest = intent.Digest
 		memory.PersistentDigest = intent.Digest
 		memory.StagedDigest = ""
-		r.Phase = core.PhaseSettle
+		r.Phase = clusterstate.PhaseSettle
 		r.Since = d.In.Timestamp()
 		return steps.Done(diag.New("the config is confirmed"))
 	case kind == core.ActStage && stored:
@@ -125,7 +128,7 @@ func ineffectiveConfig(d *steps.Decision, r *clusterstate.RolloutState, intent c
 	accepted := intent.Outcome == clusterstate.OutcomeOK
 	stillTrying := tries(r, view) && view.Active != d.Next.Machines[intent.Machine].ConfigDigest
 	if kind == core.ActConfirm && !accepted && stillTrying {
-		r.Phase = core.PhaseTried // The timeout of the try bounds the retries.
+		r.Phase = clusterstate.PhaseTried // The timeout of the try bounds the retries.
 		return steps.Ineffective("the call had no effect")
 	}
 	if kind == core.ActTry && accepted {
@@ -150,9 +153,9 @@ func refusedConfig(d *steps.Decision, r *clusterstate.RolloutState, intent clust
 		again(d.In, d.Next, r, "the machine refused it: "+intent.Message)
 		return steps.Ineffective("the machine refused it: " + intent.Message)
 	case intent.Action == string(core.ActConfirm):
-		r.Phase = core.PhaseTried // The try reverts unless it is confirmed soon.
+		r.Phase = clusterstate.PhaseTried // The try reverts unless it is confirmed soon.
 	case r.Failures > 0:
-		r.Phase = core.PhaseAgain
+		r.Phase = clusterstate.PhaseAgain
 		r.Since = d.In.Timestamp()
 	default:
 		setRollout(d.Next, r.Machine, nil)
@@ -163,10 +166,10 @@ func refusedConfig(d *steps.Decision, r *clusterstate.RolloutState, intent clust
 // resolveRolledReboot waits for a new boot ID.
 func resolveRolledReboot(d *steps.Decision, r *clusterstate.RolloutState, intent clusterstate.Intent) steps.Outcome {
 	if intent.Outcome == clusterstate.OutcomeRefused {
-		r.Phase = core.PhaseDrain
+		r.Phase = clusterstate.PhaseDrain
 		if failure := steps.RefusedByMachine(intent).Failure; failure != diag.None {
 			r.Failures++
-			r.Phase = core.PhaseUncordon
+			r.Phase = clusterstate.PhaseUncordon
 			r.Since = d.In.Timestamp()
 			r.Cause = failure.Cause()
 			if r.Failures >= maxFailures {
@@ -187,4 +190,12 @@ func resolveRolledReboot(d *steps.Decision, r *clusterstate.RolloutState, intent
 			With(remedies...))
 	}
 	return e
+}
+
+// listedFact returns the elements of a fact that is a list.
+func listedFact(a core.Action, key string) []string {
+	if a.Facts[key] == "" {
+		return nil
+	}
+	return strings.Split(a.Facts[key], ",")
 }

@@ -36,18 +36,18 @@ const (
 	stoppedAtReboot
 )
 
-var phaseOfStep = map[string]rolloutPhase{
-	core.PhaseTry:      sendingTry,
-	core.PhaseTried:    trying,
-	core.PhaseConfirm:  confirming,
-	core.PhaseSettle:   settling,
-	core.PhaseRecover:  recovering,
-	core.PhaseStage:    staging,
-	core.PhaseAgain:    awaitingRetry,
-	core.PhaseDrain:    draining,
-	core.PhaseReboot:   returning,
-	core.PhaseUncordon: uncordoning,
-	core.PhaseLater:    awaitingDrain,
+var phaseOfStep = map[clusterstate.RolloutPhase]rolloutPhase{
+	clusterstate.PhaseTry:      sendingTry,
+	clusterstate.PhaseTried:    trying,
+	clusterstate.PhaseConfirm:  confirming,
+	clusterstate.PhaseSettle:   settling,
+	clusterstate.PhaseRecover:  recovering,
+	clusterstate.PhaseStage:    staging,
+	clusterstate.PhaseAgain:    awaitingRetry,
+	clusterstate.PhaseDrain:    draining,
+	clusterstate.PhaseReboot:   returning,
+	clusterstate.PhaseUncordon: uncordoning,
+	clusterstate.PhaseLater:    awaitingDrain,
 }
 
 func phaseOf(r *clusterstate.RolloutState) rolloutPhase {

@@ -17,7 +17,7 @@ import (
 // rebooting reports whether a rollout has reached the reboot of its machine.
 func rebooting(r *clusterstate.RolloutState) bool {
 	switch r.Phase {
-	case core.PhaseDrain, core.PhaseReboot, core.PhaseUncordon, core.PhaseLater:
+	case clusterstate.PhaseDrain, clusterstate.PhaseReboot, clusterstate.PhaseUncordon, clusterstate.PhaseLater:
 		return true
 	}
 	return false
@@ -67,7 +67,7 @@ func (f *roller) beginDrains(wave []*schema.TalosMachine, together bool) (calls 
 	var records []*clusterstate.RolloutState
 	for _, m := range wave {
 		seen, _ := f.In.Observed(m.Metadata.Name)
-		r := &clusterstate.RolloutState{Machine: m.Metadata.Name, Digest: seen.Config.Wanted, Phase: core.PhaseDrain, Since: f.In.Timestamp(),
+		r := &clusterstate.RolloutState{Machine: m.Metadata.Name, Digest: seen.Config.Wanted, Phase: clusterstate.PhaseDrain, Since: f.In.Timestamp(),
 			BootID: seen.BootID, From: seen.Config.Active, WasReady: core.RunsReady(seen), Failing: problemKeys(seen), Epoch: f.Next.Writer.Epoch}
 		if together {
 			r.Evacuation = waves.NewDrain(f.Decision, CordonForRollout)
@@ -121,7 +121,7 @@ func (f *roller) needsNoReboot(name string) bool {
 // startUncordon leads to the end of the rollout on a machine.
 func (f *roller) startUncordon(m *schema.TalosMachine, r *clusterstate.RolloutState) (action *core.Action, done bool) {
 	r.Failures = 0
-	f.phase(r, core.PhaseUncordon)
+	f.phase(r, clusterstate.PhaseUncordon)
 	return f.reboot(m, r)
 }
 
@@ -134,7 +134,7 @@ func (f *roller) uncordon(m *schema.TalosMachine, r *clusterstate.RolloutState) 
 	if r.Failures == 0 || f.stateOf(r.Machine) != configStaged {
 		return nil, true
 	}
-	f.phase(r, core.PhaseLater)
+	f.phase(r, clusterstate.PhaseLater)
 	releaseLock(f.Next)
 	return nil, false
 }
@@ -202,13 +202,13 @@ func (f *roller) awaitNextDrain(m *schema.TalosMachine, r *clusterstate.RolloutS
 func (f *roller) drainAgain(m *schema.TalosMachine, r *clusterstate.RolloutState) (action *core.Action, done bool) {
 	r.Evacuation = nil
 	r.Cause = ""
-	r.DrainSettings = ""
+	r.DrainFailed = false
 	f.lockForReboot(r.Machine)
-	f.phase(r, core.PhaseDrain)
+	f.phase(r, clusterstate.PhaseDrain)
 	return f.reboot(m, r)
 }
 
-func (f *roller) phase(r *clusterstate.RolloutState, phase string) {
+func (f *roller) phase(r *clusterstate.RolloutState, phase clusterstate.RolloutPhase) {
 	r.Phase = phase
 	r.Since = f.In.Timestamp()
 }
@@ -276,8 +276,8 @@ func (f *roller) giveUp(m *schema.TalosMachine, r *clusterstate.RolloutState, wh
 	steps.RecordFailedDrain(f.Decision, name, r.Evacuation, why)
 	r.Failures++
 	r.Cause = why.Cause()
-	r.DrainSettings = steps.DrainSettings(f.In)
-	f.phase(r, core.PhaseUncordon)
+	r.DrainFailed = true
+	f.phase(r, clusterstate.PhaseUncordon)
 	f.verdicts[name] = core.Verdict{Reason: "RollingOut", Message: why}
 	return f.disrupt(m, r, steps.StageUncordon).Act
 }

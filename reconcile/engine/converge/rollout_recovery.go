@@ -30,7 +30,7 @@ func (f *roller) startRecovery(r *clusterstate.RolloutState) (done bool) {
 	case sendingTry, trying, confirming: // In the other phases, the time has run since the return.
 		r.Since = f.In.Timestamp()
 	}
-	r.Phase = core.PhaseRecover
+	r.Phase = clusterstate.PhaseRecover
 	r.SetStopped(diag.None)
 	releaseLock(f.Next)
 	return !f.awaitRecovery(r)

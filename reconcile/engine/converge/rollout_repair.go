@@ -13,7 +13,7 @@ import (
 // and still does. It may depend on other machines that need the same change.
 func noWorseAfterReboot(r *clusterstate.RolloutState, seen core.Seen) bool {
 	var before []string
-	for key := range strings.SplitSeq(r.Failing, ",") {
+	for _, key := range r.Failing {
 		component, _, _ := strings.Cut(key, "@") // Revisions start again at a boot.
 		before = append(before, component)
 	}

@@ -157,7 +157,7 @@ func endRollback(d *steps.Decision, b *clusterstate.Rollback, r *clusterstate.Ro
 		r = nil
 	}
 	if r == nil {
-		r = &clusterstate.RolloutState{Machine: b.Machine, Digest: b.Digest, From: b.To, Phase: core.PhaseAgain, Since: d.In.Timestamp(), WasReady: true}
+		r = &clusterstate.RolloutState{Machine: b.Machine, Digest: b.Digest, From: b.To, Phase: clusterstate.PhaseAgain, Since: d.In.Timestamp(), WasReady: true}
 	}
 	r.SetStopped(message)
 	d.Next.EditFlight(b.Machine, func(f *clusterstate.Flight) { f.Rollout, f.Rollback = r, nil })

@@ -3,9 +3,7 @@ package converge
 import (
 	"cmp"
 	"slices"
-	"strings"
 
-	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile/engine/activity"
 	"ichor.maesh.dev/reconcile/engine/admit"
@@ -20,7 +18,7 @@ import (
 func (f *roller) verifyTry(m *schema.TalosMachine, r *clusterstate.RolloutState, seen core.Seen, tried core.Wait) *core.Action {
 	name := m.Metadata.Name
 	if memory := f.Next.Machines[name]; memory.ConfigSentTo != "" && memory.LastReconciled.IsZero() && core.NodeIsNew(r, seen) {
-		r.WasReady, r.Failing = false, health.Node // A new cluster may not have its CNI yet.
+		r.WasReady, r.Failing = false, []string{health.Node} // A new cluster may not have its CNI yet.
 	}
 	why, caused := core.Unhealthy(f.In, f.Next, name), newProblems(r, seen)
 	if !core.Bootstrapped(f.Next) { // The try may have begun before Talos listed etcd, which cannot run yet.
@@ -57,23 +55,24 @@ func (f *roller) verifyTry(m *schema.TalosMachine, r *clusterstate.RolloutState,
 // BlameTry records that a machine refuses new connections while it tries a config, as behind a
 // firewall that keeps established ones. If the try then expires, it is not repeated.
 func BlameTry(s *clusterstate.State, machine string) {
-	if r := s.FlightOf(machine).Rollout; r != nil && r.Phase == core.PhaseTried {
+	if r := s.FlightOf(machine).Rollout; r != nil && r.Phase == clusterstate.PhaseTried {
 		r.Cause = core.NoNewConnection
 	}
 }
 
 // problemKeys lists a machine's problems in the form of RolloutState.Failing.
-func problemKeys(seen core.Seen) string {
-	keys := xslices.Map(core.Problems(seen), health.Problem.Key)
-	return strings.Join(keys, ",")
+func problemKeys(seen core.Seen) (keys []string) {
+	for _, p := range core.Problems(seen) {
+		keys = append(keys, p.Key())
+	}
+	return keys
 }
 
 // newProblems returns the problems that the machine did not have before the change. A component
 // that the change reconfigured always counts.
 func newProblems(r *clusterstate.RolloutState, seen core.Seen) health.Problems {
-	before := strings.Split(r.Failing, ",")
 	return slices.DeleteFunc(core.Problems(seen), func(p health.Problem) bool {
-		return slices.Contains(before, p.Key())
+		return slices.Contains(r.Failing, p.Key())
 	})
 }
 

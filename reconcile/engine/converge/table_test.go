@@ -47,7 +47,7 @@ func TestTable_MatchesActivities(t *testing.T) {
 func TestQueued_LockHolderYieldsOnlyToAPlannedCall(t *testing.T) {
 	// This rollout would queue an upgrade, and the upgrade's lock queues the rollout.
 	d := &steps.Decision{In: &core.Input{}, Next: &clusterstate.State{
-		Lock: &clusterstate.Lock{Holder: core.LockUpgrade}, Flights: statetest.RollingOut(&clusterstate.RolloutState{Phase: core.PhaseDrain}),
+		Lock: &clusterstate.Lock{Holder: core.LockUpgrade}, Flights: statetest.RollingOut(&clusterstate.RolloutState{Phase: clusterstate.PhaseDrain}),
 	}}
 	require.Empty(t, d.Queued(activity.Upgrade).String())
 	require.Empty(t, d.Queued(activity.FirstConfig).String())

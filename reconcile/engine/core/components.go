@@ -3,6 +3,7 @@ package core
 import (
 	"iter"
 
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/render"
@@ -17,46 +18,30 @@ type ImageChange struct {
 	From, To  string
 }
 
-// ImageChanges returns the images of a step, with its own component first.
+// ImageChanges returns the images of a step, with its leading component first.
 func ImageChanges(c *clusterstate.ComponentUpgrade) []ImageChange {
-	changes := []ImageChange{{render.Component(c.Component), c.From, c.To}}
-	for _, component := range KubernetesComponents[1:] {
-		if from, to := companion(c, component); *to != "" {
-			changes = append(changes, ImageChange{component, *from, *to})
-		}
-	}
-	return changes
+	return xslices.Map(c.Images, func(i clusterstate.ImageChange) ImageChange {
+		return ImageChange{Component: render.Component(i.Component), From: i.From, To: i.To}
+	})
 }
 
 // DescribeImages names the components of a step.
 func DescribeImages(c *clusterstate.ComponentUpgrade) string {
 	if others := len(ImageChanges(c)) - 1; others > 0 {
-		return c.Component + " and " + plural.Of(others, "other component", "other components")
+		return c.Lead().Component + " and " + plural.Of(others, "other component", "other components")
 	}
-	return c.Component
+	return c.Lead().Component
 }
 
 // NewStep returns the record of a step. Only its first change may be the API server's.
 func NewStep(in *Input, machine string, changes []ImageChange) clusterstate.ComponentUpgrade {
-	first := changes[0]
-	c := clusterstate.ComponentUpgrade{Machine: machine, Component: string(first.Component), From: first.From, To: first.To, Since: in.Timestamp()}
-	for _, change := range changes[1:] {
-		from, to := companion(&c, change.Component)
-		*from, *to = change.From, change.To
+	c := clusterstate.ComponentUpgrade{Machine: machine, Since: in.Timestamp()}
+	for n, change := range changes {
+		if n == 0 || change.To != "" {
+			c.Images = append(c.Images, clusterstate.ImageChange{Component: string(change.Component), From: change.From, To: change.To})
+		}
 	}
 	return c
-}
-
-func companion(c *clusterstate.ComponentUpgrade, component render.Component) (from, to *string) {
-	switch component {
-	case render.ControllerManager:
-		return &c.ControllerManagerFrom, &c.ControllerManagerTo
-	case render.Scheduler:
-		return &c.SchedulerFrom, &c.SchedulerTo
-	case render.Proxy:
-		return &c.ProxyFrom, &c.ProxyTo
-	}
-	return &c.KubeletFrom, &c.KubeletTo
 }
 
 // ImagesOf yields each image that an ActSetImage changes.

@@ -137,16 +137,16 @@ func (d *Downtime) addRunningWork() {
 		}
 		if r := f.Rollout; r != nil && r.Stopped == "" {
 			switch r.Phase {
-			case PhaseDrain, PhaseStage, PhaseAgain, PhaseLater:
-			case PhaseReboot, PhaseUncordon:
+			case clusterstate.PhaseDrain, clusterstate.PhaseStage, clusterstate.PhaseAgain, clusterstate.PhaseLater:
+			case clusterstate.PhaseReboot, clusterstate.PhaseUncordon:
 				d.addRecentReboot(r.Machine, r.BootID, r.Since)
-			case PhaseTry, PhaseTried: // A tried config can lock the agent out until Talos rolls it back.
+			case clusterstate.PhaseTry, clusterstate.PhaseTried: // A tried config can lock the agent out until Talos rolls it back.
 				add(r.Machine, answers(r.Machine) || d.now.Sub(r.Since) < TryTimeout(DefaultTiming(), d.isControlPlane(r.Machine))+reportDelay)
 			default:
 				add(r.Machine, answers(r.Machine))
 			}
 		}
-		if n := f.Node; n != nil && n.Stopped == "" && (n.Phase == UpgradeReboot || n.Phase == UpgradeUncordon) {
+		if n := f.Node; n != nil && n.Stopped == "" && (n.Phase == clusterstate.UpgradeReboot || n.Phase == clusterstate.UpgradeUncordon) {
 			d.addRecentReboot(n.Machine, n.BootID, n.Since)
 		}
 		if c := f.Component; c != nil {

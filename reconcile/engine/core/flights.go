@@ -40,7 +40,7 @@ func RollingBack(s *clusterstate.State) bool {
 
 // Advances reports whether the rollout on a machine is not stopped, and awaits neither a retry nor a recovery.
 func Advances(r *clusterstate.RolloutState) bool {
-	return r != nil && r.Stopped == "" && r.Phase != PhaseAgain && r.Phase != PhaseLater && r.Phase != PhaseRecover
+	return r != nil && r.Stopped == "" && r.Phase != clusterstate.PhaseAgain && r.Phase != clusterstate.PhaseLater && r.Phase != clusterstate.PhaseRecover
 }
 
 // FindRollout returns the rollout on the first machine that matches, or nil.
@@ -67,7 +67,7 @@ func WaveWaits(s *clusterstate.State) bool {
 func Stopped(f clusterstate.Flight) Verdict {
 	switch {
 	case f.Node != nil && f.Node.Stopped != "":
-		return Verdict{Reason: f.Node.Reason, Message: f.Node.Diagnose()}
+		return Verdict{Reason: string(f.Node.Failure), Message: f.Node.Diagnose()}
 	case f.Component != nil && f.Component.Stopped != "":
 		return Verdict{Reason: "UpgradeStopped", Message: f.Component.Diagnose()}
 	case f.Rollout != nil && f.Rollout.Stopped != "":
@@ -92,7 +92,7 @@ func Failed(f clusterstate.Flight) bool {
 
 // DrainFailed reports whether a rollout, which may be nil, waits to repeat a drain that has failed.
 func DrainFailed(r *clusterstate.RolloutState) bool {
-	return r != nil && r.Stopped == "" && r.Phase == PhaseLater && r.DrainSettings != ""
+	return r != nil && r.Stopped == "" && r.Phase == clusterstate.PhaseLater && r.DrainFailed
 }
 
 // ReasonDrainFailed is the status of a machine whose rollout or upgrade waits to repeat a drain.
@@ -100,7 +100,7 @@ const ReasonDrainFailed = "DrainFailed"
 
 // UpgradeDrainFailed is DrainFailed for a Talos upgrade, which may be nil.
 func UpgradeDrainFailed(n *clusterstate.NodeUpgrade) bool {
-	return n != nil && n.Stopped != "" && n.Reason == ReasonDrainFailed
+	return n != nil && n.Stopped != "" && n.Failure == clusterstate.UpgradeDrainFailed
 }
 
 // DrainOf returns the drain of a machine in flight, or nil.

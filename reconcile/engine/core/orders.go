@@ -18,7 +18,9 @@ type BackupOrder struct {
 	Digest string
 	At     time.Time
 	// Survivors is as in [clusterstate.BackupRequest].
-	Survivors string
+	Survivors []string
+	// Occasion is the change that the snapshot precedes, if an upgrade orders it.
+	Occasion string
 }
 
 // RecordBackupOrder records the request in s. It returns ErrStale if another one is pending.
@@ -34,7 +36,7 @@ func RecordBackupOrder(o BackupOrder, s *clusterstate.State) error {
 	if r := memory.Request; r != nil && r.Done.IsZero() {
 		return ErrStale
 	}
-	memory.Request = &clusterstate.BackupRequest{Digest: o.Digest, At: o.At, Survivors: o.Survivors}
+	memory.Request = &clusterstate.BackupRequest{Digest: o.Digest, At: o.At, Survivors: o.Survivors, PreUpgrade: o.Occasion != ""}
 	return nil
 }
 
@@ -77,7 +79,7 @@ type RestoreView struct {
 	// Marked is set once the marker is written, and Done once its restore has ended.
 	Marked, Done bool
 	// Undo is what cancelling would do.
-	Undo recovery.Undo
+	Undo clusterstate.Undo
 	// Restored is set once a restore that replaced etcd has ended. Cancelled is set if a
 	// cancellation ended it. Cordons holds the machines that it could not uncordon.
 	Restored *clusterstate.RestoreRecord

@@ -170,5 +170,5 @@ func PassedChecks(in *Input, name string) string {
 // NodeIsNew reports whether a machine fails only because of a Node that it did not have before a rollout's change.
 func NodeIsNew(r *clusterstate.RolloutState, seen Seen) bool {
 	problems := Problems(seen)
-	return seen.outside.reporting && len(problems) == 1 && problems.Has(health.Node) && !slices.Contains(strings.Split(r.Passed, ","), checkNode)
+	return seen.outside.reporting && len(problems) == 1 && problems.Has(health.Node) && !slices.Contains(r.Passed, checkNode)
 }

@@ -3,7 +3,6 @@ package core
 import (
 	"cmp"
 	"slices"
-	"strings"
 
 	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/statefile/clusterstate"
@@ -38,7 +37,7 @@ func WorkingPaths(in *Input, s *clusterstate.State, a Action, earlier []string) 
 
 // MissingPath names a path that worked before a machine's change and fails now, or is "".
 func MissingPath(in *Input, name string) string {
-	working := strings.Fields(in.Record(name).Paths.Working)
+	working := in.Record(name).Paths.Working
 	for _, n := range needs() {
 		if in.outside != nil && slices.Contains(working, n.name) && n.prove(in, name).Works == fact.No {
 			return "its path " + n.title + " has not returned"
@@ -59,19 +58,19 @@ func RecordsPaths(in *Input, a Action) bool {
 // MustKeep reports whether a machine runs a changed config, and has yet to show that a need is still met.
 func MustKeep(in *Input, name, path string) bool {
 	before := in.Record(name).Paths
-	if before.Working == "" {
+	if len(before.Working) == 0 {
 		return false
 	}
 	active := in.Seen[name].Config.Active
 	if active == "" || active == before.Config || transition.LostPath.AllowedBy(in.Cluster.Object) {
 		return false
 	}
-	return slices.Contains(strings.Fields(before.Working), path)
+	return slices.Contains(before.Working, path)
 }
 
 // keptNeeds returns the recorded needs that a changed machine must keep.
 func keptNeeds(in *Input, name string) []need {
-	if in.outside == nil || in.Record(name).Paths.Working == "" {
+	if in.outside == nil || len(in.Record(name).Paths.Working) == 0 {
 		return nil
 	}
 	return slices.DeleteFunc(needs(), func(n need) bool { return !MustKeep(in, name, n.name) })
@@ -131,7 +130,7 @@ func (n need) appliesTo(in *Input, r *clusterstate.RolloutState) bool {
 	case beforeChange:
 		return MustKeep(in, r.Machine, n.name)
 	case beforeTry:
-		return slices.Contains(strings.Split(r.Passed, ","), n.name)
+		return slices.Contains(r.Passed, n.name)
 	case byService:
 	}
 	return true

@@ -34,7 +34,7 @@ func UntestedPaths(in *Input, name string, working []string, earlier map[string]
 func UntestedByBoot(memory *clusterstate.MachineState) map[string]string {
 	untested := memory.UntestedPaths
 	for _, n := range needs() {
-		if n.external && !slices.Contains(strings.Fields(memory.Paths.Working), n.name) {
+		if n.external && !slices.Contains(memory.Paths.Working, n.name) {
 			untested = withCause(untested, n.name, "the config was not booted by Ichor")
 		}
 	}

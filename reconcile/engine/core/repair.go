@@ -55,5 +55,5 @@ func Trying(s *clusterstate.State, name string) bool {
 	if r == nil || r.Stopped != "" {
 		return false
 	}
-	return r.Phase == PhaseTry || r.Phase == PhaseTried || r.Phase == PhaseConfirm
+	return r.Phase == clusterstate.PhaseTry || r.Phase == clusterstate.PhaseTried || r.Phase == clusterstate.PhaseConfirm
 }

@@ -110,7 +110,7 @@ func plans() []planned {
 	}
 	marked := func(phase clusterstate.OperationPhase, undo string) clusterstate.OperationState {
 		op := at(phase, 1)
-		op.Kind, op.Action, op.Target, op.Step, op.Marked, op.Undo = "etcd-restore", "", "hourly", "joining", true, undo
+		op.Kind, op.Action, op.Target, op.Step, op.Marked, op.Undo = "etcd-restore", "", "hourly", "joining", true, clusterstate.Undo(undo)
 		return op
 	}
 	resume := schema.OperationSpec{Kind: schema.OperationResume, Resume: &schema.ResumeOperation{Operation: named.Name, Digest: "d1", Pause: 2}}

@@ -67,10 +67,10 @@ func nextBackup(s Situation) move {
 		}
 	case mine && request.Done.IsZero():
 		m.Wait = diag.Newf("taking and uploading a snapshot (backup %s)", name)
-		if request.Survivors != "" {
-			m.Wait = diag.Newf("copying, drilling and uploading the etcd database of %s (backup %s)", request.Survivors, name)
+		if len(request.Survivors) > 0 {
+			m.Wait = diag.Newf("copying, drilling and uploading the etcd database of %s (backup %s)", strings.Join(request.Survivors, ","), name)
 		}
-	case mine && asked && request.Stored():
+	case mine && asked && request.Stored:
 		m.Done = diag.Newf("backup %s %s", name, request.Outcome)
 		if request.Unread != "" {
 			m.Done = diag.Newf("%s, which may not be the newest data: %s", m.Done, request.Unread)
@@ -95,7 +95,7 @@ func (s Situation) ask(name string) {
 		s.Op.Sent = map[string]int{}
 	}
 	s.Op.Sent[stepRequested] = s.Op.Pause + 1
-	survivors := strings.Join(steps.Survivors(s.Decision), ",")
+	survivors := steps.Survivors(s.Decision)
 	s.Plan.Backups = append(s.Plan.Backups, core.BackupOrder{Backup: name, Digest: s.Op.Digest, At: OperationTime(s.Decision), Survivors: survivors})
 }
 

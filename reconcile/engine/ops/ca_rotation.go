@@ -224,7 +224,7 @@ func (s Situation) rotationSnapshot(when string) steps.Progress {
 	if b == nil {
 		return steps.Progress{}
 	}
-	p := steps.AwaitSnapshot(s.Decision, b.Metadata.Name, fmt.Sprintf("rotation:%.12s:%d:%s", s.Op.Digest, s.Op.Pause, when))
+	p := steps.AwaitSnapshot(s.Decision, core.BackupOrder{Backup: b.Metadata.Name, Digest: fmt.Sprintf("rotation:%.12s:%d:%s", s.Op.Digest, s.Op.Pause, when)})
 	if p.Stuck != diag.None {
 		p.Stuck = diag.Newf("backup %s cannot take the snapshot %s the rotation (%s)", b.Metadata.Name, when, p.Stuck)
 	}

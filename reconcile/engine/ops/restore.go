@@ -393,7 +393,7 @@ func NextRestore(s Situation) move {
 			s.Spec.EtcdRestore.Snapshot.Name)}
 	}
 	s.Op.Marked = s.Op.Marked || view.Marked
-	s.Op.Undo = string(view.Undo)
+	s.Op.Undo = view.Undo
 	if s.Op.Marked {
 		s.Op.WayOut = RecoverCommand(s.In, s.Spec.EtcdRestore)
 	}
@@ -403,13 +403,13 @@ func NextRestore(s Situation) move {
 		podsNote, restarting := s.restartAfterRestore(view)
 		if restarting {
 			order.Marked = true
-			s.Plan.Restore, s.Op.Undo = order, string(recovery.UndoEnd)
+			s.Plan.Restore, s.Op.Undo = order, clusterstate.UndoEnd
 			return move{Step: stepRestartPods, Wait: diag.New("etcd is restored; making sure that it brought back no earlier Kubernetes CA")}
 		}
 		note, pending := s.snapshotAfter(view)
 		if pending {
 			order.Marked = true
-			s.Plan.Restore, s.Op.Undo = order, string(recovery.UndoEnd)
+			s.Plan.Restore, s.Op.Undo = order, clusterstate.UndoEnd
 			return move{Step: stepRequested, Wait: diag.New("etcd is restored; taking a snapshot of it")}
 		}
 		m = s.finishRestore(view)

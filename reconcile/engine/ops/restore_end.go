@@ -12,7 +12,6 @@ import (
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
-	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/recovery/restorecheck"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
@@ -115,7 +114,7 @@ func cancelRestore(_ *clusterstate.State, op *clusterstate.OperationState) (effe
 	case op.Undo == "":
 		return "", fmt.Sprintf("%s cannot be cancelled now: the control planes are being wiped and etcd has not recovered yet; "+
 			"let it continue, or, if it is paused, resume it or run the recovery command in its status", op.Name)
-	case op.Undo == string(recovery.UndoRejoin):
+	case op.Undo == clusterstate.UndoRejoin:
 		return fmt.Sprintf("%s (%s) is rolled back: the control planes that left etcd rejoin it one at a time, and no data is lost", op.Name, About(op)), ""
 	}
 	return fmt.Sprintf("%s (%s) is cancelled: the current etcd is kept, and Ichor joins the remaining control planes as usual", op.Name, About(op)), ""

@@ -43,13 +43,13 @@ func (s Situation) backupSeesMarker() bool {
 // accepted writes since that one stopped.
 func (s Situation) preRestoreExpired() bool {
 	r := s.preRestoreRequest()
-	return r != nil && r.Stored() && r.Done.Before(s.Next.Writer.Since.Truncate(time.Second))
+	return r != nil && r.Stored && r.Done.Before(s.Next.Writer.Since.Truncate(time.Second))
 }
 
 // copySurvivor pauses the restore if its copy is missing or incomplete, unless the signer allows that.
 func (s Situation) copySurvivor() move {
 	spec, request := s.Spec.EtcdRestore, s.preRestoreRequest()
-	if request != nil && request.Survivors == "" && !request.Done.IsZero() && !request.Stored() {
+	if request != nil && len(request.Survivors) == 0 && !request.Done.IsZero() && !request.Stored {
 		s.ask(spec.BackupRef.Name)
 		return move{Step: StepPreparing, Wait: diag.New("etcd stopped before it provided a snapshot; requesting a copy of its database")}
 	}
@@ -130,7 +130,7 @@ func (s Situation) preRestoreRequest() *clusterstate.BackupRequest {
 // copyRequested reports whether the restore has stopped waiting for etcd since its last resume.
 func (s Situation) copyRequested() bool {
 	r := s.preRestoreRequest()
-	return r != nil && r.Survivors != "" && s.Op.Sent[stepRequested] > s.Op.Pause
+	return r != nil && len(r.Survivors) > 0 && s.Op.Sent[stepRequested] > s.Op.Pause
 }
 
 // copyNote tells at the end of a restore what became of the data that it replaced.
@@ -144,11 +144,11 @@ func (s Situation) copyNote() string {
 			return "; " + backup.ReplacedNote(snapshot.Name, snapshot.Time)
 		}
 	}
-	if r.Survivors == "" {
+	if len(r.Survivors) == 0 {
 		return ""
 	}
 	why := "its backup did not start in time"
-	if !r.Done.IsZero() && !r.Stored() {
+	if !r.Done.IsZero() && !r.Stored {
 		why = r.Outcome
 	}
 	return fmt.Sprintf("; the replaced database was not kept (%s)", why)

@@ -80,7 +80,7 @@ func storeRequested(s ops.Situation) {
 	}
 	defer ops.NextRestore(s)
 	order := s.Plan.Backups[0]
-	request := &clusterstate.BackupRequest{Digest: order.Digest, Survivors: order.Survivors, Done: s.In.Now, Outcome: clusterstate.StoredOutcome("a snapshot")}
+	request := &clusterstate.BackupRequest{Digest: order.Digest, Survivors: order.Survivors, Done: s.In.Now, Stored: true}
 	s.In.State.Backups = map[string]*clusterstate.BackupState{order.Backup: {Request: request}}
 }
 

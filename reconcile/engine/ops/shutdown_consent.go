@@ -15,10 +15,6 @@ import (
 // A shutdown is signed for the boots that run at that time. If the machines have booted since, the
 // occasion has passed, and Ichor could not power them on again.
 
-// restartedByIchor replaces the boot ID of a machine that other work restarts while a shutdown waits.
-// The ID of the resulting boot is appended once it is seen, so that a later power cut is not excused too.
-const restartedByIchor = "restart:"
-
 // awaitsFirstCall reports whether an operation is a shutdown that has sent nothing. A cluster
 // shutdown that has recorded its machines' boots follows those instead.
 func awaitsFirstCall(op *clusterstate.OperationState) bool {
@@ -42,7 +38,7 @@ func trackQueuedBoots(in *core.Input, s *clusterstate.State, op *clusterstate.Op
 		return
 	}
 	if op.QueuedBoots == nil {
-		op.QueuedBoots = map[string]string{}
+		op.QueuedBoots = map[string]clusterstate.QueuedBoot{}
 	}
 	for name, memory := range s.Machines {
 		seen, _ := in.Observed(name)
@@ -50,11 +46,11 @@ func trackQueuedBoots(in *core.Input, s *clusterstate.State, op *clusterstate.Op
 		switch {
 		case !shutsDown(op, name):
 		case awaitsRestart(s, name) && seen.BootID == s.FlightOf(name).Intent.BootID:
-			op.QueuedBoots[name] = restartedByIchor
-		case awaitsRestart(s, name), boot == restartedByIchor, !recorded && followedRestart(in, s, op, name):
-			op.QueuedBoots[name] = restartedByIchor + seen.BootID
+			op.QueuedBoots[name] = clusterstate.QueuedBoot{Restarted: true}
+		case awaitsRestart(s, name), boot.Restarted && boot.BootID == "", !recorded && followedRestart(in, s, op, name):
+			op.QueuedBoots[name] = clusterstate.QueuedBoot{BootID: seen.BootID, Restarted: true}
 		case !recorded && memory.BootID != "":
-			op.QueuedBoots[name] = memory.BootID
+			op.QueuedBoots[name] = clusterstate.QueuedBoot{BootID: memory.BootID}
 		}
 	}
 }
@@ -87,11 +83,11 @@ func restartedSinceSigned(in *core.Input, s *clusterstate.State, op *clusterstat
 	for _, name := range stoppable(in, s) {
 		seen, _ := in.Observed(name)
 		boot, recorded := op.QueuedBoots[name]
-		causedByIchor := boot == restartedByIchor || boot == restartedByIchor+seen.BootID
+		causedByIchor := boot.Restarted && (boot.BootID == "" || boot.BootID == seen.BootID)
 		if !shutsDown(op, name) || seen.BootID == "" || causedByIchor {
 			continue
 		}
-		hasNewBoot := recorded && seen.BootID != boot
+		hasNewBoot := recorded && seen.BootID != boot.BootID
 		if !hasNewBoot && !seen.BootedAt.After(signed) {
 			return diag.None
 		}

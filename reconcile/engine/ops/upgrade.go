@@ -80,7 +80,7 @@ func nextUpgrade(s Situation) move {
 	case n == nil || n.Operation != s.Op.Digest:
 		return move{Step: stepPrepare, act: r.Action, Wait: r.Message}
 	default:
-		return move{Step: n.Phase, act: r.Action, Wait: r.Message}
+		return move{Step: string(n.Phase), act: r.Action, Wait: r.Message}
 	}
 }
 

@@ -88,7 +88,7 @@ func withEtcdData(d *Decision) []string {
 // copyRequested reports whether an operation waits for a copy of a survivor's database.
 func copyRequested(state *clusterstate.State) bool {
 	for _, b := range state.Backups {
-		if r := b.Request; r != nil && r.Survivors != "" && r.Done.IsZero() {
+		if r := b.Request; r != nil && len(r.Survivors) > 0 && r.Done.IsZero() {
 			return true
 		}
 	}

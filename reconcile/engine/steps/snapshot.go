@@ -15,15 +15,15 @@ func ActiveBackup(c core.Cluster) *schema.TalosEtcdBackup {
 	return xslices.First(c.Backups, func(b *schema.TalosEtcdBackup) bool { return !b.Spec.Suspend })
 }
 
-// AwaitSnapshot requests a snapshot under a key, and is done once that is stored. After a failure it
+// AwaitSnapshot places an order for a snapshot, and is done once that is stored. After a failure it
 // is stuck for a while and then requests another.
-func AwaitSnapshot(d *Decision, backup, key string) Progress {
-	memory := cmp.Or(d.In.State.Backups[backup], &clusterstate.BackupState{})
+func AwaitSnapshot(d *Decision, order core.BackupOrder) Progress {
+	memory := cmp.Or(d.In.State.Backups[order.Backup], &clusterstate.BackupState{})
 	failed := func(why diag.Message) Progress { return Progress{Stuck: cmp.Or(why, diag.New("it has not started"))} }
 	if hold := BackupHold(d.Next, *d.In); hold.Reason != "" {
 		return failed(diag.New(hold.Message))
 	}
-	switch snapshotPhaseOf(d.In, memory.Request, key) {
+	switch snapshotPhaseOf(d.In, memory.Request, order.Digest) {
 	case snapshotOverdue:
 		return failed(memory.Ready.Diagnose())
 	case snapshotStored:
@@ -32,10 +32,11 @@ func AwaitSnapshot(d *Decision, backup, key string) Progress {
 		return failed(diag.New(memory.Request.Outcome))
 	case snapshotDue:
 		if len(d.Plan.Backups) == 0 {
-			d.Plan.Backups = []core.BackupOrder{{Backup: backup, Digest: key, At: d.In.Timestamp()}}
+			order.At = d.In.Timestamp()
+			d.Plan.Backups = []core.BackupOrder{order}
 		}
 	}
-	return Progress{Wait: diag.Newf("taking a snapshot (backup %s)", backup)}
+	return Progress{Wait: diag.Newf("taking a snapshot (backup %s)", order.Backup)}
 }
 
 // snapshotPhase is the phase of a snapshot that some work needs.
@@ -63,7 +64,7 @@ func snapshotPhaseOf(in *core.Input, r *clusterstate.BackupRequest, key string) 
 		return snapshotPending
 	case r.Digest != key:
 		return snapshotDue
-	case r.Stored():
+	case r.Stored:
 		return snapshotStored
 	case in.Now.Sub(r.Done).Abs() < in.Timing.ComeBack:
 		return snapshotFailed

@@ -15,7 +15,6 @@ func TestSnapshotPhase(t *testing.T) {
 	now := time.Date(2026, 11, 30, 12, 0, 0, 0, time.UTC)
 	in := &core.Input{Now: now, Timing: core.DefaultTiming()}
 	old := now.Add(-in.Timing.ComeBack)
-	stored := clusterstate.StoredOutcome("snapshot")
 	for name, c := range map[string]struct {
 		request *request
 		want    snapshotPhase
@@ -24,8 +23,8 @@ func TestSnapshotPhase(t *testing.T) {
 		"requested":          {&request{Digest: "key", At: now}, snapshotPending},
 		"another is running": {&request{Digest: "other", At: old, Started: old}, snapshotPending},
 		"never started":      {&request{Digest: "key", At: old}, snapshotOverdue},
-		"stored":             {&request{Digest: "key", Done: old, Outcome: stored}, snapshotStored},
-		"another is stored":  {&request{Digest: "other", Done: now, Outcome: stored}, snapshotDue},
+		"stored":             {&request{Digest: "key", Done: old, Stored: true}, snapshotStored},
+		"another is stored":  {&request{Digest: "other", Done: now, Stored: true}, snapshotDue},
 		"just failed":        {&request{Digest: "key", Done: now}, snapshotFailed},
 		"failed long ago":    {&request{Digest: "key", Done: old}, snapshotDue},
 	} {

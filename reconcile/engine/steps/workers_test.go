@@ -18,10 +18,10 @@ func TestRemedies_OmitRemovalDuringTry(t *testing.T) {
 		removal bool
 	}{
 		"no try":           {clusterstate.State{}, true},
-		"another's try":    {clusterstate.State{Flights: statetest.RollingOut(&clusterstate.RolloutState{Machine: "b", Phase: core.PhaseTried})}, true},
-		"a stopped try":    {clusterstate.State{Flights: statetest.RollingOut(&clusterstate.RolloutState{Machine: "a", Phase: core.PhaseTried, Stopped: "late"})}, true},
-		"a try being sent": {clusterstate.State{Flights: statetest.RollingOut(&clusterstate.RolloutState{Machine: "a", Phase: core.PhaseTry})}, false},
-		"an active try":    {clusterstate.State{Flights: statetest.RollingOut(&clusterstate.RolloutState{Machine: "a", Phase: core.PhaseTried})}, false},
+		"another's try":    {clusterstate.State{Flights: statetest.RollingOut(&clusterstate.RolloutState{Machine: "b", Phase: clusterstate.PhaseTried})}, true},
+		"a stopped try":    {clusterstate.State{Flights: statetest.RollingOut(&clusterstate.RolloutState{Machine: "a", Phase: clusterstate.PhaseTried, Stopped: "late"})}, true},
+		"a try being sent": {clusterstate.State{Flights: statetest.RollingOut(&clusterstate.RolloutState{Machine: "a", Phase: clusterstate.PhaseTry})}, false},
+		"an active try":    {clusterstate.State{Flights: statetest.RollingOut(&clusterstate.RolloutState{Machine: "a", Phase: clusterstate.PhaseTried})}, false},
 		"a try of CAs":     {clusterstate.State{Flights: statetest.Calling(&clusterstate.Intent{Machine: "a", Action: string(core.ActTryCAs)})}, false},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -155,7 +155,7 @@ func recordParts(d *steps.Decision, t *clusterstate.Trial, a core.Action) {
 			earlier.Lines = addSettings(earlier.Lines, part.Lines)
 		}
 		if part.Kind == clusterstate.PartConfig {
-			m.Edits = addEdits(m.Edits, d.In.Seen[a.Machine].Config.Edits)
+			m.Edits = addEdits(m.Edits, editsOf(d.In.Seen[a.Machine].Config))
 		}
 		sentPart(t, a.Machine, part).Commit = d.In.Cluster.Commit
 		recordCommit(d, t)
@@ -172,7 +172,7 @@ func recordParts(d *steps.Decision, t *clusterstate.Trial, a core.Action) {
 func partsOf(d *steps.Decision, a core.Action) (parts []clusterstate.Part) {
 	seen := d.In.Seen[a.Machine]
 	config := clusterstate.Part{Kind: clusterstate.PartConfig, From: seen.Config.ActiveSettings, To: seen.Config.WantedSettings}
-	config.Lines = joinDigests(settingsOf(seen.Config.Diff))
+	config.Lines = boundDigests(settingsOf(seen.Config.Diff))
 	switch a.Kind {
 	case core.ActTry:
 		if !seen.Config.OnlyInstaller {

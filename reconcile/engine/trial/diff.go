@@ -3,6 +3,10 @@ package trial
 import (
 	"slices"
 	"strings"
+
+	"ichor.maesh.dev/internal/helper/xslices"
+	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // maxDigests bounds the settings that the record keeps of one change.
@@ -20,11 +24,11 @@ func changedLines(diff string) (lines []string) {
 }
 
 // addSettings returns the value of Part.Lines after a further change. What is not known stays so.
-func addSettings(earlier, later string) string {
-	if earlier == "" || later == "" {
-		return ""
+func addSettings(earlier, later []string) []string {
+	if len(earlier) == 0 || len(later) == 0 {
+		return nil
 	}
-	return joinDigests(strings.Fields(earlier + " " + later))
+	return boundDigests(slices.Concat(earlier, later))
 }
 
 // settingsOf returns a digest of the key of each changed value. All values without a key, such as
@@ -48,31 +52,34 @@ func settingsOf(diff string) (digests []string) {
 func keyDigest(key string) string { return shortDigest(key)[:6] }
 
 // addEdits returns the value of TrialMachine.Edits after a further change. A value that it replaces is no longer a suspect.
-func addEdits(earlier, later string) string {
-	edits := strings.Fields(earlier)
-	for edit := range strings.FieldsSeq(later) {
-		name, _, _ := strings.Cut(edit, ":")
-		edits = slices.DeleteFunc(edits, func(other string) bool { return strings.HasPrefix(other, name+":") })
+func addEdits(earlier, later []clusterstate.Edit) []clusterstate.Edit {
+	edits := slices.Clone(earlier)
+	for _, edit := range later {
+		edits = slices.DeleteFunc(edits, func(other clusterstate.Edit) bool { return other.Setting == edit.Setting })
 		if len(edits) < maxDigests {
 			edits = append(edits, edit)
 		}
 	}
-	return strings.Join(edits, " ")
+	return edits
 }
 
-// valuesOf returns the second half of each edit. It is the same for a list's entry at any position.
-func valuesOf(edits string) (values []string) {
-	for edit := range strings.FieldsSeq(edits) {
-		_, value, _ := strings.Cut(edit, ":")
-		values = append(values, value)
+// editsOf returns the settings that a machine's config in Git changes.
+func editsOf(view core.ConfigView) (edits []clusterstate.Edit) {
+	for edit := range strings.FieldsSeq(view.Edits) {
+		setting, value, _ := strings.Cut(edit, ":")
+		edits = append(edits, clusterstate.Edit{Setting: setting, Value: value})
 	}
-	return values
+	return edits
 }
 
-// joinDigests returns the stored form of a list, which is empty if the list is too long to keep.
-func joinDigests(digests []string) string {
+func valuesOf(edits []clusterstate.Edit) []string {
+	return xslices.Map(edits, func(e clusterstate.Edit) string { return e.Value })
+}
+
+// boundDigests returns nil for a list that is too long to keep.
+func boundDigests(digests []string) []string {
 	if len(digests) > maxDigests {
-		return ""
+		return nil
 	}
-	return strings.Join(digests, " ")
+	return digests
 }

@@ -3,7 +3,6 @@ package trial
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/text/duration"
@@ -107,8 +106,9 @@ func replaces(sent, earlier clusterstate.Part) bool {
 	if sent.Kind != clusterstate.PartConfig || sent.To == earlier.From {
 		return true
 	}
-	since, known := strings.CutPrefix(sent.Lines, earlier.Lines)
-	return known && core.ContainsAny(strings.Fields(since), strings.Fields(earlier.Lines))
+	n := len(earlier.Lines)
+	continues := len(sent.Lines) >= n && slices.Equal(sent.Lines[:n], earlier.Lines)
+	return continues && core.ContainsAny(sent.Lines[n:], earlier.Lines)
 }
 
 // forgetEndedPods stops counting the pods that a kubelet ended under a config that has been superseded.

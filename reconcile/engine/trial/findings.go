@@ -184,7 +184,7 @@ func commitOfNew(t *clusterstate.Trial, f clusterstate.Finding) string {
 }
 
 // editsOfNew returns the settings that a new finding holds. Those of a commit after the held one are no suspects.
-func editsOfNew(t *clusterstate.Trial, f clusterstate.Finding) string {
+func editsOfNew(t *clusterstate.Trial, f clusterstate.Finding) []clusterstate.Edit {
 	if f.Commit == t.Commit {
 		return t.Machines[f.Machine].Edits
 	}
@@ -193,7 +193,7 @@ func editsOfNew(t *clusterstate.Trial, f clusterstate.Finding) string {
 			return earlier.Edits
 		}
 	}
-	return ""
+	return nil
 }
 
 func factsOf(d *steps.Decision, t *clusterstate.Trial, f clusterstate.Finding) findingFacts {

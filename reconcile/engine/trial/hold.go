@@ -146,7 +146,7 @@ func repeatsHeldEdit(d *steps.Decision, f clusterstate.Finding, name string, par
 	if part.Kind != clusterstate.PartConfig && part.Kind != clusterstate.PartTalos { // An image boots with the config in Git.
 		return false
 	}
-	return core.ContainsAny(valuesOf(d.In.Seen[name].Config.Edits), valuesOf(f.Edits))
+	return core.ContainsAny(valuesOf(editsOf(d.In.Seen[name].Config)), valuesOf(f.Edits))
 }
 
 // changesRelease is false for an image that only has other extensions.

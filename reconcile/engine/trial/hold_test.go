@@ -37,7 +37,7 @@ func TestSettingsOf(t *testing.T) {
 }
 
 func TestReplaces(t *testing.T) {
-	failed := clusterstate.Part{Kind: clusterstate.PartConfig, From: "a", To: "b", Lines: joinDigests(settingsOf("+    memory: 22Gi\n"))}
+	failed := clusterstate.Part{Kind: clusterstate.PartConfig, From: "a", To: "b", Lines: boundDigests(settingsOf("+    memory: 22Gi\n"))}
 	for diff, want := range map[string]bool{
 		"-    memory: (hidden 4)\n+    memory: 1Gi\n": true,
 		"-    memory: (hidden 4)\n":                   true,
@@ -46,7 +46,7 @@ func TestReplaces(t *testing.T) {
 	} {
 		sent := failed
 		sent.To = "c"
-		sent.Lines = addSettings(failed.Lines, joinDigests(settingsOf(diff)))
+		sent.Lines = addSettings(failed.Lines, boundDigests(settingsOf(diff)))
 		require.Equal(t, want, replaces(sent, failed), diff)
 	}
 }

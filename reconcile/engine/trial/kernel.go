@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/kube/workload"
@@ -24,7 +23,7 @@ func changedKernelSettings(d *steps.Decision, t *clusterstate.Trial, name string
 	if sent == nil || active == nil {
 		return nil
 	}
-	changed := strings.Fields(sent.Lines)
+	changed := sent.Lines
 	declared := kernelsettings.Of(active)
 	maps.DeleteFunc(declared, func(setting, _ string) bool {
 		key := kernelsettings.Key(setting)

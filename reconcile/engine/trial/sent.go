@@ -104,7 +104,7 @@ func machinesBehind(d *steps.Decision, machines []*schema.TalosMachine, part clu
 	for _, m := range machines {
 		seen := d.In.Seen[m.Metadata.Name]
 		// An operation can install a newer release that no commit has requested.
-		runsOlderTalos := part == TalosPart && older(seen.TalosVersion, seen.Config.Installer.Version)
+		runsOlderTalos := part.Kind == clusterstate.PartTalos && older(seen.TalosVersion, seen.Config.Installer.Version)
 		if runsOlderTalos || lacks(d, m, part) {
 			names = append(names, m.Metadata.Name)
 		}

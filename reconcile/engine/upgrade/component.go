@@ -38,8 +38,8 @@ func apiServerServes(seen core.Seen, image string) bool {
 // because Talos would restart the API server again for it.
 func dueChanges(c *clusterstate.ComponentUpgrade, seen core.Seen) []core.ImageChange {
 	// A pod's status can be Ready just before its first crash.
-	answers := seen.APIServer.Ready == fact.Yes && semver.Compare(seen.APIServer.Version, imagename.ReleaseOf(c.To)) == 0 || seen.APIServer.Blocked && apiServerServes(seen, c.To)
-	barrier := c.Component == string(render.APIServer) && minor(imagename.ReleaseOf(c.To)) > minor(imagename.ReleaseOf(c.From)) && !answers
+	answers := seen.APIServer.Ready == fact.Yes && semver.Compare(seen.APIServer.Version, imagename.ReleaseOf(c.Lead().To)) == 0 || seen.APIServer.Blocked && apiServerServes(seen, c.Lead().To)
+	barrier := c.Lead().Component == string(render.APIServer) && minor(imagename.ReleaseOf(c.Lead().To)) > minor(imagename.ReleaseOf(c.Lead().From)) && !answers
 	return slices.DeleteFunc(core.ImageChanges(c), func(i core.ImageChange) bool {
 		return seen.Config.Images.Of(i.Component) == i.To || barrier && i.Component != render.APIServer && i.Component != render.Scheduler
 	})
@@ -48,12 +48,12 @@ func dueChanges(c *clusterstate.ComponentUpgrade, seen core.Seen) []core.ImageCh
 // describeStep returns what a step is doing.
 func describeStep(c *clusterstate.ComponentUpgrade) string {
 	verb := "upgrading"
-	if c.To == c.From {
+	if c.Lead().To == c.Lead().From {
 		verb = "reverting"
-	} else if semver.Compare(imagename.ReleaseOf(c.To), imagename.ReleaseOf(c.From)) < 0 {
+	} else if semver.Compare(imagename.ReleaseOf(c.Lead().To), imagename.ReleaseOf(c.Lead().From)) < 0 {
 		verb = "downgrading"
 	}
-	return fmt.Sprintf("%s %s on %s to %s", verb, core.DescribeImages(c), c.Machine, imagename.ReleaseOf(c.To))
+	return fmt.Sprintf("%s %s on %s to %s", verb, core.DescribeImages(c), c.Machine, imagename.ReleaseOf(c.Lead().To))
 }
 
 // stepPhase is the phase of a Kubernetes step whose machine has not shown the result yet.
@@ -144,7 +144,7 @@ func leavesMachine(d *steps.Decision, c *clusterstate.ComponentUpgrade) bool {
 
 // wasRefused reports whether a step has used up its attempts, and its machine has none of its images.
 func wasRefused(c *clusterstate.ComponentUpgrade, seen core.Seen) bool {
-	if c.Failures < maxFailures || c.To == c.From {
+	if c.Failures < maxFailures || c.Lead().To == c.Lead().From {
 		return false
 	}
 	return !slices.ContainsFunc(core.ImageChanges(c), func(i core.ImageChange) bool { return seen.Config.Images.Of(i.Component) == i.To })
@@ -161,7 +161,7 @@ func setImages(d *steps.Decision, c *clusterstate.ComponentUpgrade, seen core.Se
 	}
 	set.Scheduler = set.With.Scheduler
 	set.Why = describeStep(c)
-	if string(set.Component) != c.Component {
+	if string(set.Component) != c.Lead().Component {
 		set.Facts["component"] = string(set.Component)
 	}
 	return sending(d.Queued(activity.Upgrade), set)
@@ -196,9 +196,9 @@ func revertIfSuperseded(d *steps.Decision, c *clusterstate.ComponentUpgrade, see
 	back := core.ImageChanges(c)
 	// A failing kubelet takes the pod's status with it, but it got its image only after the API server had answered.
 	followed := func(i core.ImageChange) bool {
-		return i.Component == render.Kubelet && seen.Config.Images.Kubelet == i.To && minor(imagename.ReleaseOf(c.To)) > minor(imagename.ReleaseOf(c.From))
+		return i.Component == render.Kubelet && seen.Config.Images.Kubelet == i.To && minor(imagename.ReleaseOf(c.Lead().To)) > minor(imagename.ReleaseOf(c.Lead().From))
 	}
-	if len(back) > 1 && back[0].Component == render.APIServer && (apiServerServes(seen, c.To) || slices.ContainsFunc(back, followed)) {
+	if len(back) > 1 && back[0].Component == render.APIServer && (apiServerServes(seen, c.Lead().To) || slices.ContainsFunc(back, followed)) {
 		back = back[1:] // An API server that has served may have written data that the old one cannot read.
 	}
 	for n := range back {

@@ -14,6 +14,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/reconcile/engine/trial"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 	"ichor.maesh.dev/talos/machineconfig/talosrelease"
 	"ichor.maesh.dev/talos/render"
@@ -169,7 +170,7 @@ func StagedForInstall(d *steps.Decision, name string) bool {
 	if n == nil || n.Installs == 0 {
 		return memory.DefaultEntry != nil && memory.DefaultEntry.Image != ""
 	}
-	return phaseOf(n) != installFailed || n.Phase != core.UpgradeInstalling
+	return phaseOf(n) != installFailed || n.Phase != clusterstate.UpgradeInstalling
 }
 
 // NeedsImageFirst reports whether the config in Git was written for an image that the machine does not run.

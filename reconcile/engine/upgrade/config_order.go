@@ -152,7 +152,7 @@ func stoppedWithConfig(s *clusterstate.State, name string) string {
 		if n == nil || n.Machine == name || n.Config == "" {
 			continue
 		}
-		if n.Phase == core.UpgradeReboot && n.Stopped != "" && canary.Is(s, n.Machine) {
+		if n.Phase == clusterstate.UpgradeReboot && n.Stopped != "" && canary.Is(s, n.Machine) {
 			return n.Machine
 		}
 	}

@@ -59,3 +59,8 @@ func snapshotForEtcdImage(d *steps.Decision) {
 	d.Upgrade = r.Verdict
 	d.Plan.Busy = d.Plan.Busy || r.Active
 }
+
+// hasEtcdImageSnapshot reports whether the last snapshot was taken for a new etcd image. u may be nil.
+func hasEtcdImageSnapshot(u *clusterstate.Upgrade) bool {
+	return u != nil && u.SnapshotOccasion == etcdImageOccasion
+}

@@ -111,7 +111,7 @@ func TestAwaitComponent_ReadsRunningImage(t *testing.T) {
 		seen.Stage, seen.Ready, seen.Config.Images.Scheduler = "running", true, to
 		seen.StaticPods = []talos.StaticPod{{Name: "kube-scheduler", Image: running, Started: time.Unix(1, 0), Current: true, Ready: true}}
 		d.In.Seen["cp-1"] = seen
-		missing := awaitComponent(d, &clusterstate.ComponentUpgrade{Machine: "cp-1", Component: "kube-scheduler", To: to}, seen)
+		missing := awaitComponent(d, &clusterstate.ComponentUpgrade{Machine: "cp-1", Images: []clusterstate.ImageChange{{Component: "kube-scheduler", To: to}}}, seen)
 		require.Equal(t, done, missing == "", "%q: %s", running, missing)
 	}
 }

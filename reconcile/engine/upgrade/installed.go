@@ -54,17 +54,17 @@ func resumeInstalled(d *steps.Decision) steps.Result {
 			return working("waiting for the previous installer on %s", name)
 		}
 		if core.IsControlPlane(m) { // The snapshot from before the install may be days old.
-			if r := snapshot(d, stageTalos); !r.None() {
+			if r := snapshot(d, string(clusterstate.StageTalos)); !r.None() {
 				return r
 			}
 		}
 		n := &clusterstate.NodeUpgrade{Machine: name, Image: entry.Image, Version: entry.Version, Schematic: entry.Schematic,
-			Phase: core.UpgradeInstalled, Since: d.In.Timestamp(), BootID: memory.InstalledOn, Installs: 1, Config: memory.StagedDigest}
+			Phase: clusterstate.UpgradeInstalled, Since: d.In.Timestamp(), BootID: memory.InstalledOn, Installs: 1, Config: memory.StagedDigest}
 		if n.Config != "" {
 			n.NeedsConfig = render.Installer{Schematic: n.Schematic}.SameSchematic(seen.Installation) != fact.Yes || len(refusedFlags(seen, n.Version)) > 0
 		}
 		setNode(d.Next, name, n)
-		enterStage(d.Next.Upgrade, stageTalos, 1)
+		enterStage(d.Next.Upgrade, clusterstate.StageTalos, 1)
 		return node{Decision: d, NodeUpgrade: n}.advance()
 	}
 	return steps.Result{}

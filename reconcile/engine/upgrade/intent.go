@@ -36,14 +36,14 @@ func RecordIntent(s *clusterstate.State, a core.Action, intent clusterstate.Inte
 			s.Machines[n.Machine].DefaultEntry = entryOf(n)
 		}
 		n.Installs++
-		n.Phase = core.UpgradeInstalling
+		n.Phase = clusterstate.UpgradeInstalling
 		n.Since = intent.At
 		n.BootID = intent.BootID
 		if kind == core.ActLegacyUpgrade {
-			n.Phase = core.UpgradeReboot
+			n.Phase = clusterstate.UpgradeReboot
 		}
 	case core.ActReboot:
-		n.Phase = core.UpgradeReboot
+		n.Phase = clusterstate.UpgradeReboot
 		n.Since = intent.At
 	}
 }
@@ -82,7 +82,7 @@ func ReportIntent(d *steps.Decision, intent clusterstate.Intent, progress core.V
 	case n == nil:
 	case d.In.Sending[intent.Nonce]:
 		r = working("installing Talos %s on %s", withDigest(n.Version, n.Pulled), n.Machine)
-	case n.Phase == core.UpgradeReboot:
+	case n.Phase == clusterstate.UpgradeReboot:
 		r = working("rebooting %s", intent.Machine)
 		if note := steps.WaitNote(d.In, intent.Machine, intent.At); note != diag.None {
 			r.Message = diag.Newf("%s: it is unreachable%s", r.Message, note)
@@ -115,9 +115,9 @@ func resolveRefusal(d *steps.Decision, intent clusterstate.Intent) steps.Outcome
 		d.Next.Machines[n.Machine].InstalledOn = ""
 		d.Next.Machines[n.Machine].DefaultEntry = nil
 		n.Installs--
-		n.setPhase(core.UpgradeInstall)
+		n.setPhase(clusterstate.UpgradeInstall)
 	case core.ActReboot:
-		n.setPhase(core.UpgradeInstalled)
+		n.setPhase(clusterstate.UpgradeInstalled)
 	case core.ActStage:
 		if refused {
 			n.stageFailed(intent.Message)
@@ -158,7 +158,7 @@ func resolveInstall(d *steps.Decision, intent clusterstate.Intent) steps.Outcome
 		return resolveRefusal(d, intent)
 	case clusterstate.OutcomeOK:
 		n.Confirmed = true
-		n.setPhase(core.UpgradeInstalled)
+		n.setPhase(clusterstate.UpgradeInstalled)
 		return steps.Done(diag.New("the installer exited with code 0"))
 	case clusterstate.OutcomeFailed:
 		return n.installFailed(intent)
@@ -215,7 +215,7 @@ func resolveSetImage(d *steps.Decision, intent clusterstate.Intent) steps.Outcom
 		memory := d.Next.Machines[intent.Machine]
 		memory.ConfigDigest = seen.Config.Active
 		memory.PersistentDigest = seen.Config.Active
-		if c != nil && (c.Component != string(render.Proxy) || len(core.ImageChanges(c)) > 1) { // The installer and kube-proxy restart nothing.
+		if c != nil && (c.Lead().Component != string(render.Proxy) || len(core.ImageChanges(c)) > 1) { // The installer and kube-proxy restart nothing.
 			core.RestartQuietPeriod(d.In, intent.Machine, memory)
 		}
 		if c != nil && c.Failures > 0 {

@@ -100,7 +100,7 @@ func prepareKubernetes(d *steps.Decision, queue []change, running []clusterstate
 		return r
 	}
 	if u.Done == 0 && next.component == render.APIServer {
-		if r := snapshot(d, stageKubernetes); !r.None() {
+		if r := snapshot(d, string(clusterstate.StageKubernetes)); !r.None() {
 			return r
 		}
 	}

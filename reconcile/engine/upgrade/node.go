@@ -46,7 +46,7 @@ func newNode(d *steps.Decision, m *schema.TalosMachine, pulled string, signed bo
 	target := seen.Config.Installer
 	n := &clusterstate.NodeUpgrade{
 		Machine: m.Metadata.Name, Image: target.Image, Version: target.Version, Schematic: target.Schematic,
-		Reinstall: core.RunsInstaller(seen, target), Phase: core.UpgradeDrain, Since: d.In.Timestamp(),
+		Reinstall: core.RunsInstaller(seen, target), Phase: clusterstate.UpgradeDrain, Since: d.In.Timestamp(),
 		AddsKernelArgs: core.RunsInstaller(seen, target) && lacksKernelArgs(seen),
 	}
 	if pulled != target.Image {
@@ -71,9 +71,9 @@ func (n node) seen() core.Seen {
 	return seen
 }
 
-func (n node) setPhase(phase string) { n.Phase, n.Since = phase, n.In.Timestamp() }
+func (n node) setPhase(phase clusterstate.UpgradePhase) { n.Phase, n.Since = phase, n.In.Timestamp() }
 
-func (n node) enter(phase string) steps.Result {
+func (n node) enter(phase clusterstate.UpgradePhase) steps.Result {
 	n.setPhase(phase)
 	return n.advance()
 }
@@ -170,15 +170,15 @@ func (n node) prepare() steps.Result {
 	case checking && !n.overdue(n.In.Cluster.Object.Spec.Rollout.Drain.Limit()):
 		return working("waiting: %s", why)
 	case checking, step.Stuck != diag.None:
-		n.Phase = core.UpgradeDrain
+		n.Phase = clusterstate.UpgradeDrain
 		return n.stopDrain(why)
 	case step.Stage != steps.StageCall:
 		if k := n.In.Kubernetes; step.Act != nil && k != nil && k.LastDrain(step.Act.Drain) != nil {
 			step.Wait = diag.New(k.LastDrain(step.Act.Drain).Sentence())
 		}
 		return stepResult(step, "draining "+n.Machine)
-	case n.Phase != core.UpgradeInstall:
-		n.setPhase(core.UpgradeInstall)
+	case n.Phase != clusterstate.UpgradeInstall:
+		n.setPhase(clusterstate.UpgradeInstall)
 	}
 	return n.install()
 }

@@ -39,7 +39,7 @@ func (n node) install() steps.Result {
 			n.Next.Machines[n.Machine].DefaultEntry = nil // That call reboots if it has any effect.
 		}
 		n.BootID = seen.BootID
-		return n.enter(core.UpgradeInstalled)
+		return n.enter(clusterstate.UpgradeInstalled)
 	}
 	if r := n.stageConfig(); !r.None() {
 		return r
@@ -58,9 +58,9 @@ func (n node) install() steps.Result {
 // reboot ends the boot on which an install was sent. From here on, a revert does not stop the machine.
 func (n node) reboot() steps.Result {
 	if boot := n.seen().BootID; boot != "" && boot != n.BootID {
-		return n.enter(core.UpgradeReboot)
+		return n.enter(clusterstate.UpgradeReboot)
 	}
-	if n.Phase == core.UpgradeInstalling {
+	if n.Phase == clusterstate.UpgradeInstalling {
 		// The installer outlives its stream, and the request may arrive until its deadline.
 		install := core.Wait{Machine: n.Machine, Since: n.Since, Limit: core.InstallTimeout(n.In.Timing), Age: n.In.ElapsedAtLeast(n.Since)}
 		expired := n.In.AwaitAged(install).Expired()
@@ -72,7 +72,7 @@ func (n node) reboot() steps.Result {
 			r.Active = !expired || !n.after(core.InstallTimeout(n.In.Timing)+n.In.Timing.ComeBack)
 			return r
 		}
-		n.setPhase(core.UpgradeInstalled)
+		n.setPhase(clusterstate.UpgradeInstalled)
 	}
 	if r := n.restageConfig(); !r.None() {
 		return r
@@ -179,7 +179,7 @@ func (n node) verify() steps.Result {
 		}
 		repairs := n.signed != nil && core.NeedsRepair(n.In, n.Next, n.Machine)
 		if returned || repairs {
-			return n.enter(core.UpgradeDrain)
+			return n.enter(clusterstate.UpgradeDrain)
 		}
 	}
 	return n.awaitHealth(step)
@@ -190,7 +190,7 @@ func (n node) acceptBoot() steps.Result {
 	why := deviation(n.Decision, n.Machine)
 	switch why {
 	case diag.None:
-		return n.resumeAt(core.UpgradeUncordon)
+		return n.resumeAt(clusterstate.UpgradeUncordon)
 	case n.Diagnose():
 		return n.failure()
 	}

@@ -112,7 +112,7 @@ func resolveStage(d *steps.Decision, intent clusterstate.Intent) steps.Outcome {
 
 func (n node) stageFailed(why string) {
 	n.Failures++
-	if n.Failures >= maxFailures && n.Phase != core.UpgradeInstalled {
+	if n.Failures >= maxFailures && n.Phase != clusterstate.UpgradeInstalled {
 		n.stop(core.Verdictf(reasonInstallFailed, "%s did not store the config for its new image (%s), so nothing was installed", n.Machine, why).
 			With(remedy.Edit("correct the config, or commit the image without it first")))
 	}

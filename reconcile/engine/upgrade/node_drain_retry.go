@@ -5,6 +5,7 @@ import (
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // stopDrain stops the upgrade at a drain that has failed. An operation pauses instead of waiting for a retry.
@@ -48,5 +49,5 @@ func (n node) undrainedExit() remedy.Remedy {
 
 func (n node) resumeInstalled() steps.Result {
 	n.Evacuation = nil
-	return n.resumeAt(core.UpgradeInstalled)
+	return n.resumeAt(clusterstate.UpgradeInstalled)
 }

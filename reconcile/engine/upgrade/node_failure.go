@@ -15,12 +15,12 @@ import (
 func (n node) failure() steps.Result {
 	message := n.Diagnose()
 	if n.Installs == 0 {
-		return steps.Result{Verdict: core.Verdict{Reason: n.Reason, Message: message}}
+		return steps.Result{Verdict: core.Verdict{Reason: string(n.Failure), Message: message}}
 	}
 	if n.phase() == fellBack || n.phase() == installFailed {
 		message = n.withWaysOut(message.Cause())
 	}
-	return steps.Result{Verdict: core.Verdict{Reason: n.Reason, Message: diag.Join(message, diag.New(n.describeRunning()))}}
+	return steps.Result{Verdict: core.Verdict{Reason: string(n.Failure), Message: diag.Join(message, diag.New(n.describeRunning()))}}
 }
 
 // withWaysOut adds the remedies for a machine that is left on its previous system.

@@ -1,7 +1,6 @@
 package upgrade
 
 import (
-	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/statefile/clusterstate"
 )
@@ -44,11 +43,11 @@ func phaseOf(n *clusterstate.NodeUpgrade) nodePhase {
 		return failureOf(n)
 	}
 	switch n.Phase {
-	case core.UpgradeDrain, core.UpgradeInstall:
+	case clusterstate.UpgradeDrain, clusterstate.UpgradeInstall:
 		return preparing
-	case core.UpgradeInstalling, core.UpgradeInstalled:
+	case clusterstate.UpgradeInstalling, clusterstate.UpgradeInstalled:
 		return installed
-	case core.UpgradeReboot:
+	case clusterstate.UpgradeReboot:
 		return booting
 	}
 	return finishing
@@ -56,17 +55,17 @@ func phaseOf(n *clusterstate.NodeUpgrade) nodePhase {
 
 func failureOf(n *clusterstate.NodeUpgrade) nodePhase {
 	switch {
-	case n.Phase == core.UpgradeDrain:
+	case n.Phase == clusterstate.UpgradeDrain:
 		return drainFailed
-	case n.Reason == core.ReasonDrainFailed:
+	case n.Failure == clusterstate.UpgradeDrainFailed:
 		return secondDrainFailed
-	case n.Reason == reasonInstallFailed:
+	case n.Failure == clusterstate.UpgradeInstallFailed:
 		return installFailed
-	case n.Reason == reasonRolledBack:
+	case n.Failure == clusterstate.UpgradeRolledBack:
 		return fellBack
-	case n.Reason == reasonNeedsApproval:
+	case n.Failure == clusterstate.UpgradeNeedsApproval:
 		return bootedMaintenance
-	case n.Phase == core.UpgradeReboot:
+	case n.Phase == clusterstate.UpgradeReboot:
 		return bootFailed
 	}
 	return stoppedEarly

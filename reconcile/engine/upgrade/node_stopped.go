@@ -13,7 +13,7 @@ import (
 
 // stop ends the rollout at this machine.
 func (n node) stop(v core.Verdict) steps.Result {
-	n.Reason = v.Reason
+	n.Failure = clusterstate.UpgradeFailure(v.Reason)
 	n.SetStopped(v.Message)
 	n.Since = n.In.Timestamp()
 	return n.failure()
@@ -86,7 +86,7 @@ func (n node) watchStopped() steps.Result {
 
 // stayStopped uncordons a machine that is healthy on its previous installation.
 func (n node) stayStopped() steps.Result {
-	mayStillReboot := n.Phase == core.UpgradeReboot && n.seen().BootID == n.BootID
+	mayStillReboot := n.Phase == clusterstate.UpgradeReboot && n.seen().BootID == n.BootID
 	if n.healthy() && !mayStillReboot {
 		steps.ReleaseCordon(n.Next, n.Machine, n.Evacuation)
 		n.Evacuation = nil
@@ -94,8 +94,8 @@ func (n node) stayStopped() steps.Result {
 	return n.failure()
 }
 
-func (n node) resumeAt(step string) steps.Result {
-	n.Reason = ""
+func (n node) resumeAt(step clusterstate.UpgradePhase) steps.Result {
+	n.Failure = ""
 	n.SetStopped(diag.None)
 	return n.enter(step)
 }

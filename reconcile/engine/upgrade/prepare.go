@@ -146,11 +146,11 @@ func awaitPull(d *steps.Decision, job *core.Action) (string, steps.Result) {
 // has no active backup.
 func snapshot(d *steps.Decision, occasion string) steps.Result {
 	u, b := d.Next.Upgrade, steps.ActiveBackup(d.In.Cluster)
-	key := fmt.Sprintf("%s%d:%s", clusterstate.UpgradeSnapshotPrefix, u.Since.UnixMilli(), occasion)
+	key := fmt.Sprintf("upgrade:%d:%s", u.Since.UnixMilli(), occasion)
 	if b == nil || u.Snapshot == key {
 		return steps.Result{}
 	}
-	switch p := steps.AwaitSnapshot(d, b.Metadata.Name, key); {
+	switch p := steps.AwaitSnapshot(d, core.BackupOrder{Backup: b.Metadata.Name, Digest: key, Occasion: occasion}); {
 	case p.Stuck != diag.None:
 		repair := remedy.Do("repair the backup, or suspend it")
 		if slices.ContainsFunc(slices.Collect(maps.Values(d.In.Seen)), entersUntested) {
@@ -162,5 +162,6 @@ func snapshot(d *steps.Decision, occasion string) steps.Result {
 		return working("%s", p.Wait)
 	}
 	u.Snapshot = key
+	u.SnapshotOccasion = occasion
 	return steps.Result{}
 }

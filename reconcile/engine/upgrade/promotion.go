@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"golang.org/x/mod/semver"
@@ -26,7 +25,7 @@ func trackPromotion(d *steps.Decision) {
 		return
 	}
 	if version := kubernetesTarget(d); d.Next.Upgrade.Kubernetes {
-		p.KubernetesWait = soakWait(d, stageKubernetes, version, "MACHINE")
+		p.KubernetesWait = soakWait(d, clusterstate.StageKubernetes, version, "MACHINE")
 	}
 	for _, m := range talosQueue(d) {
 		seen, _ := d.In.Observed(m.Metadata.Name)
@@ -53,18 +52,18 @@ func kubernetesTarget(d *steps.Decision) string {
 // talosSoakWait is soakWait for one machine. Only a newer version waits, not a schematic or a downgrade.
 func talosSoakWait(d *steps.Decision, name string) diag.Message {
 	if seen, _ := d.In.Observed(name); core.ImagesCompared(seen) && semver.Compare(seen.Config.Installer.Version, seen.TalosVersion) > 0 {
-		return soakWait(d, stageTalos, seen.Config.Installer.Version, name)
+		return soakWait(d, clusterstate.StageTalos, seen.Config.Installer.Version, name)
 	}
 	return diag.None
 }
 
 // soakWait returns why a version must wait, and the override for a machine, or diag.None. A version that
 // all control planes run never waits, so the other machines can always catch up.
-func soakWait(d *steps.Decision, stage, version, machine string) diag.Message {
+func soakWait(d *steps.Decision, stage clusterstate.UpgradeStage, version, machine string) diag.Message {
 	upstream, after := d.In.Promotion().Upstream, d.In.Cluster.Object.Spec.Rollout.After
 	older := func(name string) bool {
 		runs := d.Next.Machines[name].TalosVersion
-		if stage == stageKubernetes {
+		if stage == clusterstate.StageKubernetes {
 			runs = kubernetesOf(d.Next.Machines[name])
 		}
 		return runs != "" && semver.Compare(runs, version) < 0
@@ -109,8 +108,8 @@ func EarliestSoakEnd(d *steps.Decision) time.Time {
 }
 
 // declared returns the version of a stage in a cluster's document.
-func declared(cluster *schema.TalosCluster, stage string) string {
-	if stage == stageKubernetes {
+func declared(cluster *schema.TalosCluster, stage clusterstate.UpgradeStage) string {
+	if stage == clusterstate.StageKubernetes {
 		return cluster.Spec.KubernetesVersion
 	}
 	return cluster.Spec.TalosVersion
@@ -118,7 +117,7 @@ func declared(cluster *schema.TalosCluster, stage string) string {
 
 // declaresLower returns why Git does not permit the follower's version, or "". upstream may be nil.
 // A revert downgrades nothing, so the versions that upstream runs cannot show it.
-func declaresLower(upstream, follower *schema.TalosCluster, stage string) string {
+func declaresLower(upstream, follower *schema.TalosCluster, stage clusterstate.UpgradeStage) string {
 	if upstream == nil || semver.Compare(declared(upstream, stage), declared(follower, stage)) >= 0 {
 		return ""
 	}
@@ -127,7 +126,7 @@ func declaresLower(upstream, follower *schema.TalosCluster, stage string) string
 
 // UndeclaredVersions describes the follower's versions that wait because upstream declares lower ones.
 func UndeclaredVersions(upstream, follower *schema.TalosCluster) (waits []string) {
-	for _, stage := range []string{stageTalos, stageKubernetes} {
+	for _, stage := range []clusterstate.UpgradeStage{clusterstate.StageTalos, clusterstate.StageKubernetes} {
 		if declaresLower(upstream, follower, stage) != "" {
 			waits = append(waits, fmt.Sprintf("an upgrade to %s %s waits while %s declares only %s",
 				stage, declared(follower, stage), upstream.Metadata.Name, declared(upstream, stage)))
@@ -137,12 +136,12 @@ func UndeclaredVersions(upstream, follower *schema.TalosCluster) (waits []string
 }
 
 // unproven returns why another cluster's record does not permit a version, or "".
-func unproven(in *core.Input, soaks *clusterstate.Soaks, stage, version string) string {
+func unproven(in *core.Input, soaks *clusterstate.Soaks, stage clusterstate.UpgradeStage, version string) string {
 	if soaks == nil {
 		return "its agent has recorded no versions yet"
 	}
 	soak := soaks.Talos
-	if stage == stageKubernetes {
+	if stage == clusterstate.StageKubernetes {
 		soak = soaks.Kubernetes
 	}
 	left := time.Duration(in.Cluster.Object.Spec.Rollout.After.Soak) - time.Duration(soak.Millis[version])*time.Millisecond
@@ -163,14 +162,14 @@ func unproven(in *core.Input, soaks *clusterstate.Soaks, stage, version string) 
 	return ""
 }
 
-func skipped(u *clusterstate.Upgrade, stage, version string) bool {
-	return u != nil && slices.Contains(strings.Split(u.SkippedSoaks, ","), stage+" "+version)
+func skipped(u *clusterstate.Upgrade, stage clusterstate.UpgradeStage, version string) bool {
+	return u != nil && slices.Contains(u.SkippedSoaks, clusterstate.SkippedSoak{Stage: stage, Version: version})
 }
 
 // skipSoak ends the wait of a version for the whole cluster.
-func skipSoak(u *clusterstate.Upgrade, stage, version string) {
+func skipSoak(u *clusterstate.Upgrade, stage clusterstate.UpgradeStage, version string) {
 	if !skipped(u, stage, version) {
-		u.SkippedSoaks = strings.TrimPrefix(u.SkippedSoaks+","+stage+" "+version, ",")
+		u.SkippedSoaks = append(u.SkippedSoaks, clusterstate.SkippedSoak{Stage: stage, Version: version})
 	}
 }
 
@@ -192,7 +191,7 @@ func SkipsKubernetesSoak(d *steps.Decision, spec *schema.NodeOperation) bool {
 
 // SkipKubernetesSoak ends the wait of the Kubernetes version in Git, and returns that version.
 func SkipKubernetesSoak(d *steps.Decision) string {
-	skipSoak(current(d), stageKubernetes, kubernetesTarget(d))
+	skipSoak(current(d), clusterstate.StageKubernetes, kubernetesTarget(d))
 	return kubernetesTarget(d)
 }
 

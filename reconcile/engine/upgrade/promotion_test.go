@@ -14,6 +14,7 @@ import (
 )
 
 func TestSoakWait(t *testing.T) {
+	type soak = clusterstate.SkippedSoak
 	now := time.Date(2027, 1, 1, 12, 0, 0, 0, time.UTC)
 	for name, c := range map[string]struct {
 		staging          string
@@ -21,7 +22,8 @@ func TestSoakWait(t *testing.T) {
 		mixed, unhealthy bool
 		// controlPlanes are the versions of this cluster's, if not both v1.13.6.
 		controlPlanes []string
-		skipped, want string
+		skipped       []soak
+		want          string
 	}{
 		"soaked":                  {staging: "v1.13.10", soaked: 72 * time.Hour},
 		"soaking":                 {staging: "v1.13.10", soaked: 70 * time.Hour, age: 4 * time.Minute, want: "until about 2027-01-01 13:57Z"},
@@ -37,8 +39,8 @@ func TestSoakWait(t *testing.T) {
 		"half of the way":         {staging: "v1.13.9", controlPlanes: []string{"v1.13.10", "v1.13.6"}, want: "not all of its machines"},
 		"only workers are left":   {staging: "v1.13.9", controlPlanes: []string{"v1.13.10", "v1.13.10"}},
 		"a new cluster":           {staging: "v1.13.9", controlPlanes: []string{"", ""}},
-		"overridden":              {staging: "v1.13.9", skipped: "Kubernetes v1.36.3,Talos v1.13.10"},
-		"another is overridden":   {staging: "v1.13.9", skipped: "Talos v1.13.100", want: "not all of its machines"},
+		"overridden":              {staging: "v1.13.9", skipped: []soak{{Stage: "Kubernetes", Version: "v1.36.3"}, {Stage: "Talos", Version: "v1.13.10"}}},
+		"another is overridden":   {staging: "v1.13.9", skipped: []soak{{Stage: "Talos", Version: "v1.13.100"}}, want: "not all of its machines"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if c.controlPlanes == nil {
@@ -51,7 +53,7 @@ func TestSoakWait(t *testing.T) {
 					Machines: map[string]*clusterstate.MachineState{"a": {TalosVersion: c.controlPlanes[0]}, "b": {TalosVersion: c.controlPlanes[1]}}}}
 			d.In.Promotion().Upstream = &core.Upstream{Soaks: &clusterstate.Soaks{ObservedAt: now.Add(-c.age), Healthy: !c.unhealthy,
 				Talos: clusterstate.Soak{Version: c.staging, Mixed: c.mixed, Millis: map[string]int64{"v1.13.10": c.soaked.Milliseconds()}}}}
-			got := soakWait(d, stageTalos, "v1.13.10", "a").String()
+			got := soakWait(d, clusterstate.StageTalos, "v1.13.10", "a").String()
 			require.Equal(t, c.want == "", got == "", got)
 			require.Contains(t, got, c.want)
 		})
@@ -68,11 +70,11 @@ func TestSoakWait_GitAndFailuresComeFirst(t *testing.T) {
 	d.In.Promotion().Upstream = upstream
 
 	staging.Spec.TalosVersion = "v1.13.9"
-	require.Contains(t, soakWait(d, stageTalos, "v1.13.10", "a").String(), "it declares only v1.13.9")
+	require.Contains(t, soakWait(d, clusterstate.StageTalos, "v1.13.10", "a").String(), "it declares only v1.13.9")
 	staging.Spec.TalosVersion = "v1.13.10"
-	require.Empty(t, soakWait(d, stageTalos, "v1.13.10", "a").String())
+	require.Empty(t, soakWait(d, clusterstate.StageTalos, "v1.13.10", "a").String())
 	upstream.Problem = "its commit has failed"
-	require.Contains(t, soakWait(d, stageTalos, "v1.13.10", "a").String(), upstream.Problem)
+	require.Contains(t, soakWait(d, clusterstate.StageTalos, "v1.13.10", "a").String(), upstream.Problem)
 }
 
 func TestCredit(t *testing.T) {

@@ -1,8 +1,6 @@
 package upgrade
 
 import (
-	"strings"
-
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/statefile/clusterstate"
 )
@@ -12,9 +10,4 @@ import (
 // wasBehindGit reports whether a machine already needed an upgrade when its conditions were last updated.
 func wasBehindGit(memory *clusterstate.MachineState) bool {
 	return core.FindCondition(memory, core.ConditionUpgradePending) != nil
-}
-
-// hasEtcdImageSnapshot reports whether the last snapshot was taken for a new etcd image. u may be nil.
-func hasEtcdImageSnapshot(u *clusterstate.Upgrade) bool {
-	return u != nil && strings.HasSuffix(u.Snapshot, etcdImageOccasion)
 }

@@ -75,7 +75,7 @@ func AdvanceSigned(d *steps.Decision, m *schema.TalosMachine, op *clusterstate.O
 	}
 	n := node{Decision: d, NodeUpgrade: drivenBy(d.Next, op.Digest), signed: spec}
 	r := n.advance()
-	if r.None() && n.Phase != core.UpgradeUncordon {
+	if r.None() && n.Phase != clusterstate.UpgradeUncordon {
 		return waiting(cmp.Or(cmp.Or(CheckSigned(d, m, spec)), diag.New("the upgrade was interrupted")))
 	}
 	return r
@@ -94,7 +94,7 @@ func drivenBy(s *clusterstate.State, operation string) *clusterstate.NodeUpgrade
 // Installing reports whether an operation has sent the install that its machine is still working on.
 func Installing(s *clusterstate.State, operation string) bool {
 	n := drivenBy(s, operation)
-	return n != nil && n.Phase != core.UpgradeDrain && n.Phase != core.UpgradeInstall
+	return n != nil && n.Phase != clusterstate.UpgradeDrain && n.Phase != clusterstate.UpgradeInstall
 }
 
 // Arrived reports whether the machine has completed an operation's install while that was paused.
@@ -123,7 +123,7 @@ func startSigned(d *steps.Decision, m *schema.TalosMachine, op *clusterstate.Ope
 	if Arrived(d, name, op, spec) {
 		return steps.Result{}
 	}
-	enterStage(u, stageTalos, max(1, len(talosQueue(d))))
+	enterStage(u, clusterstate.StageTalos, max(1, len(talosQueue(d))))
 	if why := cmp.Or(CheckSigned(d, m, spec)); why != diag.None {
 		return waiting(why)
 	}
@@ -156,7 +156,7 @@ func startSigned(d *steps.Decision, m *schema.TalosMachine, op *clusterstate.Ope
 		d.Next.Machines[name].DefaultEntry = nil // CheckSigned has required the operator's word.
 	}
 	if spec.SkipGates && d.In.Promotion().Upstream != nil {
-		skipSoak(u, stageTalos, imagename.TagOf(spec.Image))
+		skipSoak(u, clusterstate.StageTalos, imagename.TagOf(spec.Image))
 	}
 	n := newNode(d, m, installer, true)
 	n.Operation = op.Digest

@@ -40,7 +40,7 @@ func Suspend(d *steps.Decision) {
 
 // settled reports whether nothing was installed, or the machine is healthy and needs no more of it.
 func (n node) settled() bool {
-	if n.Phase == core.UpgradeDrain || n.Phase == core.UpgradeInstall {
+	if n.Phase == clusterstate.UpgradeDrain || n.Phase == clusterstate.UpgradeInstall {
 		return n.Stopped == "" || n.retargeted()
 	}
 	if !n.healthy() {

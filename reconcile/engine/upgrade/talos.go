@@ -123,7 +123,7 @@ func snapshotOccasion(d *steps.Decision, m *schema.TalosMachine) string {
 	case IsPointOfNoReturn(d.In, m):
 		return "etcd"
 	case d.Next.Upgrade.Done == 0:
-		return stageTalos
+		return string(clusterstate.StageTalos)
 	}
 	return ""
 }

@@ -13,10 +13,6 @@ import (
 )
 
 // Values of clusterstate.Upgrade.Stage.
-const (
-	stageTalos      = "Talos"
-	stageKubernetes = "Kubernetes"
-)
 
 // maxFailures is the number of failed attempts on one machine at which a refused call stops its upgrade.
 const maxFailures = 3
@@ -125,15 +121,15 @@ func start(d *steps.Decision) steps.Result {
 	others := slices.DeleteFunc(slices.Clone(changes), func(c change) bool { return steps.WorkerDown(d, c.machine) })
 	switch {
 	case len(others) > 0 && (stalled || kubernetesCorrects(d, others)):
-		enterStage(u, stageKubernetes, len(changes))
+		enterStage(u, clusterstate.StageKubernetes, len(changes))
 		return startKubernetes(d, others)
 	case len(changes) > 0 && (len(machines) == 0 || slices.ContainsFunc(machines, tooOld)):
-		enterStage(u, stageKubernetes, len(changes))
+		enterStage(u, clusterstate.StageKubernetes, len(changes))
 		r := startKubernetes(d, changes)
 		r.Stalled = len(others) == 0 && stalled && !r.Active
 		return r
 	case len(machines) > 0:
-		enterStage(u, stageTalos, len(machines))
+		enterStage(u, clusterstate.StageTalos, len(machines))
 		countOnce(d)
 		r := startTalos(d, machines)
 		r.Stalled = stalled && !r.Active
@@ -180,7 +176,7 @@ func Interrupt(d *steps.Decision, name, why string) {
 	}
 }
 
-func enterStage(u *clusterstate.Upgrade, stage string, left int) {
+func enterStage(u *clusterstate.Upgrade, stage clusterstate.UpgradeStage, left int) {
 	if u.Stage != stage {
 		u.Stage = stage
 		u.Done = 0
@@ -194,7 +190,7 @@ func recount(d *steps.Decision) {
 	case len(wave) == 0:
 	case wave[0].Component != nil:
 		u.Left = componentsLeft(d)
-	case u.Stage == stageTalos:
+	case u.Stage == clusterstate.StageTalos:
 		left := map[string]bool{}
 		for _, m := range talosQueue(d) {
 			left[m.Metadata.Name] = true
@@ -237,7 +233,7 @@ func reportProgress(d *steps.Decision, r steps.Result) {
 		return
 	}
 	unit := ""
-	if u.Stage == stageKubernetes {
+	if u.Stage == clusterstate.StageKubernetes {
 		unit = " components"
 	}
 	d.Upgrade = core.Verdictf(r.Reason, "%s: %d of %d%s upgraded; %s", u.Stage, u.Done, u.Done+u.Left, unit, r.Message)

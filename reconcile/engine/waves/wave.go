@@ -121,9 +121,9 @@ func missing(d *steps.Decision, f clusterstate.Flight) bool {
 		return false
 	}
 	switch {
-	case f.Node != nil && f.Node.Phase == core.UpgradeReboot:
+	case f.Node != nil && f.Node.Phase == clusterstate.UpgradeReboot:
 		return d.In.Elapsed(f.Node.Since) >= d.In.Timing.ComeBack
-	case f.Rollout != nil && f.Rollout.Phase == core.PhaseReboot:
+	case f.Rollout != nil && f.Rollout.Phase == clusterstate.PhaseReboot:
 		return d.In.Elapsed(f.Rollout.Since) >= d.In.Timing.ComeBack
 	}
 	return true

@@ -222,14 +222,14 @@ func upgradeStatus(s *clusterstate.State) *UpgradeStatus {
 	if u == nil {
 		return nil
 	}
-	status := &UpgradeStatus{Stage: u.Stage, Done: u.Done, Left: u.Left, Reason: u.Reason, Since: OptionalTime(u.Since)}
+	status := &UpgradeStatus{Stage: string(u.Stage), Done: u.Done, Left: u.Left, Reason: u.Reason, Since: OptionalTime(u.Since)}
 	f := leading(s, func(f clusterstate.Flight) clusterstate.Flight {
 		return clusterstate.Flight{Node: f.Node, Component: f.Component}
 	})
 	if n := f.Node; n != nil {
 		status.Machine, status.Target, status.Stopped = n.Machine, n.Version, n.Stopped
 	} else if c := f.Component; c != nil {
-		status.Machine, status.Target, status.Stopped = c.Machine, c.To, c.Stopped
+		status.Machine, status.Target, status.Stopped = c.Machine, c.Lead().To, c.Stopped
 	}
 	return status
 }

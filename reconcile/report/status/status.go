@@ -399,7 +399,7 @@ func backupStatus(name string, b *clusterstate.BackupState) BackupStatus {
 		LastSuccess: OptionalTime(b.LastSuccess), LastError: b.LastError, Failures: b.Failures, Drill: b.Drill, Snapshots: []SnapshotStatus{},
 		Destination: backup.DisplayLocation(b.Destination), Suspended: b.Ready.Reason == "Suspended", since: b.Ready.Since}
 	for _, one := range b.Snapshots {
-		status.Snapshots = append(status.Snapshots, SnapshotStatus{Name: one.Name, Time: OptionalTime(one.Time), Size: one.Size, Revision: one.Revision, Drill: one.Drill,
+		status.Snapshots = append(status.Snapshots, SnapshotStatus{Name: one.Name, Time: OptionalTime(one.Time), Size: one.Size, Revision: one.Revision, Drill: string(one.Drill),
 			PreRestore: one.PreRestore, Requested: one.Requested, Unavailable: one.Missing || one.Lost || one.Deleting})
 	}
 	return status

@@ -22,11 +22,11 @@ const GoalTalos = "Talos"
 
 const stepDraining = "draining"
 
-var rolloutSteps = map[string]string{
-	core.PhaseTry: "trying the new config", core.PhaseTried: "trying the new config", core.PhaseConfirm: "confirming the new config",
-	core.PhaseSettle: "confirming the new config", core.PhaseStage: "staging the new config", core.PhaseDrain: stepDraining, core.PhaseReboot: "rebooting",
-	core.PhaseUncordon: "uncordoning", core.PhaseAgain: "waiting to retry", core.PhaseLater: "waiting to drain again",
-	core.PhaseRecover: "recovering from a rollback",
+var rolloutSteps = map[clusterstate.RolloutPhase]string{
+	clusterstate.PhaseTry: "trying the new config", clusterstate.PhaseTried: "trying the new config", clusterstate.PhaseConfirm: "confirming the new config",
+	clusterstate.PhaseSettle: "confirming the new config", clusterstate.PhaseStage: "staging the new config", clusterstate.PhaseDrain: stepDraining, clusterstate.PhaseReboot: "rebooting",
+	clusterstate.PhaseUncordon: "uncordoning", clusterstate.PhaseAgain: "waiting to retry", clusterstate.PhaseLater: "waiting to drain again",
+	clusterstate.PhaseRecover: "recovering from a rollback",
 }
 
 func workOf(f clusterstate.Flight) Work {
@@ -39,20 +39,20 @@ func workOf(f clusterstate.Flight) Work {
 	case f.Rollout != nil:
 		return Work{Step: rolloutSteps[f.Rollout.Phase], Goal: config}
 	case f.Component != nil:
-		images := core.DescribeImages(f.Component) + " at " + imagename.ReleaseOf(f.Component.To)
+		images := core.DescribeImages(f.Component) + " at " + imagename.ReleaseOf(f.Component.Lead().To)
 		return Work{Step: "starting " + images, Goal: images}
 	case f.Node == nil:
 		return Work{}
 	}
 	work := Work{Step: "rebooting into Talos " + f.Node.Version, Goal: GoalTalos, Talos: f.Node.Version}
 	switch f.Node.Phase {
-	case core.UpgradeDrain:
+	case clusterstate.UpgradeDrain:
 		work.Step = stepDraining
-	case core.UpgradeInstall, core.UpgradeInstalling:
+	case clusterstate.UpgradeInstall, clusterstate.UpgradeInstalling:
 		work.Step = "installing Talos " + f.Node.Version
-	case core.UpgradeInstalled:
+	case clusterstate.UpgradeInstalled:
 		work.Step = "waiting to reboot into Talos " + f.Node.Version
-	case core.UpgradeUncordon:
+	case clusterstate.UpgradeUncordon:
 		work.Step = "uncordoning"
 	}
 	return work

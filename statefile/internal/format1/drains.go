@@ -24,10 +24,11 @@ func convertFailedDrains(state object) {
 }
 
 func convertRolloutDrain(state, rollout object) {
-	settings := rollout.text("drainSettings")
+	settings := rollout.takeText("drainSettings")
 	if settings == "" {
 		return
 	}
+	rollout.set("drainFailed", true)
 	machine := state.child("machines").child(rollout.text("machine"))
 	failed := object{"attempts": rollout.count("failures"), "settings": settings, "cause": rollout.text("cause")}
 	gaveUp := rollout.text("stopped") != "" && slices.Contains([]string{"drain", "lift", "reboot-later"}, rollout.text("phase"))

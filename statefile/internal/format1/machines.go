@@ -23,6 +23,7 @@ func convertMachine(machine object) {
 	machine.set("conditions", slices.DeleteFunc(machine.list("conditions"), func(c any) bool {
 		return asObject(c).text("type") == "StorageUngated"
 	}))
+	machine.child("paths").toList("working", " ")
 	kernel := machine.child("kernel")
 	hashModules(kernel.list("failed"))
 	hashModules(kernel.list("loaded"))

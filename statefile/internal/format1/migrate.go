@@ -34,13 +34,23 @@ func Migrate(content []byte) ([]byte, error) {
 	}
 
 	convertFlights(state)
-	for _, flight := range state.children("flights") {
-		convertIntent(flight)
-	}
 	convertWaits(state)
 	convertTrial(state)
 	convertHandover(state.child("handover"))
 	convertFailedDrains(state)
+	convertUpgrade(state.child("upgrade"))
+	for _, flight := range state.children("flights") {
+		convertIntent(flight)
+		convertRollout(flight.child("rollout"))
+		convertNodeUpgrade(flight.child("node"))
+		convertComponentUpgrade(flight.child("component"))
+	}
+	for _, operation := range state.children("operations") {
+		convertOperation(operation)
+	}
+	for _, backup := range state.children("backups") {
+		convertBackup(backup)
+	}
 	for _, machine := range state.children("machines") {
 		convertMachine(machine)
 	}

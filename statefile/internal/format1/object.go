@@ -101,3 +101,6 @@ func split(text, separator string) (list []any) {
 	}
 	return list
 }
+
+// toList replaces such a string with its list.
+func (o object) toList(key, separator string) { o.set(key, split(o.text(key), separator)) }

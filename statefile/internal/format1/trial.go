@@ -5,6 +5,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"strings"
 )
 
 func convertTrial(state object) {
@@ -13,7 +14,7 @@ func convertTrial(state object) {
 	trial.drop("suspects")
 	for _, machine := range trial.children("machines") {
 		machine.drop("missed")
-		convertParts(machine)
+		convertChanges(machine)
 		for _, workload := range machine.children("before") {
 			workload.drop("generation", "worse")
 		}
@@ -24,15 +25,23 @@ func convertTrial(state object) {
 	}
 	for _, finding := range trial.children("findings") {
 		finding.drop("amended")
-		convertParts(finding)
+		convertChanges(finding)
 	}
 	convertSent(trial)
 }
 
-func convertParts(owner object) {
+// convertChanges converts what a machine of the trial was sent, or a finding's copy of that.
+func convertChanges(owner object) {
 	for _, part := range owner.children("parts") {
 		part.drop("previous")
+		part.toList("lines", " ")
 	}
+	var edits []any
+	for edit := range strings.FieldsSeq(owner.text("edits")) {
+		setting, value, _ := strings.Cut(edit, ":")
+		edits = append(edits, object{"setting": setting, "value": value})
+	}
+	owner.set("edits", edits)
 }
 
 // convertSent lists each commit that the trial names, although the first releases surveyed none.
