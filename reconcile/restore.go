@@ -261,8 +261,8 @@ func (rd *restoreDriver) begin(ctx context.Context, desired core.Cluster, r *res
 		return diag.Wrap(fmt.Errorf("another restore (%s, from %s, started %s) has a marker at %s",
 			found.ID, found.Snapshot.Name, found.Began.Format("2006-01-02T15:04:05Z"), backup.DisplayLocation(file.Location())),
 			remedy.Do("finish that restore first"))
-	case r.order.Refuse != "":
-		return errors.New(r.order.Refuse)
+	case r.order.Refuse != diag.None:
+		return errors.New(r.order.Refuse.String())
 	}
 	view.RestoredSince = ops.RestoredSince(r.order, found, r.state.LastRestore)
 	if view.RestoredSince != nil {

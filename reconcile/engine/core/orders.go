@@ -53,7 +53,7 @@ type RestoreOrder struct {
 	// Marked is set once the marker is written. The restore then resumes and never restarts.
 	Marked bool
 	// Refuse is why no restore may start, or "". One that already has a marker still continues.
-	Refuse string
+	Refuse diag.Message
 	// Cancel is set if a user cancelled the restore.
 	Cancel bool
 	// Machines are the control planes. Target recovers the snapshot. Holder keeps the old etcd

@@ -33,7 +33,7 @@ const (
 // NothingChanged prefixes every restore failure that occurs before the marker is written.
 const NothingChanged = "nothing was changed: "
 
-func unchanged(why diag.Message) diag.Message { return why.WithCause(NothingChanged + why.Cause()) }
+func unchanged(why diag.Message) diag.Message { return diag.Newf("%s%s", NothingChanged, why) }
 
 // way assigns the control planes their roles in a restore. See core.RestoreOrder.
 type way struct {
@@ -68,22 +68,25 @@ func RefuseRestore(s Situation) (refuse, wait diag.Message) {
 	if refuse = cmp.Or(s.missigned(), s.brokenByConfig()); refuse == diag.None && s.unsettled() == diag.None {
 		refuse = s.RefuseRestore()
 	}
-	return refuse, diag.None
+	if refuse == diag.None {
+		return diag.None, diag.None
+	}
+	return unchanged(refuse), diag.None
 }
 
 // missigned returns a refusal caused by the confirmation or the backup, or diag.None.
 func (s Situation) missigned() diag.Message {
 	if cluster := s.In.Cluster.Name(); s.Spec.EtcdRestore.Confirm != cluster {
-		return diag.New(NothingChanged + fmt.Sprintf("a restore must set confirm: %s (the cluster's name)", cluster))
+		return diag.Newf("a restore must set confirm: %s (the cluster's name)", cluster)
 	}
 	if signed, declared := s.Spec.EtcdRestore.KubernetesVersion, s.In.Cluster.Object.Spec.KubernetesVersion; signed != "" && signed != declared {
-		return unchanged(diag.Newf("the restore downgrades Kubernetes to %s, but Git declares %s", signed, declared).With(
+		return diag.Newf("the restore downgrades Kubernetes to %s, but Git declares %s", signed, declared).With(
 			remedy.Edit("set kubernetesVersion to %s", signed).Then(remedy.Resume),
 			remedy.Cancel.Then(remedy.Do("sign a new operation")),
-		))
+		)
 	}
 	if why := s.restoresFrom(s.Spec.EtcdRestore); why != diag.None {
-		return unchanged(why)
+		return why
 	}
 	return diag.None
 }
@@ -96,24 +99,24 @@ func (s Situation) RefuseRestore() diag.Message {
 	cluster := s.In.Cluster.Name()
 	way, why := s.Way()
 	if why != diag.None {
-		return unchanged(why)
+		return why
 	}
 	switch {
 	case s.In.Cluster.Object.Spec.ControlPlanesSchedulable() && spec.LocalDataLoss != LocalDataLossAccepted && s.erasesPodData(way.Machines):
-		return unchanged(diag.Newf("the control planes of %s are schedulable, and wiping EPHEMERAL (%s) erases their local and hostPath volumes",
-			cluster, way.wiped()).With(remedy.Cancel.Then(remedy.Do("sign it with localDataLoss: %s", LocalDataLossAccepted))))
+		return diag.Newf("the control planes of %s are schedulable, and wiping EPHEMERAL (%s) erases their local and hostPath volumes",
+			cluster, way.wiped()).With(remedy.Cancel.Then(remedy.Do("sign it with localDataLoss: %s", LocalDataLossAccepted)))
 	case way.own == "" || way.Holder != "":
 		return diag.None
 	case len(way.Machines) == 1:
-		return unchanged(diag.Newf("this agent runs on %s, the only control plane to restore on, and would be wiped with it", way.own).
-			With(remedy.Do("stop the agent").Then(Recover(s.In, s.Spec.EtcdRestore, true).As("recover from another machine"))))
+		return diag.Newf("this agent runs on %s, the only control plane to restore on, and would be wiped with it", way.own).
+			With(remedy.Do("stop the agent").Then(Recover(s.In, s.Spec.EtcdRestore, true).As("recover from another machine")))
 	case way.Target == way.own:
-		return unchanged(diag.Newf("only %s has the oldest etcd version, so it must be wiped and recovered first, but this agent runs on it", way.own).
-			With(remedy.Do("stop the agent").Then(Recover(s.In, s.Spec.EtcdRestore, true).As("recover from another machine"))))
+		return diag.Newf("only %s has the oldest etcd version, so it must be wiped and recovered first, but this agent runs on it", way.own).
+			With(remedy.Do("stop the agent").Then(Recover(s.In, s.Spec.EtcdRestore, true).As("recover from another machine")))
 	case s.livesAlone(way.own):
-		return unchanged(diag.Newf("this agent runs on %s, which would keep its old etcd until the others have recovered, "+
+		return diag.Newf("this agent runs on %s, which would keep its old etcd until the others have recovered, "+
 			"and that etcd could keep running as a second cluster", way.own).
-			With(remedy.Do("stop the agent").Then(Recover(s.In, s.Spec.EtcdRestore, true).As("recover from another machine"))))
+			With(remedy.Do("stop the agent").Then(Recover(s.In, s.Spec.EtcdRestore, true).As("recover from another machine")))
 	}
 	return diag.None
 }
@@ -361,7 +364,7 @@ func NextRestore(s Situation) move {
 	}
 	stalled := s.stalledPastExpiry()
 	if stalled != diag.None && s.Op.Sent[SentRestore] == 0 {
-		return move{Step: StepPreparing, Pause: stalled}
+		return move{Step: StepPreparing, Pause: unchanged(stalled)}
 	}
 	if view == nil && !s.Op.Marked {
 		if why := s.unsettled(); why != diag.None && s.missigned() == diag.None && (s.Op.Step != StepLooking || s.Since() < s.In.Timing.Patience) {
@@ -370,10 +373,10 @@ func NextRestore(s Situation) move {
 		refuse := cmp.Or(stalled, s.RefuseRestore())
 		switch {
 		case refuse != diag.None && s.Op.Sent[SentRestore] == 0:
-			return move{Step: StepPreparing, Pause: refuse}
+			return move{Step: StepPreparing, Pause: unchanged(refuse)}
 		case refuse != diag.None:
 			// A crashed agent may have written the marker. Check for it before refusing.
-			order.Refuse = strings.TrimPrefix(refuse.String(), NothingChanged)
+			order.Refuse = refuse
 		default:
 			if m := s.pauseForBoot(); m.Pause != diag.None {
 				return m

@@ -48,10 +48,10 @@ func (s Situation) brokenByConfig() diag.Message {
 		bootsChange := rollout != nil && rollout.WasReady && rollout.Digest == config.Active
 		awaitsRepair := config.NeedsReboot && config.Active != config.Wanted && core.NeedsRepair(s.In, s.Next, name)
 		if bootsChange || awaitsRepair {
-			return unchanged(diag.Newf("%s does not finish booting with its config, and a restore cannot change that", name).With(
+			return diag.Newf("%s does not finish booting with its config, and a restore cannot change that", name).With(
 				remedy.Cancel.Then(remedy.Edit("revert or correct the commit")),
 				remedy.Resume.When("only if etcd still fails with a working config"),
-			))
+			)
 		}
 	}
 	return diag.None
@@ -64,7 +64,7 @@ func (s Situation) pauseForBoot() move {
 		return move{} // A crashed agent may have written the marker.
 	}
 	if why := s.brokenByConfig(); why != diag.None {
-		return move{Step: StepPreparing, Pause: why}
+		return move{Step: StepPreparing, Pause: unchanged(why)}
 	}
 	asked := slices.ContainsFunc(s.Op.Steps, func(step clusterstate.OperationStep) bool { return step.Name == stepStoppedBoot })
 	question := s.doubtAboutBoot()

@@ -20,10 +20,10 @@ func (s Situation) stalledPastExpiry() diag.Message {
 	if s.Op.Marked || !HasExpired(s.Op, now) || now.Sub(s.Op.JudgedAt) < RestoreLife {
 		return diag.None
 	}
-	return unchanged(diag.Newf("the restore expired at %s while it was being prepared", s.Op.ExpiresAt.Format(time.RFC3339)).With(
+	return diag.Newf("the restore expired at %s while it was being prepared", s.Op.ExpiresAt.Format(time.RFC3339)).With(
 		remedy.Cancel.Then(restoreAgain(s.Op)),
 		remedy.Resume.When("to also discard what was written since it was signed"),
-	))
+	)
 }
 
 // WithRestoreAgain adds the remedy to the refusal of a restore that has expired.

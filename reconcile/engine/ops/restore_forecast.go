@@ -1,8 +1,6 @@
 package ops
 
 import (
-	"strings"
-
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
@@ -34,8 +32,7 @@ func ForecastRestore(in core.Input, spec schema.RestoreOperation, previous *reco
 	spec.Confirm, spec.LocalDataLoss = in.Cluster.Name(), LocalDataLossAccepted
 	d := steps.NewDecision(&in)
 	s := Situation{Decision: d, Op: &clusterstate.OperationState{}, Spec: schema.OperationSpec{EtcdRestore: &spec}}
-	refusal := s.RefuseRestore()
-	forecast := RestoreForecast{Refuse: refusal.WithCause(strings.TrimPrefix(refusal.Cause(), NothingChanged))}
+	forecast := RestoreForecast{Refuse: s.RefuseRestore()}
 	if !d.Etcd.Known {
 		forecast.Survivors = steps.Survivors(d)
 	}

@@ -68,7 +68,9 @@ func TestARestoreThatMustNotBeginSaysWhyAndThatNothingWasChanged(t *testing.T) {
 			test.spoil(s, s.Spec.EtcdRestore)
 			refuse = s.RefuseRestore()
 			require.Contains(t, refuse.String(), test.says)
-			require.Contains(t, refuse.String(), ops.NothingChanged)
+			if checked, _ := ops.RefuseRestore(s); checked != diag.None {
+				require.Equal(t, ops.NothingChanged+refuse.String(), checked.String())
+			}
 		})
 	}
 }
@@ -256,10 +258,10 @@ func TestWhatAnAgentThatDiedMayHaveMarkedIsLookedForBeforeARestoreIsRefused(t *t
 	m = ops.NextRestore(s)
 	require.Empty(t, m.Pause.String())
 	require.NotNil(t, s.Plan.Restore)
-	require.Contains(t, s.Plan.Restore.Refuse, "if it is permanently down, cancel this operation, then sign a restore with --without")
-	require.NotContains(t, s.Plan.Restore.Refuse, ops.NothingChanged)
+	require.Contains(t, s.Plan.Restore.Refuse.String(), "if it is permanently down, cancel this operation, then sign a restore with --without")
+	require.NotContains(t, s.Plan.Restore.Refuse.String(), ops.NothingChanged)
 
-	s.In.Restore = &core.RestoreView{Digest: s.Op.Digest, Problem: s.Plan.Restore.Refuse}
+	s.In.Restore = &core.RestoreView{Digest: s.Op.Digest, Problem: s.Plan.Restore.Refuse.String()}
 	m = ops.NextRestore(s)
 	require.Contains(t, m.Pause.String(), ops.NothingChanged, "there was no marker")
 }

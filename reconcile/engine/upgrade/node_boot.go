@@ -188,10 +188,11 @@ func (n node) verify() steps.Result {
 // acceptBoot finishes a machine that is healthy with its new image, unless that has changed its platform or name.
 func (n node) acceptBoot() steps.Result {
 	why := deviation(n.Decision, n.Machine)
-	switch why {
-	case diag.None:
+	if why == diag.None {
 		return n.resumeAt(clusterstate.UpgradeUncordon)
-	case n.Diagnose():
+	}
+	if n.Failure == clusterstate.UpgradeStopped {
+		n.SetStopped(why)
 		return n.failure()
 	}
 	return n.stop(core.Verdict{Reason: "UpgradeStopped", Message: why})
