@@ -99,7 +99,7 @@ func (sr *selectedRevision) choose(ctx context.Context, state, latest *clusterst
 			// Another agent has applied a commit that this one could not fetch.
 			return trouble("GitUnavailable", "the agent's copy of the repository lacks the applied commit %.12s: %s", current.Applied, gitProblem)
 		case errors.Is(err, revisions.ErrRewound):
-			return sr.refuse(ctx, state, head, []string{ForcePushed}, &problem{Reason: "RevisionRewound", Err: err})
+			return sr.refuse(ctx, state, head, []string{forcePushed}, &problem{Reason: "RevisionRewound", Err: err})
 		case err != nil:
 			return &problem{Reason: "GitUnavailable", Err: err}
 		}
@@ -136,13 +136,14 @@ func (sr *selectedRevision) earlierCommits(ctx context.Context) (commits []strin
 	return commits
 }
 
-// ForcePushed is the finding in the state about the tip of a rewritten branch.
-const ForcePushed = "the branch was force-pushed"
+// forcePushed is the finding in the state about the tip of a rewritten branch.
+const forcePushed = "the branch was force-pushed"
 
 // refuse records in the state that the cluster has no usable revision, and returns why.
 func (sr *selectedRevision) refuse(ctx context.Context, state *clusterstate.State, head *gitsource.Revision, findings []string, why *problem) error {
 	next := core.CloneState(sr.unstored.applyToState(state))
-	next.Revision.Observed, next.Revision.Refused = head.Commit, &clusterstate.RefusedRevision{Commit: head.Commit, Findings: findings, Diagnosis: sr.selection.Diagnosis}
+	next.Revision.Observed, next.Revision.Refused = head.Commit, &clusterstate.RefusedRevision{Commit: head.Commit, Findings: findings, Diagnosis: sr.selection.Diagnosis,
+		Rewound: why.Reason == "RevisionRewound"}
 	if !core.WasSplit(next) { // which suspends backups
 		next.Ready = sr.notReady(state, why.Reason, why.Error())
 	}
@@ -159,11 +160,11 @@ func (sr *selectedRevision) reportForcePush(state, next *clusterstate.State) {
 	if rewound == nil {
 		return
 	}
-	next.Revision.Refused = &clusterstate.RefusedRevision{Commit: rewound.Tip, Findings: []string{ForcePushed}}
+	next.Revision.Refused = &clusterstate.RefusedRevision{Commit: rewound.Tip, Findings: []string{forcePushed}, Rewound: true}
 	if core.WasSplit(next) {
 		return // more urgent, and it suspends backups
 	}
-	next.Ready = sr.notReady(state, "RevisionRewound", fmt.Sprintf("%s, so new commits are not applied; at the applied revision: %s", ForcePushed, next.Ready.Message))
+	next.Ready = sr.notReady(state, "RevisionRewound", fmt.Sprintf("%s, so new commits are not applied; at the applied revision: %s", forcePushed, next.Ready.Message))
 }
 
 // notReady returns a Ready condition that is false, and keeps its time while the reason stays.

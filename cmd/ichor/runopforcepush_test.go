@@ -6,14 +6,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/cmd/ichor/internal/command/cli"
-	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 func TestRunOp_BlockedAfterForcePush(t *testing.T) {
 	b := newOpBench(t)
 	b.change(func(s *clusterstate.State) {
-		s.Revision = clusterstate.RevisionState{Observed: "0ld", Refused: &clusterstate.RefusedRevision{Commit: "f0rced", Findings: []string{reconcile.ForcePushed}}}
+		s.Revision = clusterstate.RevisionState{Observed: "0ld", Refused: &clusterstate.RefusedRevision{Commit: "f0rced", Rewound: true}}
 	})
 	tip := b.server.Tip("main")
 	reboot := b.withState("run-op", "node", "reboot", "w-1", "--yes", "--key", b.key)

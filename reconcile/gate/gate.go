@@ -15,6 +15,7 @@ import (
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/kube"
+	"ichor.maesh.dev/reconcile/engine/converge"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/schema/initialmanifest"
@@ -231,7 +232,7 @@ func (g *Gate) send(ctx context.Context, d *checkedCall, started statefile.Insta
 		Send: func(ctx context.Context) error { return d.spec.send(ctx, d.delivery) },
 		Record: func(ctx context.Context, result intent.Result) error {
 			ended := d.intent
-			ended.Outcome, ended.Message = result.Outcome, result.Message
+			converge.RecordResponse(&ended, result.Outcome, result.Message)
 			if result.Withdrawn {
 				ended.Withdraw(result.Message)
 			}

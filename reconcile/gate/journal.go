@@ -126,6 +126,7 @@ func (w *outcomeWriter) write(ctx context.Context, calls []clusterstate.Intent) 
 			if intent := findIntent(s, ended.Nonce); intent != nil {
 				intent.Outcome = ended.Outcome
 				intent.Withdrawn = ended.Withdrawn
+				intent.FailedEarly = ended.FailedEarly
 				intent.Message = ended.Message
 				intent.OutcomeAt = core.Stamp(w.gate.Clock.Now())
 				err = nil

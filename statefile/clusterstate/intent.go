@@ -44,6 +44,8 @@ type Intent struct {
 	Outcome Outcome   `json:"outcome,omitempty"`
 	// Withdrawn is set if the call is known not to have been sent or started. It then counts as refused.
 	Withdrawn bool `json:"withdrawn,omitempty"`
+	// FailedEarly is set if an installer has failed before it could change the default boot entry.
+	FailedEarly bool `json:"failedEarly,omitempty"`
 	// Message is the node's response, with secrets redacted.
 	Message   string    `json:"message,omitempty"`
 	OutcomeAt time.Time `json:"outcomeAt,omitzero"`

@@ -21,6 +21,8 @@ type RolloutState struct {
 	Passed []string `json:"passed,omitempty"`
 	// Cause is the latest reason why the change, or the drain for it, was failing.
 	Cause string `json:"cause,omitempty"`
+	// LockedOut is set if the machine has refused a new connection while it tried the config.
+	LockedOut bool `json:"lockedOut,omitempty"`
 	// DrainFailed is set from a drain that has failed until the next one begins. MachineState.FailedDrain counts them.
 	DrainFailed bool `json:"drainFailed,omitempty"`
 	// Epoch identifies the writer that tried the change. A later writer may retry a change that was

@@ -153,6 +153,8 @@ type RevisionState struct {
 type RefusedRevision struct {
 	Commit   string   `json:"commit"`
 	Findings []string `json:"findings"`
+	// Rewound is set if the commit is refused because the branch was force-pushed.
+	Rewound bool `json:"rewound,omitempty"`
 	// Origins are the commits that have brought the findings, the newest first. It is empty if they are not known.
 	Origins []string `json:"origins,omitempty"`
 	// Diagnosis is the only finding as data, if that has remedies.

@@ -191,11 +191,9 @@ func TestRotation_PausedInIssueByEarlierRelease(t *testing.T) {
 			s.editState(func(state *clusterstate.State) {
 				op := state.Operations[0]
 				op.Phase, op.Pause, state.Lock = clusterstate.OperationPaused, 1, nil
-				op.FailureReason = "cp-1 has not finished switching to the new Kubernetes CA within 10m: waiting for cp-1: kube-apiserver has not started; " +
-					"the rotation is safe to leave paused: repair or remove the machine, then resume this operation"
+				op.FailureReason = "cp-1 has not finished switching to the new Kubernetes CA within 10m"
 			})
 			s.awaitCluster("^OperationPaused: .*system pods may be cut off")
-			require.NotContains(s.t, s.state().Ready.Message, "safe")
 			s.sleep(10 * time.Minute)
 			require.Equal(s.t, controlPlanes > 1, s.podsCutOff(), "pods restart once every API server has switched")
 			s.control(s.cluster, s.state().Operations[0], true, "")

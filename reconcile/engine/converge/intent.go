@@ -6,6 +6,7 @@ import (
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
+	"ichor.maesh.dev/reconcile/engine/upgrade"
 	"ichor.maesh.dev/reconcile/engine/virtualip"
 	"ichor.maesh.dev/statefile/clusterstate"
 )
@@ -62,4 +63,11 @@ func EndIntent(s *clusterstate.State, intent clusterstate.Intent, outcome steps.
 			core.ReleaseLock(s, r.work.Holder())
 		}
 	}
+}
+
+// RecordResponse stores the result of a call in its intent. Talos's error is read only here, as it arrives.
+func RecordResponse(intent *clusterstate.Intent, outcome clusterstate.Outcome, response string) {
+	intent.Outcome = outcome
+	intent.Message = response
+	intent.FailedEarly = upgrade.FailedEarly(response)
 }

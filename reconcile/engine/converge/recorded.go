@@ -45,6 +45,3 @@ func installFailure(memory *clusterstate.MachineState) (cause diag.Message, fail
 func hasDrifted(memory *clusterstate.MachineState) bool {
 	return core.FindCondition(memory, core.ConditionDrifted) != nil
 }
-
-// lockedAgentOut reports whether a machine refused a new connection while it tried a config.
-func lockedAgentOut(r *clusterstate.RolloutState) bool { return r.Cause == core.NoNewConnection }

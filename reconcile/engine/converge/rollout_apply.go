@@ -110,7 +110,7 @@ func (f *roller) awaitConfig(r *clusterstate.RolloutState) (done bool) {
 		return false
 	}
 	_, responds := f.In.Observed(name)
-	if phaseOf(r) == trying && !responds && !lockedAgentOut(r) {
+	if phaseOf(r) == trying && !responds && !r.LockedOut {
 		r.Cause = noResponse
 	}
 	return false

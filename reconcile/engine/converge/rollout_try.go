@@ -36,7 +36,7 @@ func (f *roller) verifyTry(m *schema.TalosMachine, r *clusterstate.RolloutState,
 	otherwiseHealthy := why == "" || core.AwaitsLease(f.In, f.Next, name)
 	why = cmp.Or(why, lost)
 	switch {
-	case lockedAgentOut(r):
+	case r.LockedOut:
 	case len(caused) > 0:
 		r.Cause = caused.String()
 	case blame:
@@ -56,6 +56,7 @@ func (f *roller) verifyTry(m *schema.TalosMachine, r *clusterstate.RolloutState,
 // firewall that keeps established ones. If the try then expires, it is not repeated.
 func BlameTry(s *clusterstate.State, machine string) {
 	if r := s.FlightOf(machine).Rollout; r != nil && r.Phase == clusterstate.PhaseTried {
+		r.LockedOut = true
 		r.Cause = core.NoNewConnection
 	}
 }

@@ -28,7 +28,7 @@ const (
 	checkReadyz       = "readyz"
 )
 
-// NoNewConnection is a stored value of RolloutState.Cause, so it must not be reworded.
+// NoNewConnection is the problem of a machine that keeps established connections, and refuses new ones.
 const NoNewConnection = "the agent could not open a new connection to its Talos API; a firewall rule for port 50000 must allow the agent's address"
 
 // ProbeFailed is the Doubt of a probe whose error has no plainer description.

@@ -177,13 +177,11 @@ func (s Situation) endPhase(r *clusterstate.CARotation) move {
 	return s.enterPhase(clusterstate.RotationDrop)
 }
 
-const safeToPause = "; the rotation is safe to leave paused"
-
 func (s Situation) pauseRotation(why diag.Message) move {
 	if r := s.Next.Rotation; r.OlderPods != "" {
 		why = diag.Newf("%s; %s", why, r.OlderPods)
 	}
-	return move{Pause: diag.Newf("%s%s", why, safeToPause).With(remedy.Do("repair or remove the machine"))}
+	return move{Pause: diag.Newf("%s; the rotation is safe to leave paused", why).With(remedy.Do("repair or remove the machine"))}
 }
 
 // finishRotation removes the last trust in the old CA and takes the first snapshot without it. A

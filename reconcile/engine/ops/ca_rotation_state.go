@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/problem/remedy"
@@ -106,12 +105,7 @@ func RotationVerdict(d *steps.Decision) core.Verdict {
 	}
 	switch {
 	case op != nil && op.Phase == clusterstate.OperationPaused:
-		why := op.Failure()
-		if switching(d) { // A stored pause may call this point safe, which it is not.
-			cause, _, _ := strings.Cut(why.Cause(), safeToPause)
-			why = why.WithCause(cause)
-		}
-		return core.Verdictf("OperationPaused", "the rotation of the %s CA is paused in phase %s, and %s: %s", ca, r.Phase, waiting, why).
+		return core.Verdictf("OperationPaused", "the rotation of the %s CA is paused in phase %s, and %s: %s", ca, r.Phase, waiting, op.Failure()).
 			With(core.Resume(op).When("to continue"))
 	case op != nil:
 		return core.Verdictf("RotatingCA", "operation %s: %s", op.Name, op.Diagnose())

@@ -67,3 +67,6 @@ func bootEntryObjection(d *steps.Decision, name string, seen core.Seen) core.Ver
 	}
 	return core.Verdict{}
 }
+
+// FailedEarly reports whether an installer's error shows that the default boot entry is unchanged.
+func FailedEarly(response string) bool { return earlyFailure.MatchString(response) }

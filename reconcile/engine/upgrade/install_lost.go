@@ -38,6 +38,7 @@ func (n node) readLostInstall(intent clusterstate.Intent) (_ clusterstate.Intent
 		intent.Outcome = clusterstate.OutcomeOK
 	default:
 		intent.Outcome = clusterstate.OutcomeFailed
+		intent.FailedEarly = false
 		intent.Message = result.Output + ", and its output was lost"
 	}
 	return intent, ""

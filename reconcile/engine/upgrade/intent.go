@@ -176,7 +176,7 @@ func (n node) installFailed(intent clusterstate.Intent) steps.Outcome {
 	memory := n.Next.Machines[n.Machine]
 	v := core.Verdictf(reasonInstallFailed, "the install of %s on %s failed: %s", withDigest(n.Image, n.Pulled), n.Machine, intent.Message)
 	memory.DefaultEntry = nil
-	if n.ReplacesDefault || !earlyFailure.MatchString(intent.Message) {
+	if n.ReplacesDefault || !intent.FailedEarly {
 		memory.DefaultEntry = entryOf(n.NodeUpgrade)
 		memory.DefaultEntry.Incomplete = true
 	}

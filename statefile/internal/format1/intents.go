@@ -2,8 +2,13 @@ package format1
 
 import (
 	"cmp"
+	"regexp"
 	"strings"
 )
+
+// earlyFailure matches the installer's errors that precede its boot loader step.
+var earlyFailure = regexp.MustCompile(`^the installer exited with code \d+: (Error: )?(error loading machine configuration|machine configuration is invalid|` +
+	`pre-flight checks failed|failed to (detect bootloader|get bootloader partitions|get blockdevice data|perform disk operations)):`)
 
 // convertIntent names the owner of a flight's intent, and keeps the facts that its outcome depends on.
 func convertIntent(flight object) {
@@ -13,6 +18,7 @@ func convertIntent(flight object) {
 	}
 	intent["owner"] = ownerOf(intent)
 	intent.set("withdrawn", strings.HasPrefix(intent.text("message"), "not sent: "))
+	intent.set("failedEarly", earlyFailure.MatchString(intent.text("message")))
 
 	old, facts := intent.child("facts"), object{}
 	facts.set("service", old["service"])

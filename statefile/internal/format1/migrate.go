@@ -38,6 +38,8 @@ func Migrate(content []byte) ([]byte, error) {
 	convertTrial(state)
 	convertHandover(state.child("handover"))
 	convertFailedDrains(state)
+	convertRotationPause(state)
+	convertRefusal(state.child("revision").child("refused"))
 	convertUpgrade(state.child("upgrade"))
 	for _, flight := range state.children("flights") {
 		convertIntent(flight)

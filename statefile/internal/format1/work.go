@@ -1,10 +1,14 @@
 package format1
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
 
 func convertRollout(rollout object) {
 	rollout.toList("failing", ",")
 	rollout.toList("passed", ",")
+	rollout.set("lockedOut", rollout.text("cause") == "the agent could not open a new connection to its Talos API; a firewall rule for port 50000 must allow the agent's address")
 }
 
 func convertUpgrade(upgrade object) {
@@ -52,4 +56,22 @@ func convertBackup(backup object) {
 	request.toList("survivors", ",")
 	request.set("preUpgrade", strings.HasPrefix(request.text("digest"), "upgrade:"))
 	request.set("stored", strings.HasPrefix(request.text("outcome"), "stored "))
+}
+
+// convertRotationPause removes a claim that is false once a control plane may have switched to the new Kubernetes CA.
+func convertRotationPause(state object) {
+	rotation := state.child("rotation")
+	if rotation.text("authority") != "kubernetes" || rotation.text("phase") != "issue" && rotation.text("phase") != "restart" {
+		return
+	}
+	for _, operation := range state.children("operations") {
+		if operation.text("digest") == rotation.text("operation") {
+			reason, _, _ := strings.Cut(operation.text("failureReason"), "; the rotation is safe to leave paused")
+			operation.set("failureReason", reason)
+		}
+	}
+}
+
+func convertRefusal(refused object) {
+	refused.set("rewound", slices.Contains(refused.list("findings"), any("the branch was force-pushed")))
 }

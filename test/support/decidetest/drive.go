@@ -121,7 +121,8 @@ func (d *Drive) Pass() (*core.Action, error) {
 	d.State = next
 	d.Log = append(d.Log, a.String())
 	intent := next.FlightOf(a.Machine).Intent
-	intent.Outcome, intent.Message = d.Model.Apply(a)
+	outcome, response := d.Model.Apply(a)
+	converge.RecordResponse(intent, outcome, response)
 	return &a, nil
 }
 

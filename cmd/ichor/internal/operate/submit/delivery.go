@@ -2,9 +2,7 @@ package submit
 
 import (
 	"fmt"
-	"slices"
 
-	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile/clusterstate"
 )
 
@@ -19,7 +17,7 @@ func ignoredDelivery(state *clusterstate.State, destination Destination) string 
 		viaState = "; run this command with --via-state to deliver the operation through the state"
 	)
 	r := state.Revision
-	forcePushed := r.Refused != nil && slices.Contains(r.Refused.Findings, reconcile.ForcePushed)
+	forcePushed := r.Refused != nil && r.Refused.Rewound
 	switch {
 	case forcePushed && r.Observed == r.Refused.Commit: // The agent has no earlier revision to work from.
 		return rewound + ", and runs no operation without its applied revision; restore the history, or start the agent once with --allow-rewind"

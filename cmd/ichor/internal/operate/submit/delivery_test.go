@@ -5,7 +5,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile/clusterstate"
 )
 
@@ -21,7 +20,7 @@ func TestIgnoredDelivery_GitUnreadable(t *testing.T) {
 	require.Empty(t, ignoredDelivery(state, Inbox))
 
 	// A force push is a Git problem too, and keeps its own message.
-	state.Revision.Refused = &clusterstate.RefusedRevision{Commit: "b", Findings: []string{reconcile.ForcePushed}}
+	state.Revision.Refused = &clusterstate.RefusedRevision{Commit: "b", Rewound: true}
 	require.Regexp(t, "force-pushed.*--via-state", ignoredDelivery(state, Git))
 	require.Empty(t, ignoredDelivery(state, Inbox))
 }
