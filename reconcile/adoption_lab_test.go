@@ -75,9 +75,9 @@ func TestASignedAdoptTakesMachinesOver(t *testing.T) {
 		left := says(map[string]string{"cp-1": "Adopting", "w-1": "ManagedElsewhere"})
 		// What is in Git before the agent knows what was there when it came is skipped.
 		report := l.run(l.config("agent-1"), func(r Report) bool { return left(r) && r.Clusters[0].State.OperationsFrom != "" })
-		require.Contains(t, saysOf(report, "cp-1").Message, "ichor node adopt cp-1")
-		require.Contains(t, saysOf(report, "cp-1").Message, "vm.swappiness")
-		require.Contains(t, saysOf(report, "w-1").Message, "ichor node adopt w-1")
+		require.Contains(t, statetest.Text(saysOf(report, "cp-1").Message), "ichor node adopt cp-1")
+		require.Contains(t, statetest.Text(saysOf(report, "cp-1").Message), "vm.swappiness")
+		require.Contains(t, statetest.Text(saysOf(report, "w-1").Message), "ichor node adopt w-1")
 		require.Equal(t, map[string]int{"cp-1": 1, "w-1": 1}, l.accepted("ApplyConfiguration"), "by hand, and nothing since")
 
 		// The lab backdates its files, so after the first takeover only one that names the state runs.
@@ -85,11 +85,11 @@ func TestASignedAdoptTakesMachinesOver(t *testing.T) {
 		adopted := func(machine, state string) *clusterstate.OperationState {
 			l.push("adopt-"+machine, "ichor-operation@prod", state+adoptBody(machine, l.uuid(machine)))
 			op := decidetest.OperationNamed(l.run(l.config("adopts-"+machine), inPhase("adopt-"+machine, clusterstate.OperationCompleted)).Clusters[0].State, "adopt-"+machine)
-			require.Equal(t, clusterstate.OperationCompleted, op.Phase, op.Message)
+			require.Equal(t, clusterstate.OperationCompleted, op.Phase, op.Message.String())
 			return op // the rollout that follows may have the lock already
 		}
 		op := adopted("w-1", "")
-		require.Contains(t, op.Message, "taken over from the Ichor instance with state ID elsewhere")
+		require.Contains(t, op.Message.String(), "taken over from the Ichor instance with state ID elsewhere")
 		report = l.run(l.config("agent-2"), func(r Report) bool {
 			return saysOf(r, "w-1").Status && len(r.Clusters) > 0 && statetest.Alone(r.Clusters[0].State).Rollout == nil && r.Clusters[0].State.Machines["w-1"].TakenFrom == ""
 		})
@@ -110,7 +110,7 @@ func TestASignedAdoptTakesMachinesOver(t *testing.T) {
 		require.Equal(t, map[string]int{"cp-1": 1}, l.accepted("Bootstrap"))
 		require.Empty(t, l.cordonedNodes())
 		op = l.does("adopt-again", forThisState+adoptBody("w-1", l.uuid("w-1")), clusterstate.OperationPaused)
-		require.Contains(t, op.FailureReason, "w-1 is already managed by this Ichor instance")
+		require.Contains(t, op.Failure.String(), "w-1 is already managed by this Ichor instance")
 	})
 }
 
@@ -143,7 +143,7 @@ func TestASignedBootstrapGoesOnBesideASnapshotOnce(t *testing.T) {
 			return strings.Contains(strings.Join(r.Problems(), "\n"), "ichor cluster bootstrap") && says(map[string]string{"cp-1": "NeedsApproval"})(r)
 		})
 		require.Contains(t, strings.Join(report.Problems(), "\n"), "if there is nothing to restore, run 'ichor cluster bootstrap cp-1 --cluster prod'")
-		require.Contains(t, saysOf(report, "cp-1").Message, "ichor approve cp-1 --cluster prod --push")
+		require.Contains(t, statetest.Text(saysOf(report, "cp-1").Message), "ichor approve cp-1 --cluster prod --push")
 		require.Empty(t, l.accepted("ApplyConfiguration"))
 
 		// Somebody says of each machine that it is new. Its config alone bootstraps nothing.
@@ -184,7 +184,7 @@ func TestASignedBootstrapGoesOnBesideASnapshotOnce(t *testing.T) {
 
 		l.push("again", "ichor-override@prod", bootstrapBody("cp-3", l.uuid("cp-3"), "prod"))
 		report = l.run(l.config("agent-4"), inPhase("again", clusterstate.OperationPaused))
-		require.Contains(t, decidetest.OperationNamed(report.Clusters[0].State, "again").FailureReason, "etcd is already running on ")
+		require.Contains(t, decidetest.OperationNamed(report.Clusters[0].State, "again").Failure.String(), "etcd is already running on ")
 		require.Equal(t, map[string]int{"cp-2": 1}, l.accepted("Bootstrap"))
 	})
 }

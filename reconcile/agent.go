@@ -19,6 +19,7 @@ import (
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/operation"
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/problem/notice"
 	"ichor.maesh.dev/reconcile/engine/activity"
 	"ichor.maesh.dev/reconcile/engine/core"
@@ -369,7 +370,7 @@ func (a *Agent) trying() bool {
 func (a *Agent) preparingReboot() bool {
 	return slices.ContainsFunc(a.Report().Clusters, func(c ClusterReport) bool {
 		return c.State != nil && !c.Blocked && slices.ContainsFunc(c.State.Flights, func(f clusterstate.Flight) bool {
-			draining := f.Rollout != nil && f.Rollout.Phase == clusterstate.PhaseDrain && f.Rollout.Stopped == "" && c.State.Lock != nil
+			draining := f.Rollout != nil && f.Rollout.Phase == clusterstate.PhaseDrain && f.Rollout.Stopped == diag.None && c.State.Lock != nil
 			return draining || f.Intent != nil && f.Intent.Outcome == "" && f.Intent.Action == string(core.ActReboot)
 		})
 	})

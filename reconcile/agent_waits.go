@@ -3,6 +3,7 @@ package reconcile
 import (
 	"slices"
 
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/statefile/clusterstate"
 )
@@ -15,7 +16,7 @@ func (a *Agent) holdingGate() bool {
 			continue
 		}
 		for _, w := range c.State.GateWaits {
-			if slices.ContainsFunc(w.Gates, func(g clusterstate.GateStatus) bool { return g.Message != "" && !g.OpenSince.IsZero() }) {
+			if slices.ContainsFunc(w.Gates, func(g clusterstate.GateStatus) bool { return g.Message != diag.None && !g.OpenSince.IsZero() }) {
 				return true
 			}
 		}

@@ -24,6 +24,7 @@ import (
 	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/test/support/fleettest"
 	"ichor.maesh.dev/test/support/s3gateway"
+	"ichor.maesh.dev/test/support/statetest"
 	"ichor.maesh.dev/test/support/storetest"
 	"ichor.maesh.dev/test/talossim"
 )
@@ -120,7 +121,7 @@ func TestASnapshotIsTakenStoredAndDrilledWithoutBeingAskedFor(t *testing.T) {
 	b := backupIn(report, "hourly")
 	require.True(t, b.Ready.Status, "%+v %v", b, report.Problems())
 	require.Equal(t, "Succeeded", b.Ready.Reason)
-	require.True(t, b.Drill.Passed, b.Drill.Problem)
+	require.True(t, b.Drill.Passed, b.Drill.Problem.String())
 	require.Positive(t, b.Drill.Revision)
 	left, err := os.ReadDir(v.spool)
 	require.NoError(t, err)
@@ -222,10 +223,10 @@ func TestLong_EveryTroubleOfABackupNamesItsPartAndPasses(t *testing.T) {
 				over := c.trouble()
 				m := once("cp-1")
 				over()
-				require.Equal(t, c.reason, m.Ready.Reason, m.Ready.Message)
+				require.Equal(t, c.reason, m.Ready.Reason, statetest.Text(m.Ready.Message))
 				require.False(t, m.Ready.Status)
 				for _, text := range c.says {
-					require.Contains(t, m.Ready.Message, text)
+					require.Contains(t, statetest.Text(m.Ready.Message), text)
 				}
 				require.Equal(t, before.Failures+1, m.Failures)
 				require.Nil(t, m.Attempt)
@@ -276,8 +277,8 @@ func TestLong_EveryTroubleOfABackupNamesItsPartAndPasses(t *testing.T) {
 			close(ended)
 			k.fault = nil
 			<-cut
-			require.Equal(t, "Failed", m.Ready.Reason, m.Ready.Message)
-			require.Regexp(t, `member: .*cp-1: (its stream was interrupted|its stream stalled for 2m0s|the stream is truncated)`, m.Ready.Message)
+			require.Equal(t, "Failed", m.Ready.Reason, statetest.Text(m.Ready.Message))
+			require.Regexp(t, `member: .*cp-1: (its stream was interrupted|its stream stalled for 2m0s|the stream is truncated)`, statetest.Text(m.Ready.Message))
 			require.Equal(t, before.LastSuccess, m.LastSuccess)
 			require.Nil(t, m.Attempt)
 			left, err := os.ReadDir(k.vault.spool)
@@ -327,7 +328,7 @@ func TestLong_EveryTroubleOfABackupNamesItsPartAndPasses(t *testing.T) {
 			k.ask(t, "digest-1")
 			m := once("cp-1")
 			require.Equal(t, "digest-1", m.Request.Digest)
-			require.True(t, strings.HasPrefix(m.Request.Outcome, "stored etcd-"), m.Request.Outcome)
+			require.True(t, strings.HasPrefix(m.Request.Outcome.String(), "stored etcd-"), m.Request.Outcome.String())
 			require.True(t, m.LastSuccess.After(before.LastSuccess))
 			require.Equal(t, m.LastSuccess, once("cp-1").LastSuccess)
 
@@ -336,7 +337,7 @@ func TestLong_EveryTroubleOfABackupNamesItsPartAndPasses(t *testing.T) {
 			over := node.Inject(talossim.Fault{Method: "EtcdSnapshot", Kind: talossim.EndEarly})
 			m = once("cp-1")
 			over()
-			require.Contains(t, m.Request.Outcome, "failed: member: ")
+			require.Contains(t, m.Request.Outcome.String(), "failed: member: ")
 			require.False(t, m.Request.Done.IsZero())
 			k.clock.Step(5 * time.Minute)
 			require.True(t, once("cp-1").Ready.Status, "the schedule's own retry")
@@ -369,7 +370,7 @@ func TestLong_EveryTroubleOfABackupNamesItsPartAndPasses(t *testing.T) {
 			k.clock.Step(time.Minute)
 			m = once("cp-1")
 			require.Equal(t, "SnapshotsMissing", m.Ready.Reason)
-			require.Contains(t, m.Ready.Message, "replaced by an older version")
+			require.Contains(t, statetest.Text(m.Ready.Message), "replaced by an older version")
 			require.Equal(t, k.clock.Now().UTC().Truncate(time.Second), m.LastSuccess, "the lost snapshot is replaced at once")
 			for range 2 { // Retention keeps two.
 				k.clock.Step(time.Hour)
@@ -390,7 +391,7 @@ func TestLong_EveryTroubleOfABackupNamesItsPartAndPasses(t *testing.T) {
 			k.clock.Step(time.Minute)
 			m = once("cp-1")
 			require.Equal(t, "SnapshotsMissing", m.Ready.Reason)
-			require.Contains(t, m.Ready.Message, vanished)
+			require.Contains(t, statetest.Text(m.Ready.Message), vanished)
 		})
 	})
 }

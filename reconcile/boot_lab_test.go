@@ -13,6 +13,7 @@ import (
 
 	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/test/model"
+	"ichor.maesh.dev/test/support/statetest"
 	"ichor.maesh.dev/test/talossim"
 	simworld "ichor.maesh.dev/test/talossim/world"
 )
@@ -122,7 +123,7 @@ func interruptAndRepairInstall(t *testing.T, l *lab) {
 			return decided && saysOf(r, "cp-1").Reason != "Configuring"
 		})
 		require.Equal(t, "InstallFailed", saysOf(report, "cp-1").Reason)
-		require.Regexp(t, "talos.experimental.wipe=system.*ichor approve cp-1", saysOf(report, "cp-1").Message)
+		require.Regexp(t, "talos.experimental.wipe=system.*ichor approve cp-1", statetest.Text(saysOf(report, "cp-1").Message))
 		require.Equal(t, map[string]int{"cp-1": 1}, l.accepted("ApplyConfiguration"))
 	}
 

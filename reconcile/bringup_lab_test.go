@@ -101,7 +101,7 @@ func TestAMachineThatCannotBeGivenItsConfigKeepsNobodyElseWaiting(t *testing.T) 
 		require.True(t, machines["cp-1"].Ready.Status, "%v", machines["cp-1"].Ready)
 		require.True(t, machines["w-2"].Ready.Status, "%v", machines["w-2"].Ready)
 		require.Equal(t, "NotConfigured", machines["w-1"].Ready.Reason)
-		require.Contains(t, machines["w-1"].Ready.Message, "another at each connection")
+		require.Contains(t, statetest.Text(machines["w-1"].Ready.Message), "another at each connection")
 	})
 }
 
@@ -274,7 +274,7 @@ func TestTheWayOutOfABootstrapWhoseMachineIsGoneForGood(t *testing.T) {
 		l.push("begin", "ichor-override@prod", bootstrapBody("cp-2", l.uuid("cp-2"), "prod"))
 		report = l.run(l.config("agent-3"), inPhase("begin", clusterstate.OperationPaused))
 		op := decidetest.OperationNamed(report.Clusters[0].State, "begin")
-		require.Contains(t, op.FailureReason, "wait 30 minutes for its discovery entry to expire")
+		require.Contains(t, op.Failure.String(), "wait 30 minutes for its discovery entry to expire")
 		l.run(l.config("agent-4"), func(Report) bool {
 			for _, name := range []string{"cp-2", "cp-3"} {
 				seen := l.observe(name)
@@ -291,7 +291,7 @@ func TestTheWayOutOfABootstrapWhoseMachineIsGoneForGood(t *testing.T) {
 			return inPhase("begin", clusterstate.OperationCompleted)(r) || inPhase("begin", clusterstate.OperationPaused)(r) && op.Pause < decidetest.OperationNamed(stateOf(r), "begin").Pause
 		})
 		op = decidetest.OperationNamed(report.Clusters[0].State, "begin")
-		require.Equal(t, clusterstate.OperationCompleted, op.Phase, op.Message)
+		require.Equal(t, clusterstate.OperationCompleted, op.Phase, op.Message.String())
 		require.Equal(t, map[string]int{"cp-2": 1}, l.accepted("Bootstrap"))
 	})
 }

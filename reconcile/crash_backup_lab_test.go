@@ -20,6 +20,7 @@ import (
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/backup/keeper"
 	"ichor.maesh.dev/backup/keyspace"
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -308,7 +309,7 @@ func TestLong_ABackupKilledAtEveryPointEndsRight(t *testing.T) {
 				require.Less(t, n, 200, "the hour never ends: %+v", k.memory())
 				k.dieOnce(dies)
 				k.clock.Step(5 * time.Second)
-				if m := k.memory(); m.Attempt == nil && m.LastError != "" || m.DrillProblem != "" {
+				if m := k.memory(); m.Attempt == nil && m.LastError != diag.None || m.DrillProblem != diag.None {
 					k.clock.Step(5 * time.Minute) // the retry
 				}
 			}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/clusterstate"
@@ -218,10 +219,10 @@ func (k killed) kill(t *testing.T, m *mortals, deaths []int) (signed bool) {
 	w.live(nil, k.settled(w))
 	op := decidetest.OperationNamed(w.state(), "asked")
 	if !paused {
-		require.Equal(t, clusterstate.OperationCompleted, op.Phase, "killed %s: %s", where, op.Message)
+		require.Equal(t, clusterstate.OperationCompleted, op.Phase, "killed %s: %s", where, op.Message.String())
 	} else {
-		require.Equal(t, clusterstate.OperationPaused, op.Phase, "killed %s: %s", where, op.Message)
-		require.NotEmpty(t, op.FailureReason, "killed %s", where)
+		require.Equal(t, clusterstate.OperationPaused, op.Phase, "killed %s: %s", where, op.Message.String())
+		require.NotEmpty(t, op.Failure.String(), "killed %s", where)
 		k.goOn(t, w, op)
 	}
 	k.completed(t, w)
@@ -269,7 +270,7 @@ func (k killed) completed(t *testing.T, w *world) {
 			resumed = 1
 		}
 		require.True(t, op.Phase == clusterstate.OperationCompleted || op.Phase == clusterstate.OperationCancelled && decidetest.OperationNamed(state, "away-with-it") != nil,
-			"%s is %s: %s", op.Name, op.Phase, op.Message)
+			"%s is %s: %s", op.Name, op.Phase, op.Message.String())
 	}
 	for call, count := range w.model.Accepted {
 		kind := core.ActionKind(strings.Fields(call)[0])
@@ -308,7 +309,7 @@ func TestAnAgentKilledAnywhereInARolledReboot(t *testing.T) {
 	over := func(w *world) func(*clusterstate.State) bool {
 		return func(s *clusterstate.State) bool {
 			ended := statetest.Alone(s).Rollout == nil && w.model.Nodes["w-1"].Observe().ActiveDigest == "config-2"
-			return w.quiet(s) && (ended || statetest.Alone(s).Rollout != nil && statetest.Alone(s).Rollout.Stopped != "")
+			return w.quiet(s) && (ended || statetest.Alone(s).Rollout != nil && statetest.Alone(s).Rollout.Stopped != diag.None)
 		}
 	}
 	w := m.newWorld(t, rolledReboot)
@@ -357,7 +358,7 @@ func TestAnIntentOfWhichOnlyTheAcknowledgementIsLostIsTakenBack(t *testing.T) {
 				w.live(nil, k.settled(w))
 				require.NotEmpty(t, where)
 				op := decidetest.OperationNamed(w.state(), "asked")
-				require.Equal(t, clusterstate.OperationCompleted, op.Phase, "%s: %s %s", where, op.Message, op.FailureReason)
+				require.Equal(t, clusterstate.OperationCompleted, op.Phase, "%s: %s %s", where, op.Message.String(), op.Failure.String())
 				k.completed(t, w)
 				for _, call := range k.calls {
 					require.Equal(t, 1, w.model.Accepted[call], "%s: %v", where, w.model.Accepted)
@@ -378,8 +379,8 @@ func TestAShutdownThatNobodySawIsNoSuccess(t *testing.T) {
 	w.model.Advance(aTurn)
 	w.live(nil, k.settled(w))
 	op := decidetest.OperationNamed(w.state(), "asked")
-	require.Equal(t, clusterstate.OperationPaused, op.Phase, op.Message)
-	require.Contains(t, op.FailureReason, "the shutdown request may not have reached it")
+	require.Equal(t, clusterstate.OperationPaused, op.Phase, op.Message.String())
+	require.Contains(t, op.Failure.String(), "the shutdown request may not have reached it")
 	require.Zero(t, w.model.Accepted["shutdown w-1"])
 }
 

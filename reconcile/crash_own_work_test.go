@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
@@ -135,12 +136,12 @@ func (u unasked) over(w *world) func(*clusterstate.State) bool {
 
 // stuck says why an agent goes no further by itself; empty while it does.
 func (u unasked) stuck(s *clusterstate.State) string {
-	if statetest.Alone(s).Rollout != nil && statetest.Alone(s).Rollout.Stopped != "" {
-		return statetest.Alone(s).Rollout.Stopped
+	if statetest.Alone(s).Rollout != nil && statetest.Alone(s).Rollout.Stopped != diag.None {
+		return statetest.Alone(s).Rollout.Stopped.String()
 	}
 	for _, m := range s.Machines {
 		if m.Ready.Reason == "MendFailed" {
-			return m.Ready.Message
+			return statetest.Text(m.Ready.Message)
 		}
 	}
 	return ""

@@ -129,8 +129,8 @@ func (l *restoreLab) untilWhole(name string) func(Report) bool {
 			op := decidetest.OperationNamed(c.State, name)
 			switch {
 			case op == nil:
-			case op.Message != said:
-				said, since = op.Message, time.Now()
+			case op.Message.String() != said:
+				said, since = op.Message.String(), time.Now()
 			case l.model == nil && waitsForTime(said) && time.Since(since) > 3*time.Second:
 				since = time.Now()
 				l.turn(recovery.DefaultTiming().Again/4 + time.Second)

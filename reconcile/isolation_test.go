@@ -12,11 +12,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/operation"
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/talos/secretbundle"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 func TestAFindingStopsOnlyItsOwnCluster(t *testing.T) {
@@ -37,7 +39,7 @@ func TestAFindingStopsOnlyItsOwnCluster(t *testing.T) {
 	staging := b.until("staging", func(c ClusterReport) bool { return c.State != nil && c.State.Revision.Refused != nil })
 	require.Equal(t, first, staging.State.Revision.Applied)
 	require.Equal(t, second, staging.State.Revision.Refused.Commit)
-	require.Contains(t, strings.Join(staging.State.Revision.Refused.Findings, "\n"), "clusters/staging/cluster.yaml")
+	require.Contains(t, diag.Join(staging.State.Revision.Refused.Findings...).String(), "clusters/staging/cluster.yaml")
 	require.Contains(t, b.log.String(), "revision refused; the cluster stays on the last good revision")
 	require.Equal(t, first, b.source.Good(), "a revision is good once every cluster is on it")
 
@@ -148,15 +150,15 @@ func TestEachTroubleIsOneSentenceAndPassesWithItsCause(t *testing.T) {
 
 	b.source.fail(errors.New("the Git server at git.example.com doesn't answer; check the network"))
 	b.until("prod", func(c ClusterReport) bool {
-		return c.State != nil && strings.Contains(c.State.Revision.Problem, "git.example.com doesn't answer")
+		return c.State != nil && strings.Contains(c.State.Revision.Problem.String(), "git.example.com doesn't answer")
 	})
 	require.Contains(t, strings.Join(b.agent.Report().Problems(), "\n"), "git.example.com doesn't answer")
 	b.source.fail(nil)
-	b.until("prod", func(c ClusterReport) bool { return c.State != nil && c.State.Revision.Problem == "" })
+	b.until("prod", func(c ClusterReport) bool { return c.State != nil && c.State.Revision.Problem == diag.None })
 
 	machine := b.cluster("prod").State.Machines["prod-cp"]
 	require.Equal(t, "Unreachable", machine.Ready.Reason)
-	require.Contains(t, machine.Ready.Message, "connection refused")
+	require.Contains(t, statetest.Text(machine.Ready.Message), "connection refused")
 }
 
 func TestOneClustersTroubleDelaysNoOther(t *testing.T) {

@@ -19,6 +19,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"ichor.maesh.dev/internal/network/nodeproxy"
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/reconcile/report/status"
@@ -28,6 +29,7 @@ import (
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/decidetest"
 	"ichor.maesh.dev/test/support/fleettest"
+	"ichor.maesh.dev/test/support/statetest"
 	"ichor.maesh.dev/test/support/storetest"
 	"ichor.maesh.dev/test/talossim"
 )
@@ -76,7 +78,7 @@ func (l *restoreLab) backsUpAndRestores() {
 	m := l.moment()
 	l.restores("restore", m, accepting)
 	op := l.operation(l.agent(stands("restore")), "restore")
-	require.Equal(l.t, clusterstate.OperationCompleted, op.Phase, op.FailureReason)
+	require.Equal(l.t, clusterstate.OperationCompleted, op.Phase, op.Failure.String())
 }
 
 func withModelLab(t *testing.T, controlPlanes, workers int, scenario func(*testing.T, *lab)) {
@@ -130,7 +132,7 @@ func TestAddress_PendingKeepsBackupsAndRestores(t *testing.T) {
 	withModelLab(t, 1, 0, func(t *testing.T, inner *lab) {
 		l := newRestoreLab(inner)
 		l.replace(machineFile("cp-1"), "127.50.0.1", staticAddress)
-		require.Contains(t, l.pushUntil("cp-1", "AddressPending").Ready.Message, "127.50.0.1")
+		require.Contains(t, statetest.Text(l.pushUntil("cp-1", "AddressPending").Ready.Message), "127.50.0.1")
 		l.backsUpAndRestores()
 	})
 }
@@ -159,7 +161,7 @@ func TestFirstConfig_KeepsBootImage(t *testing.T) {
 		l.limit = 10 * time.Minute
 		id := strings.Repeat("ab", 32)
 		l.modelled("cp-1", func(m *model.Machine) { m.Schematic, m.SecureBoot = id, true })
-		require.Contains(t, l.pushUntil("cp-1", "WouldLoseExtensions").Ready.Message, "factory.talos.dev/metal-installer-secureboot/"+id)
+		require.Contains(t, statetest.Text(l.pushUntil("cp-1", "WouldLoseExtensions").Ready.Message), "factory.talos.dev/metal-installer-secureboot/"+id)
 		l.replace(labCluster, "{disk:", "{image: factory.talos.dev/metal-installer/"+id+", disk:")
 		l.pushUntil("cp-1", "WouldLoseSecureBoot")
 		require.Zero(t, l.mutating())
@@ -252,7 +254,7 @@ func TestLong_Firewall_OnRealConnections(t *testing.T) {
 	before := l.accepted("ApplyConfiguration")["w-1"]
 
 	report := l.run(l.config("agent"), says(map[string]string{"w-1": "RolloutStopped"}))
-	require.Contains(t, saysOf(report, "w-1").Message, "the agent could not open a new connection")
+	require.Contains(t, statetest.Text(saysOf(report, "w-1").Message), "the agent could not open a new connection")
 	require.Equal(t, before+1, l.accepted("ApplyConfiguration")["w-1"])
 }
 
@@ -267,7 +269,7 @@ func (l *lab) behindProxy(name string, phase clusterstate.OperationPhase) (op *c
 			return false
 		}
 		op = decidetest.OperationNamed(report.Clusters[0].State, name)
-		return op.Message != ""
+		return op.Message != diag.None
 	})
 	return op
 }
@@ -284,14 +286,14 @@ func TestNodeProxy_SilenceNeedsAWitness(t *testing.T) {
 
 		l.push("all", override, fmt.Sprintf("  kind: shutdown\n  shutdown: {confirm: prod, machines: {cp-1: %s, w-1: %s}}\n",
 			l.uuid("cp-1"), l.uuid("w-1")))
-		require.Contains(t, l.behindProxy("all", clusterstate.OperationPaused).Message, "cannot confirm that cp-1 is off: nothing responds through the node proxy")
+		require.Contains(t, l.behindProxy("all", clusterstate.OperationPaused).Message.String(), "cannot confirm that cp-1 is off: nothing responds through the node proxy")
 	})
 	onModel(t, 1, 1, func(t *testing.T, l *lab) {
 		l.run(l.config("bring-up"), allReady)
 		require.NoError(t, l.farm.Node("w-1").PowerOff())
 		require.NoError(t, l.farm.Node("cp-1").PowerOff())
 		l.push("gone", override, fleettest.NodeAction("w-1", l.uuid("w-1"), "remove")+"    confirm: w-1\n    gone: true\n")
-		require.Contains(t, l.behindProxy("gone", clusterstate.OperationPending).Message, "its silence proves nothing")
+		require.Contains(t, l.behindProxy("gone", clusterstate.OperationPending).Message.String(), "its silence proves nothing")
 	})
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/network/nodeproxy"
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile/decide"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/ops"
@@ -108,7 +109,7 @@ var ErrIncompleteFleet = errors.New("it has too much YAML, or a directory that c
 // mayFinishChange reports whether a machine's health could complete its change. A rollback has ended that change.
 func mayFinishChange(s *clusterstate.State) bool {
 	open := core.FindRollout(s, func(r *clusterstate.RolloutState) bool {
-		rolledBack := r.Stopped != "" && r.Phase == clusterstate.PhaseAgain
+		rolledBack := r.Stopped != diag.None && r.Phase == clusterstate.PhaseAgain
 		return !rolledBack
 	})
 	return open != nil || len(core.Upgrades(s)) > 0

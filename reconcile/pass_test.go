@@ -12,6 +12,7 @@ import (
 
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/operation"
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -80,7 +81,7 @@ func TestWhatIsToBeDoneRestsOnTheStateInTheStoreAndNotOnMemory(t *testing.T) {
 	_, err = other.TakeOver(ctx)
 	require.NoError(t, err)
 	require.NoError(t, other.Swap(ctx, func(s *clusterstate.State) error {
-		s.Lock = &clusterstate.Lock{Holder: "somebody else", Reason: "a test"}
+		s.Lock = &clusterstate.Lock{Holder: "somebody else", Reason: diag.New("a test")}
 		return nil
 	}))
 	writes := f.store.writes.Load()
@@ -213,9 +214,9 @@ func TestWhatMayNotBeginIsPausedAndKeepsNothingElseWaiting(t *testing.T) {
 	}
 	state, _ := w.secrets.writableState().Known()
 	op := decidetest.OperationNamed(state, "reboot-w-3")
-	require.Equal(t, clusterstate.OperationPaused, op.Phase, op.Message)
-	require.Contains(t, op.FailureReason, "nothing was done")
-	require.Contains(t, op.FailureReason, objectstore.ErrPermission.Error())
+	require.Equal(t, clusterstate.OperationPaused, op.Phase, op.Message.String())
+	require.Contains(t, op.Failure.String(), "nothing was done")
+	require.Contains(t, op.Failure.String(), objectstore.ErrPermission.Error())
 	require.Nil(t, state.Lock)
 }
 

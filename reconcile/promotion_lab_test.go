@@ -22,6 +22,7 @@ import (
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/decidetest"
 	"ichor.maesh.dev/test/support/fleettest"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 const (
@@ -146,7 +147,7 @@ func (l *promotionLab) upgrade(name, machine, version, options string, phase clu
 	l.t.Helper()
 	l.push(name, "ichor-override@prod", fleettest.NodeAction(machine, l.uuid(machine), "upgrade")+"    image: ghcr.io/siderolabs/installer:"+version+"\n"+options)
 	l.await(func() bool { return inPhase(name, phase)(l.prod.Report()) }, name)
-	return decidetest.OperationNamed(l.state("prod"), name).Message
+	return decidetest.OperationNamed(l.state("prod"), name).Message.String()
 }
 
 func TestPromotion_RemedyOfAHeldConfigNamesTheSoak(t *testing.T) {
@@ -155,7 +156,7 @@ func TestPromotion_RemedyOfAHeldConfigNamesTheSoak(t *testing.T) {
 		l.replace(labCluster, "  install:", patch+"  install:")
 		l.declare("v1.13.7", "v1.36.2", labCluster)
 		l.turn(2 * time.Minute)
-		require.Contains(t, l.state("prod").Machines["cp-1"].Ready.Message,
+		require.Contains(t, statetest.Text(l.state("prod").Machines["cp-1"].Ready.Message),
 			"'ichor node upgrade cp-1 --cluster prod' (once the version has soaked in staging)")
 	})
 }
@@ -413,7 +414,7 @@ func TestPromotion_ApplyEndsPending(t *testing.T) {
 		const key = "staging/state.json"
 		l.put(key, regexp.MustCompile(`"version":"v1.13.6"`).ReplaceAll(l.object(key), []byte(`"version":"v1.13.7"`)))
 		l.apply(l.shardConfig(l.lab, "prod", newTap(nil)))
-		require.Contains(t, core.FindCondition(l.state("prod").Machines["w-1"], core.ConditionUpgradePending).Message, "cannot read its state")
+		require.Contains(t, statetest.Text(core.FindCondition(l.state("prod").Machines["w-1"], core.ConditionUpgradePending).Message), "cannot read its state")
 		require.Empty(t, l.accepted("Install"))
 	})
 }
@@ -472,7 +473,7 @@ func TestPromotion_SharedPatchWaitsForAnUnreadableState(t *testing.T) {
 		}
 		waitOfApply := func() string {
 			require.Equal(t, clusterstate.ResultPending, l.apply(l.shardConfig(l.lab, "prod", newTap(nil))).Result)
-			return l.state("prod").Machines["cp-1"].Ready.Message
+			return statetest.Text(l.state("prod").Machines["cp-1"].Ready.Message)
 		}
 		require.Contains(t, waitOfApply(), "run 'ichor apply staging'")
 

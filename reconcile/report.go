@@ -7,6 +7,7 @@ import (
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 )
 
 // Report is the status of each cluster, as this process last observed it.
@@ -26,7 +27,7 @@ type Report struct {
 type ClusterReport struct {
 	Name string
 	// Ready is the state's Ready condition, or the reason why the cluster cannot be reconciled.
-	Ready clusterstate.Condition
+	Ready readout.Shown
 	// Blocked is set if the pass ended before a decision. Ready has the reason.
 	Blocked bool
 	// State is the state last read or written, or nil. Its revision is the current one, even if that

@@ -16,6 +16,7 @@ import (
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/contract"
 	"ichor.maesh.dev/statefile/objectstore"
+	"ichor.maesh.dev/statefile/readout"
 )
 
 // reportBoard has what other goroutines read about a cluster: its report and its progress.
@@ -104,13 +105,13 @@ func (rb *reportBoard) notePass(report ClusterReport, err error) {
 		return
 	case errors.As(err, &why):
 		report.Blocked = true
-		report.Ready = clusterstate.Condition{Reason: why.Reason}
+		report.Ready = readout.Shown{Reason: why.Reason}
 		report.Ready.SetMessage(diag.Of(why).Redact(rb.scrubber.Text))
 	case err != nil:
 		report.Blocked = true
-		report.Ready = clusterstate.Condition{Reason: "Failed", Message: rb.scrubber.Text(err.Error())}
+		report.Ready = readout.Shown{Reason: "Failed", Message: rb.scrubber.Text(err.Error())}
 	case report.State != nil:
-		report.Ready = report.State.Ready
+		report.Ready = readout.Show(report.State.Ready, report.State.Cluster.Name)
 	}
 	if report.Blocked {
 		rb.logOnce("pass", logKey(report.Ready, err), func() {
@@ -126,7 +127,7 @@ func (rb *reportBoard) notePass(report ClusterReport, err error) {
 }
 
 // logKey identifies a failure so that it is logged once. All requests to an unreachable store share a key.
-func logKey(c clusterstate.Condition, err error) string {
+func logKey(c readout.Shown, err error) string {
 	if c.Reason == "StateUnavailable" && errors.Is(err, objectstore.ErrUnavailable) {
 		return c.Reason
 	}
@@ -134,7 +135,7 @@ func logKey(c clusterstate.Condition, err error) string {
 }
 
 // noteFailure records why a pass ended before it stored an observation. The caller holds rb.mu.
-func (rb *reportBoard) noteFailure(why clusterstate.Condition) {
+func (rb *reportBoard) noteFailure(why readout.Shown) {
 	if rb.observed || why.Reason == "Standby" {
 		return
 	}

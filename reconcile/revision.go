@@ -11,11 +11,13 @@ import (
 
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/helper/xslices"
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/reconcile/revisions"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 )
 
 // selectedRevision is the commit that a cluster is on.
@@ -99,7 +101,7 @@ func (sr *selectedRevision) choose(ctx context.Context, state, latest *clusterst
 			// Another agent has applied a commit that this one could not fetch.
 			return trouble("GitUnavailable", "the agent's copy of the repository lacks the applied commit %.12s: %s", current.Applied, gitProblem)
 		case errors.Is(err, revisions.ErrRewound):
-			return sr.refuse(ctx, state, head, []string{forcePushed}, &problem{Reason: "RevisionRewound", Err: err})
+			return sr.refuse(ctx, state, head, []diag.Message{diag.New(forcePushed)}, &problem{Reason: "RevisionRewound", Err: err})
 		case err != nil:
 			return &problem{Reason: "GitUnavailable", Err: err}
 		}
@@ -107,7 +109,7 @@ func (sr *selectedRevision) choose(ctx context.Context, state, latest *clusterst
 		sr.logLeaks()
 	}
 	if sr.selection.Good == nil {
-		return sr.refuse(ctx, state, head, sr.selection.Refused, &problem{Reason: "RevisionRefused",
+		return sr.refuse(ctx, state, head, sr.selection.Findings(), &problem{Reason: "RevisionRefused",
 			Err: fmt.Errorf("commit %.12s is refused, and there is no earlier applied commit: %s", head.Commit, strings.Join(sr.selection.Refused, "; "))})
 	}
 	sr.good = sr.selection.Good
@@ -140,9 +142,9 @@ func (sr *selectedRevision) earlierCommits(ctx context.Context) (commits []strin
 const forcePushed = "the branch was force-pushed"
 
 // refuse records in the state that the cluster has no usable revision, and returns why.
-func (sr *selectedRevision) refuse(ctx context.Context, state *clusterstate.State, head *gitsource.Revision, findings []string, why *problem) error {
+func (sr *selectedRevision) refuse(ctx context.Context, state *clusterstate.State, head *gitsource.Revision, findings []diag.Message, why *problem) error {
 	next := core.CloneState(sr.unstored.applyToState(state))
-	next.Revision.Observed, next.Revision.Refused = head.Commit, &clusterstate.RefusedRevision{Commit: head.Commit, Findings: findings, Diagnosis: sr.selection.Diagnosis,
+	next.Revision.Observed, next.Revision.Refused = head.Commit, &clusterstate.RefusedRevision{Commit: head.Commit, Findings: findings,
 		Rewound: why.Reason == "RevisionRewound"}
 	if !core.WasSplit(next) { // which suspends backups
 		next.Ready = sr.notReady(state, why.Reason, why.Error())
@@ -160,11 +162,11 @@ func (sr *selectedRevision) reportForcePush(state, next *clusterstate.State) {
 	if rewound == nil {
 		return
 	}
-	next.Revision.Refused = &clusterstate.RefusedRevision{Commit: rewound.Tip, Findings: []string{forcePushed}, Rewound: true}
+	next.Revision.Refused = &clusterstate.RefusedRevision{Commit: rewound.Tip, Findings: []diag.Message{diag.New(forcePushed)}, Rewound: true}
 	if core.WasSplit(next) {
 		return // more urgent, and it suspends backups
 	}
-	next.Ready = sr.notReady(state, "RevisionRewound", fmt.Sprintf("%s, so new commits are not applied; at the applied revision: %s", forcePushed, next.Ready.Message))
+	next.Ready = sr.notReady(state, "RevisionRewound", fmt.Sprintf("%s, so new commits are not applied; at the applied revision: %s", forcePushed, readout.Show(next.Ready, sr.name).Message))
 }
 
 // notReady returns a Ready condition that is false, and keeps its time while the reason stays.
@@ -173,7 +175,7 @@ func (sr *selectedRevision) notReady(state *clusterstate.State, reason, message 
 	if state.Ready.Reason != reason {
 		since = core.Stamp(sr.clock.Now())
 	}
-	return clusterstate.Condition{Type: "Ready", Reason: reason, Message: message, Since: since}
+	return clusterstate.Condition{Type: "Ready", Reason: reason, Message: diag.New(message), Since: since}
 }
 
 // desired returns the cluster at the selected revision, and the next state with its revision and
@@ -186,7 +188,7 @@ func (sr *selectedRevision) desired(ctx context.Context, state *clusterstate.Sta
 	}
 	next := core.CloneState(state)
 	steps.SetAside(next, desired) // before the approval times are read
-	next.Revision.Observed, next.Revision.Problem, next.Revision.NotYet = head.Commit, gitProblem, result.Ignored
+	next.Revision.Observed, next.Revision.Problem, next.Revision.NotYet = head.Commit, diag.New(gitProblem), result.Ignored
 	next.Revision.Refused, next.Revision.Verified = nil, result.Verified
 	if len(result.Refused) > 0 {
 		next.Revision.Refused = sr.refusal(head)
@@ -207,7 +209,7 @@ func (sr *selectedRevision) desired(ctx context.Context, state *clusterstate.Sta
 // refusal returns why the selection has left out the head.
 func (sr *selectedRevision) refusal(head *gitsource.Revision) *clusterstate.RefusedRevision {
 	s := sr.selection
-	return &clusterstate.RefusedRevision{Commit: head.Commit, Findings: s.Refused, Origins: s.Origins(), Diagnosis: s.Diagnosis}
+	return &clusterstate.RefusedRevision{Commit: head.Commit, Findings: s.Findings(), Origins: s.Origins()}
 }
 
 // gone records that a cluster was removed from Git, and returns that as a problem.
@@ -223,7 +225,7 @@ func (sr *selectedRevision) gone(ctx context.Context, state *clusterstate.State,
 		next.Revision.Refused = sr.refusal(head)
 	}
 	if next.Ready.Reason != "NoCluster" {
-		next.Ready = clusterstate.Condition{Type: "Ready", Reason: "NoCluster", Message: why.Error(), Since: core.Stamp(sr.clock.Now())}
+		next.Ready = clusterstate.Condition{Type: "Ready", Reason: "NoCluster", Message: diag.New(why.Error()), Since: core.Stamp(sr.clock.Now())}
 	}
 	if err := sr.writer.store(ctx, state, core.Plan{Next: next}); err != nil {
 		return err

@@ -19,6 +19,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/kube"
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
@@ -218,13 +219,13 @@ func TestRebootsForAChangeWaitForAWindowOrForSomebodyWhoSigns(t *testing.T) {
 		far := inHalfADay()
 		l.wants("one", fmt.Sprintf("  rollout: {reboots: window, windows: [{schedule: %q, duration: 1h}]}\n", far))
 		report := l.run(l.config("agent-1"), says(waits))
-		require.Contains(t, saysOf(report, "w-1").Message, "machine.udev")
-		require.Contains(t, saysOf(report, "w-1").Message, "it reboots in a maintenance window (the next opens at ")
-		require.Contains(t, saysOf(report, "w-1").Message, ":30Z)")
+		require.Contains(t, statetest.Text(saysOf(report, "w-1").Message), "machine.udev")
+		require.Contains(t, statetest.Text(saysOf(report, "w-1").Message), "it reboots in a maintenance window (the next opens at ")
+		require.Contains(t, statetest.Text(saysOf(report, "w-1").Message), ":30Z)")
 
 		l.wants("one", "  rollout: {reboots: manual}\n")
 		report = l.run(l.config("agent-2"), func(r Report) bool {
-			return says(waits)(r) && strings.Contains(saysOf(r, "w-1").Message, "reboot it with 'ichor node reboot w-1 --cluster prod'")
+			return says(waits)(r) && strings.Contains(statetest.Text(saysOf(r, "w-1").Message), "reboot it with 'ichor node reboot w-1 --cluster prod'")
 		})
 		require.True(t, says(waits)(report), "%+v", report.Problems())
 		require.Empty(t, l.accepted("Reboot"))
@@ -350,7 +351,7 @@ func TestLong_Rollout_KeepsTwoAPIServersReady(t *testing.T) {
 	var stopped string
 	runUntil("the invalid flag is rolled back", func(r Report) bool {
 		for name, m := range r.Clusters[0].State.Machines {
-			if broken[name] && m.Ready.Reason == "RolloutStopped" && strings.Contains(m.Ready.Message, "kube-apiserver") {
+			if broken[name] && m.Ready.Reason == "RolloutStopped" && strings.Contains(statetest.Text(m.Ready.Message), "kube-apiserver") {
 				stopped = name
 				return !allReady(r) && serving("--event-ttl=2h")
 			}
@@ -395,7 +396,7 @@ func withPatches(list string) func(string) string {
 }
 
 func rolloutStopped(s *clusterstate.State) bool {
-	return statetest.Alone(s).Rollout != nil && statetest.Alone(s).Rollout.Stopped != ""
+	return statetest.Alone(s).Rollout != nil && statetest.Alone(s).Rollout.Stopped != diag.None
 }
 
 func requireNotStored(t *testing.T, s *clusterstate.State, text string) {
@@ -416,7 +417,7 @@ func TestLong_Rollout_ReportsUnknownFlagAfterRollback(t *testing.T) {
 	require.NoError(t, l.simulator.Node("cp-1").WriteLog("kube-apiserver", raw+" "+canary))
 	state := pushAndRun(l, config, withPatches("{file: secret.yaml.age}, {inline: {cluster: {apiServer: {extraArgs: {event-tll: 3h}}}}}"), rolloutStopped)
 
-	require.Regexp(t, "was rolled back: kube-apiserver [^;]*: unknown flag --event-tll", state.Machines["cp-1"].Ready.Message)
+	require.Regexp(t, "was rolled back: kube-apiserver [^;]*: unknown flag --event-tll", statetest.Text(state.Machines["cp-1"].Ready.Message))
 	require.Regexp(t, `log=kube-apiserver line=".*Error: unknown flag: --event-tll`, l.log.String())
 	require.Contains(t, l.log.String(), raw+" (hidden)")
 	require.NotContains(t, l.log.String(), canary)
@@ -453,7 +454,7 @@ func TestRollout_LogsLastLinesOnce(t *testing.T) {
 	} {
 		onModel(t, 1, 0, func(t *testing.T, l *lab) {
 			state := pushAndRun(l, configWithLog(t, l, "raw-panic"), withPatches("{inline: "+patch+"}"), rolloutStopped)
-			require.Regexp(t, "was rolled back: "+component+`.*; revert the commit`, state.Machines["cp-1"].Ready.Message)
+			require.Regexp(t, "was rolled back: "+component+`.*; revert the commit`, statetest.Text(state.Machines["cp-1"].Ready.Message))
 			requireNotStored(t, state, "raw-")
 			log := l.log.String()
 			require.Equal(t, 1, strings.Count(log, `msg="component failed"`))
@@ -467,8 +468,8 @@ func TestRollout_LogsLastLinesOnce(t *testing.T) {
 func TestRollout_RollsBackWithoutLog(t *testing.T) {
 	onModel(t, 1, 0, func(t *testing.T, l *lab) {
 		state := pushAndRun(l, configWithLog(t, l, ""), withPatches("{inline: {cluster: {apiServer: {extraArgs: {"+model.FlagStopsAPIServer+": x}}}}}"), rolloutStopped)
-		require.Contains(t, statetest.Alone(state).Rollout.Stopped, "was rolled back")
-		require.NotContains(t, statetest.Alone(state).Rollout.Stopped, "agent's log")
+		require.Contains(t, statetest.Alone(state).Rollout.Stopped.String(), "was rolled back")
+		require.NotContains(t, statetest.Alone(state).Rollout.Stopped.String(), "agent's log")
 		require.Equal(t, 1, strings.Count(l.log.String(), "cannot read the log"))
 	})
 }
@@ -490,6 +491,6 @@ func TestUpgrade_ReportsWhyComponentExited(t *testing.T) {
 		l.model.Unlock()
 		state := pushAndRun(l, config, func(cluster string) string { return strings.Replace(cluster, "v1.36.2", "v1.36.3", 1) },
 			func(s *clusterstate.State) bool { return s.Ready.Reason == "UpgradeStopped" })
-		require.Regexp(t, "kube-apiserver [^;]*: unknown feature gate Removed", state.Ready.Message)
+		require.Regexp(t, "kube-apiserver [^;]*: unknown feature gate Removed", statetest.Text(state.Ready.Message))
 	})
 }

@@ -19,6 +19,7 @@ import (
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/support/fleettest"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 func TestWorker_HidesByOrigin(t *testing.T) {
@@ -41,9 +42,9 @@ func TestWorker_HidesByOrigin(t *testing.T) {
 	stored := func(host string) string {
 		message := diag.New("kube-system/coredns cannot reach vpn.example or private.example").With(remedy.Run("talosctl -n %s rollback", host))
 		state := &clusterstate.State{}
-		state.Ready.SetMessage(message)
+		state.Ready.Message = message
 		redact.Messages(state, scrubber)
-		return state.Ready.Message
+		return statetest.Text(state.Ready.Message)
 	}
 
 	commit("machine: {certSANs: [vpn.example, " + token + "]}")

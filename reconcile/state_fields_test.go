@@ -17,6 +17,7 @@ import (
 	"ichor.maesh.dev/reconcile/report/redact"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 // unredacted lists, by type, the state's strings that redact.Messages must leave alone: names, IDs,
@@ -38,7 +39,12 @@ var unredacted = map[string]string{
 	"CARotation":       "Authority From To Operation Phase Proved Machine Kubelet",
 	"ClusterIdentity":  "Name ID BundleFingerprint CAs",
 	"ClusterShutdown":  "Leader",
-	"ComponentUpgrade": "Machine Component From To SchedulerFrom SchedulerTo ControllerManagerFrom ControllerManagerTo ProxyFrom ProxyTo KubeletFrom KubeletTo",
+	"ComponentUpgrade": "Machine",
+	"ImageChange":      "Component From To",
+	"Facts":            "Service Started VirtualIP Component Image CAStage ObjectUID Devices",
+	"Edit":             "Setting Value",
+	"QueuedBoot":       "BootID",
+	"SkippedSoak":      "Stage Version",
 	"Condition":        "Type Reason",
 	"DeferredChange":   "Field InEffect While",
 	"Defragmentation":  "Sent",
@@ -48,7 +54,7 @@ var unredacted = map[string]string{
 	"GateWait":         "Machine Owner",
 	"InitialManifests": "Commit",
 	"KubeProxyRemoval": "UID",
-	"Intent":           "Nonce Action Machine UUID BootID Carrier Member Digest Operation Facts Outcome",
+	"Intent":           "Nonce Action Machine UUID BootID Carrier Member Digest Operation Owner Outcome",
 	"UnstartedCall":    "Action BootID",
 	"JoinState":        "Machine Step BootID",
 	"DiskKeys":         "State Others Boot Opened",
@@ -56,12 +62,12 @@ var unredacted = map[string]string{
 	"LeftCordon":       "Machine",
 	"Lock":             "Holder",
 	"MachineState": "UUID Role Address Hostname BootID MemberID TalosVersion Kubernetes ConfigDigest ConfigSentFor ConfigSentTo " +
-		"TakenFrom StaleMember PersistentDigest StagedDigest Withheld RebootHold PreviousSettings PreviousSchematic FailedVolumes PreviousAddress InstalledOn HeldCommit HeldImages UntestedPaths",
+		"TakenFrom StaleMember PersistentDigest StagedDigest Withheld RebootHold PreviousSettings PreviousSchematic FailedVolumes PreviousAddress InstalledOn HeldCommit HeldImages",
 	"ManifestSync": "Acknowledged",
 	"NodeMetadata": "Owned",
-	"NodeUpgrade":  "Machine Image Version Schematic PreviousTitle Pulled Config ConfigFrom SettingsFrom Operation Phase BootID DrainSettings Reason",
+	"NodeUpgrade":  "Machine Image Version Schematic PreviousTitle Pulled Config ConfigFrom SettingsFrom Operation Phase BootID Failure",
 	"OperationState": "Name Digest Kind Action Target Snapshot Source File Data Signature Signer Phase Step Refusal OnceNonce BootID " +
-		"Member Undo WayOut QueuedBoots",
+		"Member Undo WayOut",
 	"OperationStep":    "Name",
 	"PendingEvent":     "Nonce",
 	"RefusedRevision":  "Commit Origins",
@@ -69,33 +75,31 @@ var unredacted = map[string]string{
 	"RestoreRecord":    "Snapshot Target Backup Pinned",
 	"RevisionState":    "Observed Applied Verified NotYet",
 	"Rollback":         "Machine Digest To Commit",
-	"RolloutState":     "Machine Digest Phase From Failing Passed DrainSettings BootID",
+	"RolloutState":     "Machine Digest Phase From Failing Passed BootID",
 	"SharedWait":       "Base Files",
 	"SucceededFiles":   "Digests",
 	"ShutdownMachine":  "Name BootID",
 	"SnapshotCAs":      "Talos Kubernetes",
 	"Soak":             "Version",
-	"State":            "AgentOn Origin OperationsFrom StateID Changed FirstWorker InitialNetworks",
+	"State":            "AgentOn Origin OperationsFrom StateID FirstWorker InitialNetworks",
 	"StoredSnapshot":   "Name SHA256 Member TalosVersion KubernetesVersion",
 	"Unhealthy":        "Instance",
 	"UnlistedRefusals": "Signers",
-	"Upgrade":          "SkippedSoaks Stage Reason Snapshot Order",
+	"Upgrade":          "Stage Reason Snapshot SnapshotOccasion Order",
 	"Stranding":        "Phase Commit Machines",
 	"Trial":            "Phase Absent Present Commit Last Sync Pulled Probed",
-	"TrialMachine":     "Phase Edits Commit BootID Placement Missed",
+	"TrialMachine":     "Phase Commit BootID Placement",
 	"OwnerBaseline":    "Kind Name Template",
-	"Part":             "Kind Component From To Previous Commit Lines Revert",
+	"Part":             "Kind Component From To Commit Lines Revert",
 	"PodProbe":         "Machine Cluster",
 	"Pull":             "Registry Image Spare Proof",
-	"Finding":          "Machine Kind Name Symptom Pods On Phase Commit Edits Kernel",
-	"Suspect":          "Declared Corrections",
-	"SentCommit":       "Commit Awaiting Settings",
+	"Finding":          "Machine Kind Name Symptom Pods On Phase Commit Kernel",
+	"SentCommit":       "Commit Awaiting",
 	"Unread":           "Commit",
 	"UpgradeRequest":   "From",
 	"KernelBaseline":   "Failed Loaded",
 	"Handover":         "Machine Commit Phase Leader LostBy",
 	"Workload":         "Kind Name Containers",
-	"WorkloadCheck":    "Machine BootID Config Versions Placement Target Component From Suspect",
 	"Writer":           "ID",
 }
 
@@ -177,9 +181,9 @@ func TestRedactMessages_ClassifiesEveryString(t *testing.T) {
 	s, scrubber := filledState(t), scrub.New()
 	scrubber.Add(fieldSecret)
 	redact.Messages(s, scrubber)
-	require.ElementsMatch(t, want, fieldsWithSecret(s), "redact the new field in redact.Messages, or list it in unredacted")
+	require.ElementsMatch(t, want, fieldsWithSecret(s), "make the new field a diag.Message, or list it in unredacted")
 
-	s.Cordons[0].Skipped = fieldSecret
+	s.Cordons[0].Skipped = diag.New(fieldSecret)
 	require.Contains(t, fieldsWithSecret(s), "Evacuation.Skipped", "the test must notice a field that is missed in one place")
 }
 
@@ -196,7 +200,7 @@ func TestAgent_RedactsStoredMessages(t *testing.T) {
 	b.run(func(c *Config) { c.Scrubber.Add(secret, "hidden") })
 	b.until("prod", reason("OriginUnknown"))
 	state := b.morePasses("prod").State
-	require.Contains(t, state.Machines["prod-cp"].Ready.Message, ": (hidden)")
+	require.Contains(t, statetest.Text(state.Machines["prod-cp"].Ready.Message), ": (hidden)")
 
 	writes := b.store.writes()
 	b.morePasses("prod")
@@ -205,7 +209,7 @@ func TestAgent_RedactsStoredMessages(t *testing.T) {
 	// The gate, restores and backups write through the same handle.
 	handle := b.agent.current()[0].secrets.writableState()
 	require.NoError(t, handle.Swap(t.Context(), func(s *clusterstate.State) error {
-		s.Lock = &clusterstate.Lock{Holder: "test", Reason: secret}
+		s.Lock = &clusterstate.Lock{Holder: "test", Reason: diag.New(secret)}
 		return nil
 	}, statefile.Event{Action: "Test", Message: secret}))
 	state, _ = handle.Known()

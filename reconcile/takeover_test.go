@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/statefile"
@@ -54,7 +55,7 @@ func TestAnAgentThatARecoveryOustedWaitsForTheLock(t *testing.T) {
 	lock := func(l *clusterstate.Lock) {
 		require.NoError(t, recovery.Swap(t.Context(), func(s *clusterstate.State) error { s.Lock = l; return nil }))
 	}
-	lock(&clusterstate.Lock{Holder: "recover:1", Reason: "the cluster is recovered from a snapshot"})
+	lock(&clusterstate.Lock{Holder: "recover:1", Reason: diag.New("the cluster is recovered from a snapshot")})
 	_, err = holder.readState(t.Context(), false)
 	require.ErrorIs(t, err, statefile.ErrOtherWriter)
 	for range 5 {

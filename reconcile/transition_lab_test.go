@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 func TestRollout_RefusesTwoKeyChangesInOnePoll(t *testing.T) {
@@ -30,7 +32,7 @@ func TestRollout_RefusesTwoKeyChangesInOnePoll(t *testing.T) {
 		push(old, next)
 		push(next)
 		report := l.run(l.config("agent"), says(map[string]string{"cp-1": "ChangeRefused", "w-1": "ChangeRefused"}))
-		require.Contains(t, saysOf(report, "w-1").Message, "every encryption key of VolumeConfig/EPHEMERAL is replaced")
+		require.Contains(t, statetest.Text(saysOf(report, "w-1").Message), "every encryption key of VolumeConfig/EPHEMERAL is replaced")
 		require.Equal(t, calls, l.mutating())
 
 		// This is the procedure that the message names.
@@ -48,7 +50,7 @@ func TestRollout_AppliesAnAllowedChange(t *testing.T) {
 		l.fleet.write(file, withPatches("{inline: {cluster: {network: {podSubnets: [10.200.0.0/16]}}}}")(string(l.fleet.files[file].Data)))
 		l.source.Push(l.fleet.files)
 		report := l.run(l.config("agent"), says(map[string]string{"cp-1": "ChangeRefused", "w-1": "ChangeRefused"}))
-		require.Contains(t, saysOf(report, "cp-1").Message, "annotate the cluster with 'ichor.maesh.dev/allow-change: pod-network'")
+		require.Contains(t, statetest.Text(saysOf(report, "cp-1").Message), "annotate the cluster with 'ichor.maesh.dev/allow-change: pod-network'")
 
 		l.replace(file, "{name: prod}", "{name: prod, annotations: {ichor.maesh.dev/allow-change: pod-network}}")
 		commit := l.source.Push(l.fleet.files)

@@ -17,6 +17,7 @@ import (
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/internal/secret/sealed"
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile/forecast"
 	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/reconcile/revisions"
@@ -43,7 +44,7 @@ func (b *bench) verdictOn() string {
 	if revision.Refused == nil {
 		return ""
 	}
-	return strings.Join(revision.Refused.Findings, "\n")
+	return diag.Join(revision.Refused.Findings...).String()
 }
 
 func TestAgent_RefusesWhatValidateRefuses(t *testing.T) {
@@ -144,7 +145,7 @@ func TestAgent_ReportsForcePush(t *testing.T) {
 		b.source.fail(err)
 	}
 	poll(&gitsource.RewoundError{Branch: "main", Seen: "0ld", Tip: "f0rced"})
-	state := b.until("prod", func(c ClusterReport) bool { return c.State.Revision.Problem != "" }).State
+	state := b.until("prod", func(c ClusterReport) bool { return c.State.Revision.Problem != diag.None }).State
 	require.Equal(t, "RevisionRewound", state.Ready.Reason)
 	require.Equal(t, "f0rced", state.Revision.Refused.Commit)
 	require.NotEqual(t, "f0rced", state.Revision.Observed, "this tells plans that the agent has a revision to work from")

@@ -8,7 +8,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/internal/journal"
 	"ichor.maesh.dev/reconcile/report/status"
-	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 )
 
 // worker runs one cluster. Each of its parts owns its fields, and offers methods to the others.
@@ -51,7 +51,7 @@ func newWorker(a *Agent, name string) *worker {
 		mode: &a.runMode, clock: a.clock, clocks: a.clocks, timing: a.timing, scrubber: a.scrubber}
 	config, lease := a.config, a.leaseOf(name)
 	openState := stateOpener(config.OpenState).redacting(a.scrubber)
-	starting := clusterstate.Condition{Reason: "Starting", Message: "the cluster has not been reconciled yet"}
+	starting := readout.Shown{Reason: "Starting", Message: "the cluster has not been reconciled yet"}
 	w := &worker{scope: s, agent: a}
 	w.secrets = &secretsBundle{scope: s, source: a.source, commits: a.history, keys: a.keys, openState: openState, openNodes: config.OpenNodes}
 	w.reports = &reportBoard{scope: s, secrets: w.secrets, branch: &a.branch, notifier: a.notifier,

@@ -14,6 +14,7 @@ import (
 
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/operation"
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile/decide"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/gate"
@@ -204,12 +205,14 @@ func (m *mortal) keep(ctx context.Context) error {
 			m.snapshot = true
 			return change("SnapshotBegun", func(r *clusterstate.BackupRequest) { r.Started = at })
 		case !m.snapshot: // another process began it, and died
-			return change("SnapshotLost", func(r *clusterstate.BackupRequest) { r.Done, r.Outcome = at, "failed: the agent that took it is gone" })
+			return change("SnapshotLost", func(r *clusterstate.BackupRequest) {
+				r.Done, r.Outcome = at, diag.New("failed: the agent that took it is gone")
+			})
 		}
 		if err := m.tap.Around("snapshot", func() error { m.world.snapshots++; return nil }); err != nil {
 			return err
 		}
-		return change("SnapshotStored", func(r *clusterstate.BackupRequest) { r.Done, r.Outcome = at, "stored etcd.snapshot.age" })
+		return change("SnapshotStored", func(r *clusterstate.BackupRequest) { r.Done, r.Outcome = at, diag.New("stored etcd.snapshot.age") })
 	}
 	return nil
 }
@@ -240,7 +243,7 @@ func (w *world) live(dies func(string) bool, done func(*clusterstate.State) bool
 	}
 	state := w.state()
 	for _, op := range state.Operations {
-		w.t.Logf("%s %s (%s): %s", op.Name, op.Phase, op.Step, op.Message)
+		w.t.Logf("%s %s (%s): %s", op.Name, op.Phase, op.Step, op.Message.String())
 	}
 	require.Fail(w.t, "it never ends", "intent %+v, lock %+v, rollout %+v, cordoned %v, last error %v", state.LoneIntent(), state.Lock, statetest.Alone(state).Rollout, w.cordoned(), last)
 	return false, ""

@@ -144,7 +144,7 @@ func (sw *stateWriter) ousted(ctx context.Context) error {
 	case state.Lock != nil && !core.OwnLock(state.Lock):
 		sw.quietSince = now
 		return trouble("OtherWriter", "another process took over the state of %s and holds the cluster lock (%s: %s); waiting for its release",
-			sw.name, state.Lock.Holder, state.Lock.Reason)
+			sw.name, state.Lock.Holder, state.Lock.Reason.String())
 	case now.Monotonic-sw.quietSince.Monotonic < statefile.LeaseTTL:
 		return trouble("OtherWriter", "another agent took over the state of %s although this agent holds the lease; "+
 			"resuming once it has written nothing for %s; if this repeats, check for an agent with a different --shards", sw.name, statefile.LeaseTTL)

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/objectstore"
@@ -58,7 +59,7 @@ func Standing(ctx context.Context, cluster *statefile.Cluster) (id string, inten
 // Take makes this process the state's writer and acquires the cluster lock. If there is no state,
 // it creates one from identity so that an agent that starts later finds the lock.
 func (f *StateFence) Take(ctx context.Context, identity clusterstate.ClusterIdentity, now time.Time) error {
-	lock := &clusterstate.Lock{Holder: f.ID, Reason: "recovering the cluster from a snapshot", Since: now}
+	lock := &clusterstate.Lock{Holder: f.ID, Reason: diag.New("recovering the cluster from a snapshot"), Since: now}
 	state, err := f.State.TakeOver(ctx)
 	if errors.Is(err, objectstore.ErrNotFound) {
 		return f.State.Create(ctx, &clusterstate.State{SchemaVersion: clusterstate.SchemaVersion, Cluster: identity, Origin: clusterstate.OriginLost, Lock: lock,

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"time"
 
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/statefile/clusterstate"
 )
 
@@ -56,5 +57,5 @@ func (e *Drain) evacuation() *clusterstate.Evacuation {
 		return nil
 	}
 	return &clusterstate.Evacuation{Node: e.Node, NodeUID: e.NodeUID, Owner: e.Owner, Since: e.Since,
-		Cordoned: e.Cordoned, Drained: e.Drained, Undrained: e.Undrained, Lifted: e.Lifted}
+		Cordoned: e.Cordoned, Drained: e.Drained, Undrained: diag.New(e.Undrained), Lifted: e.Lifted}
 }

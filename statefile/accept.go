@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/objectstore"
 )
@@ -91,10 +92,10 @@ func pauseOperations(state *clusterstate.State) {
 			continue
 		}
 		op.Phase, op.Pause = clusterstate.OperationPaused, op.Pause+1
-		op.FailureReason = "the state was rolled back to a time when this operation was running, so its later " +
+		op.Failure = diag.New("the state was rolled back to a time when this operation was running, so its later " +
 			"progress is unknown; check " +
-			cmp.Or(op.Target, "the machines") + " before you resume it"
-		op.Message = op.FailureReason
+			cmp.Or(op.Target, "the machines") + " before you resume it")
+		op.Message = op.Failure
 		if state.Lock != nil && state.Lock.Holder == op.LockHolder() && !op.Marked {
 			state.Lock = nil
 		}

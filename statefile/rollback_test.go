@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 	clocktesting "k8s.io/utils/clock/testing"
 
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/support/storetest"
@@ -189,7 +190,7 @@ func TestAcceptingAStateGivesBackTheLockOfWhatItPausesAndNoOther(t *testing.T) {
 				for n := range c.operations {
 					s.Operations = append(s.Operations, &c.operations[n])
 				}
-				s.Lock = &clusterstate.Lock{Holder: c.holder, Reason: "a test"}
+				s.Lock = &clusterstate.Lock{Holder: c.holder, Reason: diag.New("a test")}
 				return nil
 			}))
 			_, err := agent.Accept(t.Context(), "alice", "")

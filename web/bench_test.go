@@ -22,10 +22,12 @@ import (
 
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/secret/scrub"
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/objectstore"
+	"ichor.maesh.dev/statefile/readout"
 )
 
 const (
@@ -153,14 +155,14 @@ func working(clusters ...reconcile.ClusterReport) reconcile.Report {
 }
 
 func ready(name string) clusterstate.Condition {
-	return clusterstate.Condition{Type: "Ready", Status: true, Reason: "Ready", Message: name + " runs what Git wants", Since: noon.Add(-time.Hour)}
+	return clusterstate.Condition{Type: "Ready", Status: true, Reason: "Ready", Message: diag.New(name + " runs what Git wants"), Since: noon.Add(-time.Hour)}
 }
 
 // prod is a cluster of three control planes and a worker that is down.
 func prod() reconcile.ClusterReport {
 	s := &clusterstate.State{SchemaVersion: clusterstate.SchemaVersion, Cluster: clusterstate.ClusterIdentity{Name: "prod", ID: "1f3a9c0d2b4e6f78"},
 		Revision: clusterstate.RevisionState{Observed: "7d1e5ca0c0ffee", Applied: "7d1e5ca0c0ffee"},
-		Ready:    clusterstate.Condition{Type: "Ready", Reason: "MachinesNotReady", Message: "3 of 4 machines are Ready; not: w-1"},
+		Ready:    clusterstate.Condition{Type: "Ready", Reason: "MachinesNotReady", Message: diag.New("3 of 4 machines are Ready; not: w-1")},
 		Machines: map[string]*clusterstate.MachineState{}}
 	for n := range 3 {
 		name := fmt.Sprintf("cp-%d", n+1)
@@ -168,18 +170,18 @@ func prod() reconcile.ClusterReport {
 			Ready: ready(name), LastReconciled: noon.Add(-time.Hour)}
 	}
 	s.Machines["w-1"] = &clusterstate.MachineState{Role: "worker", Address: "10.0.0.21",
-		Ready: clusterstate.Condition{Type: "Ready", Reason: "Unreachable", Message: "w-1 does not answer on 10.0.0.21:50000"}}
+		Ready: clusterstate.Condition{Type: "Ready", Reason: "Unreachable", Message: diag.New("w-1 does not answer on 10.0.0.21:50000")}}
 	s.Backups = map[string]*clusterstate.BackupState{
-		"hourly": {Ready: clusterstate.Condition{Status: true, Reason: "Ready", Message: "the newest snapshot is of 11:00"}, LastAttempt: noon.Add(-time.Hour),
+		"hourly": {Ready: clusterstate.Condition{Status: true, Reason: "Ready", Message: diag.New("the newest snapshot is of 11:00")}, LastAttempt: noon.Add(-time.Hour),
 			LastSuccess: noon.Add(-time.Hour), LastDuration: "12.5s", Failures: 3,
 			Drill: &clusterstate.BackupDrill{Snapshot: "etcd-20261130T040000Z.snapshot.age", At: noon.Add(-8 * time.Hour), Passed: true, Keys: 1204, Revision: 88000},
 			Snapshots: []clusterstate.BackupSnapshot{
 				{Name: "etcd-20261130T110000Z.snapshot.age", Time: noon.Add(-time.Hour), Size: 48 << 20, Revision: 90210},
 				{Name: "etcd-20261130T040000Z.snapshot.age", Time: noon.Add(-8 * time.Hour), Size: 47 << 20, Revision: 88000, Drill: "passed"}}},
-		"offsite": {Ready: clusterstate.Condition{Reason: "StoreFailed", Message: "the bucket offsite refuses to be written: access denied"}, Failures: 7,
-			LastError: "access denied", Drill: &clusterstate.BackupDrill{At: noon.Add(-50 * time.Hour), Problem: "the snapshot is cut"}},
+		"offsite": {Ready: clusterstate.Condition{Reason: "StoreFailed", Message: diag.New("the bucket offsite refuses to be written: access denied")}, Failures: 7,
+			LastError: diag.New("access denied"), Drill: &clusterstate.BackupDrill{At: noon.Add(-50 * time.Hour), Problem: diag.New("the snapshot is cut")}},
 	}
-	return reconcile.ClusterReport{Name: "prod", Ready: s.Ready, State: s,
+	return reconcile.ClusterReport{Name: "prod", Ready: readout.Show(s.Ready, "prod"), State: s,
 		Passes:   reconcile.PassCount{Count: 12, Spent: 6 * time.Second, LastWhole: noon.Add(-3 * time.Second)},
 		Compared: map[string]time.Time{"cp-1": noon.Add(-3 * time.Second)}}
 }

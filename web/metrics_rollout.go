@@ -3,6 +3,7 @@ package web
 import (
 	"cmp"
 
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/statefile/clusterstate"
 )
 
@@ -43,7 +44,7 @@ func collectGates(out output, cluster string, s *clusterstate.State) {
 		}
 	}
 	for name, g := range merged {
-		out.truth(gateWaitingMetric, g.Message != "", cluster, name)
+		out.truth(gateWaitingMetric, g.Message != diag.None, cluster, name)
 		out.truth(gateErrorMetric, g.Error, cluster, name)
 		out.truth(gateBlockedMetric, g.Blocked, cluster, name)
 	}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/statefile/clusterstate"
 )
 
@@ -22,7 +23,7 @@ func TestMetrics_UpgradesAndGates(t *testing.T) {
 	state.Upgrade = &clusterstate.Upgrade{Stage: "Talos", Done: 2, Left: 3, Reason: "Upgrading"}
 	state.Machines["w-1"].Ready.Reason = "ChangePending"
 	state.GateWaits = []*clusterstate.GateWait{
-		{Gates: []clusterstate.GateStatus{{Name: "db", Message: "fails", Error: true, Blocked: true}}},
+		{Gates: []clusterstate.GateStatus{{Name: "db", Message: diag.New("fails"), Error: true, Blocked: true}}},
 		{Gates: []clusterstate.GateStatus{{Name: "db"}, {Name: "web"}}},
 	}
 	expect(`upgrade_in_progress{cluster="prod"} 1`, `upgrade_stopped{cluster="prod"} 0`,

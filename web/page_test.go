@@ -9,9 +9,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/test/support/statetest"
 )
 
@@ -22,23 +24,23 @@ func hostile(what string) string {
 
 func hostileReport() reconcile.Report {
 	s := &clusterstate.State{SchemaVersion: clusterstate.SchemaVersion, Cluster: clusterstate.ClusterIdentity{Name: hostile("prod"), ID: hostile("id")},
-		Revision: clusterstate.RevisionState{Observed: hostile("observed"), Applied: hostile("applied"), Problem: hostile("problem"),
-			NotYet: []string{hostile("notyet")}, Refused: &clusterstate.RefusedRevision{Commit: hostile("commit"), Findings: []string{hostile("finding")}}},
-		Ready:   clusterstate.Condition{Reason: hostile("reason"), Message: hostile("message")},
+		Revision: clusterstate.RevisionState{Observed: hostile("observed"), Applied: hostile("applied"), Problem: diag.New(hostile("problem")),
+			NotYet: []string{hostile("notyet")}, Refused: &clusterstate.RefusedRevision{Commit: hostile("commit"), Findings: []diag.Message{diag.New(hostile("finding"))}}},
+		Ready:   clusterstate.Condition{Reason: hostile("reason"), Message: diag.New(hostile("message"))},
 		Flights: statetest.Calling(&clusterstate.Intent{Action: hostile("action"), Machine: hostile("target"), Outcome: clusterstate.Outcome(hostile("outcome")), At: noon.Add(-time.Minute)}),
-		Lock:    &clusterstate.Lock{Holder: hostile("holder"), Reason: hostile("lock"), Since: noon.Add(-time.Hour)},
+		Lock:    &clusterstate.Lock{Holder: hostile("holder"), Reason: diag.New(hostile("lock")), Since: noon.Add(-time.Hour)},
 		Machines: map[string]*clusterstate.MachineState{hostile("cp"): {Role: hostile("role"), Address: hostile("address"), TalosVersion: hostile("talos"),
-			Ready: clusterstate.Condition{Reason: hostile("down"), Message: hostile("why")}}},
+			Ready: clusterstate.Condition{Reason: hostile("down"), Message: diag.New(hostile("why"))}}},
 	}
-	s.Backups = map[string]*clusterstate.BackupState{hostile("backup"): {Ready: clusterstate.Condition{Reason: hostile("stale"), Message: hostile("message")},
-		LastError: hostile("error"), Drill: &clusterstate.BackupDrill{Snapshot: hostile("snapshot"), At: noon.Add(-time.Hour), Problem: hostile("drill"),
+	s.Backups = map[string]*clusterstate.BackupState{hostile("backup"): {Ready: clusterstate.Condition{Reason: hostile("stale"), Message: diag.New(hostile("message"))},
+		LastError: diag.New(hostile("error")), Drill: &clusterstate.BackupDrill{Snapshot: hostile("snapshot"), At: noon.Add(-time.Hour), Problem: diag.New(hostile("drill")),
 			Resources: map[string]int64{hostile("resource"): 1}},
 		Snapshots: []clusterstate.BackupSnapshot{{Name: hostile("snapshot"), Time: noon.Add(-time.Hour), Size: 1, Drill: clusterstate.DrillResult(hostile("failed"))}}}}
 	s.Operations = []*clusterstate.OperationState{{Name: hostile("operation"), Digest: "ab", Kind: hostile("kind"), Action: hostile("act"), Target: hostile("machine"),
 		Phase: clusterstate.OperationPaused, Pause: 1, Step: hostile("step"), Steps: []clusterstate.OperationStep{{Name: hostile("step"), At: noon.Add(-time.Minute)}},
-		Signer: hostile("signer"), Message: hostile("says"), FailureReason: hostile("failure"), FirstSeen: noon.Add(-time.Hour), StartedAt: noon.Add(-time.Hour)}}
+		Signer: hostile("signer"), Message: diag.New(hostile("says")), Failure: diag.New(hostile("failure")), FirstSeen: noon.Add(-time.Hour), StartedAt: noon.Add(-time.Hour)}}
 	s.RefusedMore = 3
-	r := working(reconcile.ClusterReport{Name: s.Cluster.Name, Ready: s.Ready, State: s})
+	r := working(reconcile.ClusterReport{Name: s.Cluster.Name, Ready: readout.Show(s.Ready, "prod"), State: s})
 	r.Newest = &gitsource.Revision{Commit: hostile("newest"), Subject: hostile("subject"), Author: hostile("author")}
 	r.Git = hostile("git")
 	r.Leases = append(r.Leases, statefile.LeaseStatus{Holder: hostile("other"), Problem: hostile("lease")})
@@ -83,8 +85,8 @@ func TestNoSecretStandsOnAnyPage(t *testing.T) {
 	b.config.Scrubber.Add(known)
 	b.agent.report.Git = "https://user:" + known + "@git.example.com: denied"
 	said := "the node said: " + known[:5] + "\x00" + known[5:] + " and " + known
-	b.agent.report.Clusters[0].State.Ready.Message = said
-	b.agent.report.Clusters[0].State.Machines["w-1"].Ready.Message = said
+	b.agent.report.Clusters[0].State.Ready.Message = diag.New(said)
+	b.agent.report.Clusters[0].State.Machines["w-1"].Ready.Message = diag.New(said)
 	b.agent.report.Leases[0].Problem = "access denied for " + known
 	for _, path := range append([]string{pathReady}, everything...) {
 		require.NotContains(t, b.get(path).Body.String(), known, path)

@@ -12,11 +12,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/objectstore"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/test/support/storetest"
 )
 
@@ -95,7 +97,7 @@ func TestAnAgentThatStandsByShowsWhatTheOtherWrote(t *testing.T) {
 	b.put(prod())
 	b.holdLease()
 	standby := reconcile.ClusterReport{Name: "prod", Blocked: true, Lease: statefile.LeaseStatus{Holder: "a3f1", Token: 1},
-		Ready: clusterstate.Condition{Reason: "Standby", Message: "the lease of shard 0 is held by agent a3f1: this one stands by"}}
+		Ready: readout.Shown{Reason: "Standby", Message: "the lease of shard 0 is held by agent a3f1: this one stands by"}}
 	b.agent.report.Clusters = []reconcile.ClusterReport{standby}
 	b.agent.report.Leases = []statefile.LeaseStatus{standby.Lease}
 	want := strings.Replace(b.command("prod"), `"seal": "checked"`, `"seal": "not checked: this agent does not manage the cluster"`, 1)
@@ -109,7 +111,7 @@ func TestWhyAnAgentCanNotWorkForAClusterStandsInTheStatus(t *testing.T) {
 	b := newBench(t, nil)
 	b.put(prod())
 	blocked := reconcile.ClusterReport{Name: "prod", Blocked: true,
-		Ready: clusterstate.Condition{Reason: "WrongIdentity", Message: "the secrets bundle of prod can't be opened"}}
+		Ready: readout.Shown{Reason: "WrongIdentity", Message: "the secrets bundle of prod can't be opened"}}
 	b.agent.report = working(blocked)
 	var one status.ClusterStatus
 	require.NoError(t, json.Unmarshal(b.get("/api/v1/clusters/prod").Body.Bytes(), &one))
@@ -203,7 +205,7 @@ func TestAStoreThatIsDownTakesNoPageWithIt(t *testing.T) {
 	b := newBench(t, nil)
 	dead := &deadStore{Store: b.store}
 	blocked := prod()
-	blocked.Blocked, blocked.Ready = true, clusterstate.Condition{Reason: "StateUnavailable", Message: "nothing is done for prod: the store is down"}
+	blocked.Blocked, blocked.Ready = true, readout.Shown{Reason: "StateUnavailable", Message: "nothing is done for prod: the store is down"}
 	b.agent.report = working(blocked)
 	b.agent.report.Leases[0].Problem = "the store is down"
 	b.sources.Store(&sources{agent: b.agent, git: b.sources.Load().git, stored: newStored(dead, b.clock, b.storedFailed)})
@@ -355,10 +357,11 @@ func TestOddPathsAreAnsweredWithASentence(t *testing.T) {
 func TestStatus_ShowsAgeAndConditions(t *testing.T) {
 	b := newBench(t, nil)
 	report := prod()
-	report.Ready, report.State.Ready = ready("prod"), ready("prod")
+	report.State.Ready = ready("prod")
+	report.Ready = readout.Show(ready("prod"), "prod")
 	report.Heartbeat = &statefile.Heartbeat{Progress: statefile.Progress{ObservedAt: noon.Add(-50 * time.Second)}}
 	for _, name := range []string{"cp-1", "cp-2"} {
-		report.State.Machines[name].Conditions = []clusterstate.Condition{{Type: "UpgradePending", Status: true, Message: "Talos v1.13.7 is desired"}}
+		report.State.Machines[name].Conditions = []clusterstate.Condition{{Type: "UpgradePending", Status: true, Message: diag.New("Talos v1.13.7 is desired")}}
 	}
 	b.agent.report = working(report)
 	require.Contains(t, b.get("/").Body.String(), "50s ago")

@@ -9,6 +9,7 @@ import (
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 func (h *host) destination(t *testing.T, k *kept) *backup.Destination {
@@ -87,7 +88,7 @@ func TestKeeper_RetriesWhenCredentialsChange(t *testing.T) {
 	}
 	h.typo, k.want.Fleet = "", fleetOf("prod")
 	k.keeper.Once(t.Context(), k.want)
-	require.True(t, k.memory().Ready.Status, k.memory().Ready.Message)
+	require.True(t, k.memory().Ready.Status, statetest.Text(k.memory().Ready.Message))
 }
 
 func TestKeeper_KeepsMarkedSnapshotsForSevenDays(t *testing.T) {

@@ -119,7 +119,7 @@ func TestADrillThatTakesTooLongSaysWhatTookLongerThanWhat(t *testing.T) {
 	k.keeper.Once(t.Context(), k.want)
 	m := k.memory()
 	require.False(t, m.LastDrillAttempt.IsZero())
-	require.Regexp(t, `^the drill of etcd-\S+ timed out after 50ms: `, m.DrillProblem)
+	require.Regexp(t, `^the drill of etcd-\S+ timed out after 50ms: `, m.DrillProblem.String())
 }
 
 func TestASnapshotThatIsAskedForInTheSecondOfTheNewestWaitsForTheNextSecond(t *testing.T) {
@@ -141,6 +141,6 @@ func TestASnapshotThatIsAskedForInTheSecondOfTheNewestWaitsForTheNextSecond(t *t
 	require.True(t, second.Ready.Status, "%+v", second.Ready)
 	require.NotNil(t, second.Request)
 	require.Equal(t, h.clock.Now(), second.Request.Done)
-	require.Contains(t, second.Request.Outcome, "etcd-20261129T100001Z.snapshot.age")
+	require.Contains(t, second.Request.Outcome.String(), "etcd-20261129T100001Z.snapshot.age")
 	require.Equal(t, h.clock.Now(), second.LastSuccess)
 }

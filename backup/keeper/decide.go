@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
 )
@@ -119,7 +120,7 @@ func decide(f facts) decision {
 	if f.Order.Suspended {
 		return look
 	}
-	if !f.Restored.Equal(m.AfterRestore) || m.LastError != "" && (f.Reconfigured || f.Freed || f.returned()) {
+	if !f.Restored.Equal(m.AfterRestore) || m.LastError != diag.None && (f.Reconfigured || f.Freed || f.returned()) {
 		return decision{Step: stepAttempt}
 	}
 	all := []decision{f.at(f.attemptDue(), stepAttempt)}
@@ -128,7 +129,7 @@ func decide(f facts) decision {
 	}
 	all = append(all, look)
 	if drillable(m) && !f.LookFailed {
-		all = append(all, f.at(f.Order.Drill.Due(backup.History{LastAttempt: m.LastDrillAttempt, Failed: m.DrillProblem != ""}), stepDrill))
+		all = append(all, f.at(f.Order.Drill.Due(backup.History{LastAttempt: m.LastDrillAttempt, Failed: m.DrillProblem != diag.None}), stepDrill))
 	}
 	return first(all, f.staleAt())
 }
@@ -138,7 +139,7 @@ func decide(f facts) decision {
 func (f facts) attemptDue() time.Time {
 	m := f.Memory
 	if !lostNewest(m) {
-		return f.Order.Schedule.Due(backup.History{LastAttempt: m.LastAttempt, Failed: m.LastError != ""})
+		return f.Order.Schedule.Due(backup.History{LastAttempt: m.LastAttempt, Failed: m.LastError != diag.None})
 	}
 	due := f.Order.Schedule.Due(backup.History{LastAttempt: m.LastSuccess})
 	if earliest := f.Replaced.Add(replaceEvery); !f.Replaced.IsZero() && due.Before(earliest) {
@@ -154,7 +155,7 @@ func (f facts) timeForDrill() time.Duration {
 
 // lostNewest reports whether the last attempt stored a snapshot that is no longer usable.
 func lostNewest(m clusterstate.BackupState) bool {
-	return m.LastError == "" && m.LastSuccess.Before(m.LastAttempt.Truncate(time.Second))
+	return m.LastError == diag.None && m.LastSuccess.Before(m.LastAttempt.Truncate(time.Second))
 }
 
 // returned reports whether the destination was listed since an attempt could not use it.

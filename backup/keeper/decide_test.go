@@ -9,7 +9,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 func at(text string) time.Time {
@@ -71,10 +73,10 @@ func TestWhatIsDueFollowsFromWhatIsRemembered(t *testing.T) {
 		{"after a gap of hours there is one", facts{Order: hourly(), Memory: taken("02:00:00"), Now: at("10:30:00"), Looked: at("10:29:00")}, "attempt"},
 		{"and none when that one is done", facts{Order: hourly(), Memory: taken("10:30:00"), Now: at("10:31:00"), Looked: at("10:31:00")}, "wait until 11:00:00"},
 		{"a failure is tried again after five minutes", facts{Order: hourly(), Memory: with(taken("09:00:00"), func(m *clusterstate.BackupState) {
-			m.LastAttempt, m.LastError = at("10:00:00"), "store: no"
+			m.LastAttempt, m.LastError = at("10:00:00"), diag.New("store: no")
 		}), Now: at("10:01:00"), Looked: at("10:00:00")}, "wait until 10:05:00"},
 		{"and then it is due", facts{Order: hourly(), Memory: with(taken("09:00:00"), func(m *clusterstate.BackupState) {
-			m.LastAttempt, m.LastError = at("10:00:00"), "store: no"
+			m.LastAttempt, m.LastError = at("10:00:00"), diag.New("store: no")
 		}), Now: at("10:05:00"), Looked: at("10:00:00")}, "attempt"},
 		{"what a dead process left is ended before anything else", facts{Order: hourly(), Memory: clusterstate.BackupState{Attempt: &clusterstate.BackupAttempt{}},
 			Now: at("10:00:00")}, "finish"},
@@ -88,7 +90,7 @@ func TestWhatIsDueFollowsFromWhatIsRemembered(t *testing.T) {
 		{"once", facts{Order: hourly(), Memory: with(with(taken("10:20:00"), asked), func(m *clusterstate.BackupState) { m.Request.Started = at("10:20:00") }),
 			Now: at("10:21:00"), Looked: at("10:20:00")}, "wait until 11:00:00"},
 		{"also when it failed", facts{Order: hourly(), Memory: with(with(taken("10:20:00"), asked), func(m *clusterstate.BackupState) {
-			m.Request.Started, m.Request.Done, m.LastError = at("10:20:00"), at("10:20:05"), "no"
+			m.Request.Started, m.Request.Done, m.LastError = at("10:20:00"), at("10:20:05"), diag.New("no")
 		}), Now: at("10:21:00"), Looked: at("10:20:00")}, "wait until 10:25:00"},
 		{"a suspended backup ignores a request", facts{Order: suspended(hourly()), Memory: with(taken("10:00:00"), asked), Now: at("10:20:00"), Looked: at("10:00:00")}, "ignore"},
 		{"and takes, prunes and drills nothing", facts{Order: suspended(drilled(hourly(), "0 * * * *")), Memory: with(taken("02:00:00"),
@@ -106,12 +108,12 @@ func TestWhatIsDueFollowsFromWhatIsRemembered(t *testing.T) {
 		{"the next with its schedule", facts{Order: drilled(hourly(), "30 10 * * *"), Memory: with(taken("10:00:00"), func(m *clusterstate.BackupState) { m.LastDrillAttempt = at("10:00:30") }),
 			Now: at("10:01:00"), Looked: at("10:00:30")}, "wait until 10:30:00"},
 		{"one that could not be made again after five minutes", facts{Order: drilled(hourly(), "30 10 * * *"), Memory: with(taken("10:00:00"), func(m *clusterstate.BackupState) {
-			m.LastDrillAttempt, m.DrillProblem = at("10:00:30"), "no room"
+			m.LastDrillAttempt, m.DrillProblem = at("10:00:30"), diag.New("no room")
 		}), Now: at("10:01:00"), Looked: at("10:00:30")}, "wait until 10:05:30"},
 		{"none without a snapshot", facts{Order: drilled(hourly(), "30 4 * * *"), Memory: with(taken("10:00:00"), func(m *clusterstate.BackupState) { m.Snapshots[0].Missing, m.LastDrillAttempt = true, time.Time{} }),
 			Now: at("10:01:00"), Looked: at("10:00:30")}, "wait until 11:00:00"},
 		{"a backup that becomes stale is woken for that", facts{Order: hourly(), Memory: with(taken("10:00:00"), func(m *clusterstate.BackupState) {
-			m.LastAttempt, m.LastError = at("12:29:00"), "no"
+			m.LastAttempt, m.LastError = at("12:29:00"), diag.New("no")
 		}), Now: at("12:29:30"), Looked: at("12:29:00")}, "wait until 12:30:00"},
 	} {
 		t.Run(c.name, func(t *testing.T) { require.Equal(t, c.want, sentence(decide(c.facts))) })
@@ -169,16 +171,16 @@ func TestTheVerdictNamesWhatIsWrongAndTheWayOut(t *testing.T) {
 		says      []string
 	}{
 		{"all is well", situation{Memory: good}, "Succeeded", []string{"the newest snapshot is from 2026-11-29T10:00:00Z"}},
-		{"well but for what can't be deleted", situation{Memory: with(good, func(m *clusterstate.BackupState) { m.PruneProblem = "x is locked" }),
+		{"well but for what can't be deleted", situation{Memory: with(good, func(m *clusterstate.BackupState) { m.PruneProblem = diag.New("x is locked") }),
 			Seen: Seen{NoDelete: true, Unlisted: []string{"u"}}}, "Succeeded", []string{"pruning is incomplete: x is locked", "the credentials cannot delete", "first: u"}},
 		{"nothing yet", situation{}, "Pending", nil},
 		{"suspended", situation{Order: suspended(hourly()), Memory: good}, "Suspended", []string{"from 2026-11-29T10:00:00Z"}},
 		{"held", situation{Hold: Verdict{"ShutDown", "the cluster is shut down"}, Memory: good}, "ShutDown", nil},
-		{"failed", situation{Memory: with(good, func(m *clusterstate.BackupState) { m.LastReason, m.LastError = "Failed", "member: torn" })}, "Failed", []string{"member: torn"}},
-		{"stale, and why", situation{Now: at("12:30:00"), Memory: with(good, func(m *clusterstate.BackupState) { m.LastReason, m.LastError = "Failed", "member: torn" })},
+		{"failed", situation{Memory: with(good, func(m *clusterstate.BackupState) { m.LastReason, m.LastError = "Failed", diag.New("member: torn") })}, "Failed", []string{"member: torn"}},
+		{"stale, and why", situation{Now: at("12:30:00"), Memory: with(good, func(m *clusterstate.BackupState) { m.LastReason, m.LastError = "Failed", diag.New("member: torn") })},
 			"Stale", []string{"2.5 intervals", "member: torn"}},
 		{"a failed drill", situation{Memory: with(good, func(m *clusterstate.BackupState) {
-			m.Drill = &clusterstate.BackupDrill{Snapshot: "s", Problem: "bad page"}
+			m.Drill = &clusterstate.BackupDrill{Snapshot: "s", Problem: diag.New("bad page")}
 		})}, "DrillFailed", []string{"could not restore snapshot s: bad page"}},
 		{"a snapshot that is gone", situation{Memory: with(good, func(m *clusterstate.BackupState) {
 			m.Snapshots = []clusterstate.BackupSnapshot{{Name: "g", Missing: true}}
@@ -197,7 +199,7 @@ func TestTheVerdictNamesWhatIsWrongAndTheWayOut(t *testing.T) {
 			[]string{"refuses to list"}},
 		{"a clock behind", situation{Memory: good, Clock: at("09:00:00")}, "ClockBehind", []string{"2026-11-29T09:00:00Z"}},
 		{"before the first look nothing that was seen there is forgotten", situation{Memory: with(good, func(m *clusterstate.BackupState) {
-			m.Ready = clusterstate.Condition{Reason: "ForeignSnapshots", Message: "as before"}
+			m.Ready = clusterstate.Condition{Reason: "ForeignSnapshots", Message: diag.New("as before")}
 		}), Seen: Seen{Looked: time.Unix(0, 0)}}, "ForeignSnapshots", []string{"as before"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -218,10 +220,10 @@ func TestTheVerdictNamesWhatIsWrongAndTheWayOut(t *testing.T) {
 				s.Seen.Looked = time.Time{}
 			}
 			got := judge(s)
-			require.Equal(t, c.want, got.Reason, got.Message)
+			require.Equal(t, c.want, got.Reason, statetest.Text(got.Message))
 			require.Equal(t, c.want == "Succeeded", got.Status)
 			for _, text := range c.says {
-				require.Contains(t, got.Message, text)
+				require.Contains(t, statetest.Text(got.Message), text)
 			}
 		})
 	}

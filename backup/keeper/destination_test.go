@@ -12,6 +12,7 @@ import (
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/test/support/s3gateway"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 // daily returns a backup that has its first snapshot, and whose schedule is not due during a test.
@@ -111,7 +112,7 @@ func TestDestination_MovedOneContinues(t *testing.T) {
 	k.moveTo("moved")
 	k.keeper.Once(t.Context(), k.want)
 	m := k.memory()
-	require.Equal(t, "Succeeded", m.Ready.Reason, m.Ready.Message)
+	require.Equal(t, "Succeeded", m.Ready.Reason, statetest.Text(m.Ready.Message))
 	require.Equal(t, first, m.Available()[0].Name)
 
 	h.clock.Step(24 * time.Hour)
@@ -138,7 +139,7 @@ func TestKeeper_RetakesAnInterruptedSnapshot(t *testing.T) {
 	}))
 	k.keeper.Once(t.Context(), k.want)
 	m := k.memory()
-	require.True(t, m.Request.Stored, m.Request.Outcome)
+	require.True(t, m.Request.Stored, m.Request.Outcome.String())
 	require.Zero(t, m.Failures)
 	require.Len(t, m.Snapshots, 2)
 }
@@ -156,9 +157,9 @@ func TestKeeper_FailsASnapshotThatIsInterruptedTwice(t *testing.T) {
 		k.keeper.Once(t.Context(), k.want)
 	}
 	leave(clusterstate.BackupAttempt{At: h.clock.Now()})
-	require.Empty(t, k.memory().LastError)
+	require.Empty(t, k.memory().LastError.String())
 	leave(second)
-	require.Contains(t, k.memory().LastError, "stopped twice")
+	require.Contains(t, k.memory().LastError.String(), "stopped twice")
 }
 
 func TestDestination_UnusableNewOneShowsNoOldSnapshots(t *testing.T) {

@@ -25,6 +25,7 @@ import (
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/test/support/fleettest"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 // volume is a backup root that is full while it has room snapshots or more.
@@ -94,11 +95,11 @@ func TestKeeper_FullVolume(t *testing.T) {
 	require.NoError(t, os.Remove(filepath.Join(v.root, "prod", k.memory().Snapshots[3].Name)))
 	ready := run(time.Hour)
 	require.Equal(t, "Failed", ready.Reason)
-	require.Regexp(t, `the disk is full.*also \(SnapshotsMissing\)`, ready.Message)
+	require.Regexp(t, `the disk is full.*also \(SnapshotsMissing\)`, statetest.Text(ready.Message))
 
 	k.want.Backups[0].Spec.Retention = &schema.Retention{KeepLast: new(1)}
 	ready = run(time.Second)
-	require.True(t, ready.Status, ready.Message)
+	require.True(t, ready.Status, statetest.Text(ready.Message))
 	require.Len(t, k.memory().Snapshots, 1)
 }
 

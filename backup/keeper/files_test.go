@@ -23,6 +23,7 @@ import (
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/test/support/fleettest"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 // copyFixture is a backup, its directory and its history. A commit's name starts
@@ -119,7 +120,7 @@ func TestCopy_OlderCheckoutCannotReplaceIt(t *testing.T) {
 	for _, lost := range []string{"nothing", clustercopy.RecordKey, clustercopy.Key} {
 		require.NoError(t, os.RemoveAll(filepath.Join(f.root, "prod", lost)))
 		before := f.writes
-		require.Contains(t, f.apply("a", "first").Message, "not in this history", lost)
+		require.Contains(t, statetest.Text(f.apply("a", "first").Message), "not in this history", lost)
 		require.Equal(t, "FilesNotCopied", f.apply("ax", "a later commit of the old checkout").Reason, lost)
 		require.Equal(t, before, f.writes)
 		require.True(t, f.apply("ab", "second").Status)
@@ -147,7 +148,7 @@ func TestCopy_ObserveModeOrdersHistoriesByTime(t *testing.T) {
 	f.kept.want.Committed = fleettest.Approved(2)
 	f.apply("a", "first")
 	f.kept.want.Committed = fleettest.Approved(1)
-	require.Contains(t, f.apply("x", "other").Message, "apply a new commit")
+	require.Contains(t, statetest.Text(f.apply("x", "other").Message), "apply a new commit")
 	f.kept.want.Committed = fleettest.Approved(3)
 	require.True(t, f.apply("xy", "other").Status)
 	f.requireCopy(clustercopy.Key, "xy", clustercopy.Current)
@@ -230,7 +231,7 @@ func TestCopy_DamagedSuccessfulCopy(t *testing.T) {
 	damage()
 	before := f.kept.memory().LastSuccess
 	f.host.clock.Step(time.Hour)
-	require.Contains(t, f.apply("r", "still bad").Message, "apply a commit that succeeds")
+	require.Contains(t, statetest.Text(f.apply("r", "still bad").Message), "apply a commit that succeeds")
 	require.True(t, f.kept.memory().LastSuccess.After(before), "snapshots continue")
 	f.requireCopy(clustercopy.Key, "r", clustercopy.Current)
 

@@ -19,6 +19,7 @@ import (
 	"ichor.maesh.dev/backup/keeper"
 	"ichor.maesh.dev/backup/keyspace"
 	"ichor.maesh.dev/internal/secret/scrub"
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/clusterstate"
@@ -167,12 +168,12 @@ func TestANodeThatHangsDelaysNoOtherClustersBackup(t *testing.T) {
 	m = hanging.memory()
 	require.NotNil(t, m.Attempt, "the other was done while this one hung: no time has passed")
 	require.True(t, m.LastSuccess.IsZero())
-	require.Empty(t, m.LastError)
+	require.Empty(t, m.LastError.String())
 
 	// Once the time is up the hanging one is given up.
 	require.Eventually(t, func() bool {
 		h.clock.Step(time.Second)
-		return hanging.memory().LastError != ""
+		return hanging.memory().LastError != diag.None
 	}, time.Minute*5, 10*time.Millisecond)
-	require.Contains(t, hanging.memory().LastError, "its stream stalled for 2m0s")
+	require.Contains(t, hanging.memory().LastError.String(), "its stream stalled for 2m0s")
 }

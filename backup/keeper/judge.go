@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/internal/text/plural"
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/statefile/clusterstate"
 )
 
@@ -48,7 +49,7 @@ func judge(s situation) clusterstate.Condition {
 	if s.Seen.Looked.IsZero() && seenThere(before.Reason) && s.Hold.Reason == "" && !s.Order.Suspended {
 		return before // until it was looked at again
 	}
-	c := clusterstate.Condition{Type: "Ready", Status: ready, Reason: v.Reason, Message: v.Message, Since: before.Since}
+	c := clusterstate.Condition{Type: "Ready", Status: ready, Reason: v.Reason, Message: diag.New(v.Message), Since: before.Since}
 	if before.Reason != c.Reason || before.Status != c.Status || c.Since.IsZero() {
 		c.Since = s.Now
 	}
@@ -99,8 +100,8 @@ func (s situation) faults() (list []Verdict) {
 			"snapshot is due until it catches up; correct the clock, or wait if an earlier agent's clock was wrong", stamped(s.Clock), stamped(s.Latest))})
 	case s.stale():
 		list = append(list, Verdict{"Stale", s.staleness()})
-	case m.LastError != "":
-		list = append(list, Verdict{m.LastReason, m.LastError + s.newest()})
+	case m.LastError != diag.None:
+		list = append(list, Verdict{m.LastReason, m.LastError.String() + s.newest()})
 	case m.LastSuccess.IsZero() && !m.LastPrune.IsZero(): // Pruning follows each snapshot, so this backup is not new.
 		list = append(list, Verdict{"NoSnapshot", "the destination has no usable snapshot, so a new one is due now"})
 	}
@@ -125,7 +126,7 @@ func (s situation) faults() (list []Verdict) {
 	}
 	if m.Drill != nil && !m.Drill.Passed {
 		list = append(list, Verdict{"DrillFailed", fmt.Sprintf("the drill could not restore snapshot %s: %s; drill an "+
-			"older one (ichor backup drill), and find the cause before you need a restore", m.Drill.Snapshot, m.Drill.Problem)})
+			"older one (ichor backup drill), and find the cause before you need a restore", m.Drill.Snapshot, m.Drill.Problem.String())})
 	}
 	return list
 }
@@ -140,8 +141,8 @@ func (s situation) stale() bool {
 
 func (s situation) staleness() string {
 	text := "the newest snapshot is older than 2.5 intervals" + s.newest()
-	if s.Memory.LastError != "" {
-		return text + "; the last attempt failed: " + s.Memory.LastError
+	if s.Memory.LastError != diag.None {
+		return text + "; the last attempt failed: " + s.Memory.LastError.String()
 	}
 	return text
 }
@@ -160,11 +161,11 @@ func (s situation) wellDone() string {
 	if m.Drill != nil {
 		parts = append(parts, fmt.Sprintf("a drill restored %s (%d keys)", m.Drill.Snapshot, m.Drill.Keys))
 	}
-	if m.DrillProblem != "" {
-		parts = append(parts, "the last drill could not run: "+m.DrillProblem)
+	if m.DrillProblem != diag.None {
+		parts = append(parts, "the last drill could not run: "+m.DrillProblem.String())
 	}
-	if m.PruneProblem != "" {
-		parts = append(parts, "pruning is incomplete: "+m.PruneProblem)
+	if m.PruneProblem != diag.None {
+		parts = append(parts, "pruning is incomplete: "+m.PruneProblem.String())
 	}
 	if s.Seen.NoDelete {
 		parts = append(parts, "pruning is off because the credentials cannot delete")

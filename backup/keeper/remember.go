@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
 )
@@ -85,7 +86,7 @@ func forgetDestination(m *clusterstate.BackupState) {
 func forgetDrills(m *clusterstate.BackupState) {
 	m.Drill = nil
 	m.LastDrillAttempt = time.Time{}
-	m.DrillProblem = ""
+	m.DrillProblem = diag.None
 }
 
 // newestUsable returns the time of the newest snapshot that exists and has not failed a drill, or zero.
@@ -124,7 +125,7 @@ func noteDrill(m *clusterstate.BackupState, s backup.Snapshot) {
 	if s.Drill == nil || m.Drill != nil && !s.Drill.At.After(m.Drill.At) {
 		return
 	}
-	m.Drill = &clusterstate.BackupDrill{Snapshot: s.Name, At: s.Drill.At, Passed: s.Drill.Passed, Problem: s.Drill.Problem, Keys: s.Drill.Keys,
+	m.Drill = &clusterstate.BackupDrill{Snapshot: s.Name, At: s.Drill.At, Passed: s.Drill.Passed, Problem: diag.New(s.Drill.Problem), Keys: s.Drill.Keys,
 		Revision: s.Drill.Revision, Resources: s.Drill.Resources}
 }
 
@@ -143,7 +144,7 @@ func described(s *clusterstate.StoredSnapshot) backup.Snapshot {
 
 // failed notes the end of an attempt that came to nothing.
 func failed(m *clusterstate.BackupState, why Verdict, at time.Time) {
-	m.LastReason, m.LastError = why.Reason, why.Message
+	m.LastReason, m.LastError = why.Reason, diag.New(why.Message)
 	m.Failures++
 	if r := servedRequest(m); r != nil {
 		r.Unusable = why.Reason == reasonSurvivorUnusable
@@ -164,7 +165,7 @@ func retake(m *clusterstate.BackupState) {
 
 // succeeded notes the end of an attempt whose snapshot is stored and listed.
 func succeeded(m *clusterstate.BackupState, snapshot backup.Snapshot, at time.Time) {
-	m.LastReason, m.LastError = "", ""
+	m.LastReason, m.LastError = "", diag.None
 	if m.Request != nil {
 		m.Request.Unusable = false
 	}
@@ -184,7 +185,7 @@ func succeeded(m *clusterstate.BackupState, snapshot backup.Snapshot, at time.Ti
 // answer ends the request that the attempt was made for.
 func answer(m *clusterstate.BackupState, outcome string, at time.Time) {
 	if r := servedRequest(m); r != nil {
-		r.Done, r.Outcome = at, outcome
+		r.Done, r.Outcome = at, diag.New(outcome)
 	}
 }
 

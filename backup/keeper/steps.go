@@ -14,6 +14,7 @@ import (
 	"ichor.maesh.dev/backup/keyspace"
 	"ichor.maesh.dev/internal/helper/sleep"
 	"ichor.maesh.dev/internal/text/printable"
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/clusterstate"
@@ -124,7 +125,7 @@ func (t *tender) look(ctx context.Context, order order) error {
 func (t *tender) ignore(ctx context.Context) error {
 	return t.write(ctx, func(s *clusterstate.State, m *clusterstate.BackupState) {
 		if m.Request != nil {
-			m.Request.Done, m.Request.Outcome = t.now(s), "ignored: the backup is suspended"
+			m.Request.Done, m.Request.Outcome = t.now(s), diag.New("ignored: the backup is suspended")
 		}
 	})
 }
@@ -134,7 +135,7 @@ func (t *tender) finish(ctx context.Context) error {
 	m := t.memory()
 	if m.Drilling != "" {
 		return t.write(ctx, func(_ *clusterstate.State, m *clusterstate.BackupState) {
-			m.Drilling, m.DrillProblem = "", "Ichor stopped before the drill finished"
+			m.Drilling, m.DrillProblem = "", diag.New("Ichor stopped before the drill finished")
 		})
 	}
 	a := m.Attempt
@@ -182,8 +183,8 @@ func (t *tender) settle(ctx context.Context, a *clusterstate.BackupAttempt, stor
 	switch {
 	case stored:
 		return t.succeed(ctx, described(a.Snapshot), "")
-	case a.Problem != "":
-		return t.fail(ctx, Verdict{a.Reason, a.Problem})
+	case a.Problem != diag.None:
+		return t.fail(ctx, Verdict{a.Reason, a.Problem.String()})
 	}
 	return t.retake(ctx, a)
 }
@@ -201,7 +202,7 @@ func (t *tender) retake(ctx context.Context, a *clusterstate.BackupAttempt) erro
 // fail records that the attempt under way came to nothing. The first failure of a row is an audit event.
 func (t *tender) fail(ctx context.Context, why Verdict) error {
 	var events []statefile.Event
-	if t.memory().LastError == "" {
+	if t.memory().LastError == diag.None {
 		events = append(events, statefile.Event{Action: "BackupFailed", Message: t.name + ": " + why.Message, Details: map[string]string{"backup": t.name}})
 	}
 	return t.write(ctx, func(s *clusterstate.State, m *clusterstate.BackupState) { failed(m, why, t.now(s)) }, events...)
@@ -279,7 +280,7 @@ func (t *tender) takeAndStore(ctx context.Context, place *Place, c backup.Conten
 			m.Attempt.Snapshot, m.Attempt.Destination = stored(snapshot), place.Location()
 		}
 		if r := servedRequest(m); r != nil {
-			r.Unread = taken.unread
+			r.Unread = diag.New(taken.unread)
 		}
 	})
 	if err != nil {
@@ -293,7 +294,7 @@ func (t *tender) takeAndStore(ctx context.Context, place *Place, c backup.Conten
 		why := t.verdict(ofStore(err))
 		return t.write(ctx, func(_ *clusterstate.State, m *clusterstate.BackupState) {
 			if m.Attempt != nil {
-				m.Attempt.Reason, m.Attempt.Problem = why.Reason, why.Message
+				m.Attempt.Reason, m.Attempt.Problem = why.Reason, diag.New(why.Message)
 			}
 		})
 	}
@@ -409,7 +410,7 @@ func (t *tender) prune(ctx context.Context, order order) error {
 	}
 	text := t.verdict(&problem{err: errors.New(strings.Join(problems, "; "))}).Message
 	return t.write(ctx, func(s *clusterstate.State, m *clusterstate.BackupState) {
-		m.LastPrune, m.PruneProblem = t.now(s), text
+		m.LastPrune, m.PruneProblem = t.now(s), diag.New(text)
 		m.Snapshots = slices.DeleteFunc(m.Snapshots, func(s clusterstate.BackupSnapshot) bool { return slices.Contains(pruned.Deleted, s.Name) })
 	}, events...)
 }
@@ -437,7 +438,7 @@ func (t *tender) drill(ctx context.Context, limit time.Duration) (again bool, er
 	t.saw(t.time(), c, err)
 	if err != nil {
 		return true, t.write(ctx, func(s *clusterstate.State, m *clusterstate.BackupState) {
-			m.LastDrillAttempt, m.DrillProblem = t.now(s), t.seen.Problem.Message
+			m.LastDrillAttempt, m.DrillProblem = t.now(s), diag.New(t.seen.Problem.Message)
 		})
 	}
 	defer func() { _ = place.Close() }()
@@ -448,7 +449,7 @@ func (t *tender) drill(ctx context.Context, limit time.Duration) (again bool, er
 	snapshot, err := c.Find("")
 	if err != nil {
 		return true, t.write(ctx, func(s *clusterstate.State, m *clusterstate.BackupState) {
-			m.LastDrillAttempt, m.DrillProblem = t.now(s), t.verdict(ofStore(err)).Message
+			m.LastDrillAttempt, m.DrillProblem = t.now(s), diag.New(t.verdict(ofStore(err)).Message)
 		})
 	}
 	err = t.write(ctx, func(s *clusterstate.State, m *clusterstate.BackupState) {
@@ -483,7 +484,7 @@ func (t *tender) restore(ctx context.Context, place *Place, snapshot backup.Snap
 			Details: map[string]string{"backup": t.name, "snapshot": snapshot.Name}})
 	}
 	return t.write(ctx, func(_ *clusterstate.State, m *clusterstate.BackupState) {
-		m.Drilling, m.DrillProblem = "", trouble
+		m.Drilling, m.DrillProblem = "", diag.New(trouble)
 		if result.At.IsZero() {
 			return
 		}

@@ -12,6 +12,7 @@ import (
 	"k8s.io/utils/clock"
 
 	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -240,7 +241,7 @@ func (t *tender) write(ctx context.Context, change func(*clusterstate.State, *cl
 func (t *tender) judge(s *clusterstate.State, m *clusterstate.BackupState) clusterstate.Condition {
 	order, err := readOrder(t.document())
 	if err != nil {
-		return clusterstate.Condition{Type: "Ready", Reason: "Failed", Message: err.Error(), Since: m.Ready.Since}
+		return clusterstate.Condition{Type: "Ready", Reason: "Failed", Message: diag.New(err.Error()), Since: m.Ready.Since}
 	}
 	seen := t.seen
 	if !same(t.looked, t.document()) {
@@ -256,9 +257,9 @@ func (t *tender) tell() {
 		return
 	}
 	c := s.Backups[t.name].Ready
-	if text := c.Reason + c.Message; text != t.told {
+	if text := c.Reason + c.Message.String(); text != t.told {
 		t.told = text
-		t.log.Log(context.Background(), reason.Backup.Of(cmp.Or(c.Reason, "Pending")).Severity.Level(), "backup", "ready", c.Status, "reason", c.Reason, "message", c.Message)
+		t.log.Log(context.Background(), reason.Backup.Of(cmp.Or(c.Reason, "Pending")).Severity.Level(), "backup", "ready", c.Status, "reason", c.Reason, "message", c.Message.String())
 	}
 }
 

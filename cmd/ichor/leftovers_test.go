@@ -21,6 +21,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/command/cli"
 	"ichor.maesh.dev/cmd/ichor/internal/command/root"
 	"ichor.maesh.dev/internal/file/wholefile"
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/statefile/clusterstate"
 )
 
@@ -59,7 +60,7 @@ func TestTheStatusOfAnUncheckedStateActsOnNoTerminal(t *testing.T) {
 	b := newStateBench(t)
 	require.NoError(t, b.agent().Create(t.Context(), &clusterstate.State{Cluster: clusterstate.ClusterIdentity{Name: "prod"}, Revision: clusterstate.RevisionState{
 		Applied: "\x1b[31mred", Observed: "\x1b[2Jgone",
-		Refused: &clusterstate.RefusedRevision{Commit: "\x1b]0;title\a", Findings: []string{"no"}}}}))
+		Refused: &clusterstate.RefusedRevision{Commit: "\x1b]0;title\a", Findings: []diag.Message{diag.New("no")}}}}))
 	_, out, errText := b.run("status", "--state", "file://"+b.state)
 	require.Contains(t, out, "the cluster stays on red\n", errText)
 	require.NotContains(t, out, "\x1b")

@@ -26,6 +26,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/command/root"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/operation"
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/reconcile/setup"
 	"ichor.maesh.dev/schema"
@@ -146,7 +147,7 @@ func (b *opBench) accepted(name string, change ...func(*clusterstate.OperationSt
 	at := time.Now().UTC().Truncate(time.Second)
 	op := &clusterstate.OperationState{Name: name, Digest: strings.Repeat("ab", 32), Kind: "node", Action: "reboot", Target: "w-1", Source: "git",
 		File: "operations/" + name + ".yaml", Signer: "alice@example.com (SHA256:x, line 1 of the allowed signers)", Phase: clusterstate.OperationPaused, Pause: 2,
-		Step: "evacuate", Steps: []clusterstate.OperationStep{{Name: "evacuate", At: at}}, FailureReason: "shop/cart can't be evicted: \x1b[31mthe budget allows 0 disruptions",
+		Step: "evacuate", Steps: []clusterstate.OperationStep{{Name: "evacuate", At: at}}, Failure: diag.New("shop/cart can't be evicted: \x1b[31mthe budget allows 0 disruptions"),
 		FirstSeen: at, AcceptedAt: at, ExpiresAt: at.Add(time.Hour)}
 	for _, c := range change {
 		c(op)
@@ -265,14 +266,16 @@ func TestFollowingEndsWithTheOperationsOwnAnswer(t *testing.T) {
 					name := time.Now().UTC().Format("20060102") + "-reboot-w-1"
 					data := b.server.Git("show", "main:operations/"+name+".yaml") + "\n"
 					b.accepted(name, func(op *clusterstate.OperationState) {
-						op.Digest, op.Phase, op.Message, op.FailureReason, op.Pause = operation.Digest([]byte(data)), clusterstate.OperationRunning, "2 pods are left", "", 0
+						op.Digest, op.Phase, op.Message, op.Failure, op.Pause = operation.Digest([]byte(data)), clusterstate.OperationRunning, diag.New("2 pods are left"), diag.None, 0
 					})
 				},
 				"2 pods are left": turn(func(op *clusterstate.OperationState) {
-					op.Step, op.Message = "reboot", "it goes down"
+					op.Step, op.Message = "reboot", diag.New("it goes down")
 					op.Steps = append(op.Steps, clusterstate.OperationStep{Name: "reboot", At: time.Date(2026, 11, 30, 10, 0, 0, 0, time.UTC)})
 				}),
-				"it goes down": turn(func(op *clusterstate.OperationState) { op.Phase, op.Message, op.Pause = phase, "that is all", 1 }),
+				"it goes down": turn(func(op *clusterstate.OperationState) {
+					op.Phase, op.Message, op.Pause = phase, diag.New("that is all"), 1
+				}),
 			}}
 			code, out, errText := b.runFor(t.Context(), hurried{}, watch, b.withState("run-op", "node", "reboot", "w-1", "--key", b.key, "--yes", "--follow")...)
 			require.Equal(t, want, code, errText)
@@ -287,7 +290,7 @@ func TestFollowingEndsWithTheOperationsOwnAnswer(t *testing.T) {
 func TestWhoStopsFollowingDoesNotStopTheOperation(t *testing.T) {
 	b := newOpBench(t)
 	op := b.accepted("20261130-reboot-w-1", func(op *clusterstate.OperationState) {
-		op.Phase, op.Message = clusterstate.OperationRunning, "2 pods are left"
+		op.Phase, op.Message = clusterstate.OperationRunning, diag.New("2 pods are left")
 	})
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()

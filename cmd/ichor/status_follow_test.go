@@ -14,6 +14,7 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/command/cli"
 	"ichor.maesh.dev/cmd/ichor/internal/command/root"
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/objectstore"
 )
@@ -43,7 +44,7 @@ func TestStatus_FollowPrintsEachStepOnce(t *testing.T) {
 	agent := b.agent()
 	steps := []string{"Talos: 2 of 5 upgraded; draining w-1", "Talos: 3 of 5 upgraded; draining w-2"}
 	require.NoError(t, agent.Create(t.Context(), &clusterstate.State{Cluster: clusterstate.ClusterIdentity{Name: "prod"},
-		Ready: clusterstate.Condition{Reason: "Upgrading", Message: steps[0]}}))
+		Ready: clusterstate.Condition{Reason: "Upgrading", Message: diag.New(steps[0])}}))
 	b.heartbeat(time.Now())
 
 	var out, stderr bytes.Buffer
@@ -66,7 +67,7 @@ func TestStatus_FollowPrintsEachStepOnce(t *testing.T) {
 		}
 	}
 	readTwice()
-	require.NoError(t, agent.Swap(t.Context(), func(s *clusterstate.State) error { s.Ready.Message = steps[1]; return nil }))
+	require.NoError(t, agent.Swap(t.Context(), func(s *clusterstate.State) error { s.Ready.Message = diag.New(steps[1]); return nil }))
 	readTwice()
 	stop()
 

@@ -16,6 +16,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/command/cli"
 	"ichor.maesh.dev/cmd/ichor/internal/command/root"
 	"ichor.maesh.dev/internal/secret/scrub"
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/reconcile/setup"
 	"ichor.maesh.dev/statefile/clusterstate"
@@ -26,8 +27,8 @@ func TestStatus_Text(t *testing.T) {
 	state := &clusterstate.State{Cluster: clusterstate.ClusterIdentity{Name: "prod"}, Ready: clusterstate.Condition{Status: true, Reason: "Ready"},
 		Machines: map[string]*clusterstate.MachineState{}, Backups: map[string]*clusterstate.BackupState{"hourly": {}}}
 	for _, name := range []string{"w-1", "w-10"} {
-		state.Machines[name] = &clusterstate.MachineState{Ready: clusterstate.Condition{Reason: "Waiting", Message: "w-1 goes first"},
-			Conditions: []clusterstate.Condition{{Type: "UpgradePending", Status: true, Message: name + " runs v1.13.5"}, {Type: "NotInEffect", Message: "over"}}}
+		state.Machines[name] = &clusterstate.MachineState{Ready: clusterstate.Condition{Reason: "Waiting", Message: diag.New("w-1 goes first")},
+			Conditions: []clusterstate.Condition{{Type: "UpgradePending", Status: true, Message: diag.New(name + " runs v1.13.5")}, {Type: "NotInEffect", Message: diag.New("over")}}}
 	}
 	require.NoError(t, b.agent().Create(t.Context(), state))
 	b.heartbeat(time.Now().Add(-2 * time.Hour))

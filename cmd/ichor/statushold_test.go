@@ -28,7 +28,7 @@ func holdScreen(protected, verbose bool, others ...string) string {
 		f := state.Trial.Findings[0]
 		f.Name = name
 		state.Trial.Findings = append(state.Trial.Findings, f)
-		warning.SetMessage(diag.Newf("%s; %s", f.Message, warning.Diagnose()))
+		warning.Message = diag.Newf("%s; %s", f.Message, warning.Message)
 	}
 	c := reconcile.ClusterReport{State: state, Heartbeat: &heartbeat}.Status(now)
 	c.Seal = "checked"

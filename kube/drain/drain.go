@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/kube"
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/statefile/clusterstate"
 )
 
@@ -51,7 +52,7 @@ func Remaining(last *kube.Drain) string {
 
 // Over reports whether a drain has finished, was abandoned or was skipped.
 func Over(e *clusterstate.Evacuation) bool {
-	return e != nil && (e.Drained || e.Undrained != "" || e.Skipped != "")
+	return e != nil && (e.Drained || e.Undrained != diag.None || e.Skipped != diag.None)
 }
 
 // CordonPending reports whether a drain may have left a cordon.

@@ -60,6 +60,12 @@ func (m Message) Cause() string { return m.cause }
 // Remedies returns the alternatives, with the preferred one first.
 func (m Message) Remedies() []remedy.Remedy { return xslices.Map(m.remedies.values(), thaw) }
 
+// HasRemedies reports whether the message says what to do.
+func (m Message) HasRemedies() bool { return !m.remedies.empty() }
+
+// Bare returns the cause without the remedies.
+func (m Message) Bare() Message { return New(m.cause) }
+
 // With adds remedies, except those that the message already has or that have no steps.
 func (m Message) With(remedies ...remedy.Remedy) Message {
 	all := slices.DeleteFunc(remedy.Merge(m.Remedies(), remedies), func(r remedy.Remedy) bool { return len(r.Steps) == 0 })
@@ -84,6 +90,9 @@ func (m Message) Map(change func(remedy.Remedy) remedy.Remedy) Message {
 
 // Redact applies a filter to all text in the message.
 func (m Message) Redact(filter func(string) string) Message {
+	if m.remedies.empty() {
+		return New(filter(m.cause))
+	}
 	return m.WithCause(filter(m.cause)).Map(func(r remedy.Remedy) remedy.Remedy {
 		r.Condition = filter(r.Condition)
 		r.Awaits = filter(r.Awaits)

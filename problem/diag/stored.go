@@ -1,13 +1,14 @@
 package diag
 
 import (
+	"bytes"
 	"encoding/json"
 	"strings"
 
 	"ichor.maesh.dev/problem/remedy"
 )
 
-// A stored record has a field with the whole text of a message. Its parts are stored beside that.
+// Reports and observations have a field with the whole text of a message, and its parts beside that.
 
 // Store returns both fields. parts is empty unless the message has remedies.
 func Store(m Message) (text string, parts Message) {
@@ -30,13 +31,20 @@ type encoded struct {
 	Remedies []remedy.Remedy `json:"remedies,omitempty"`
 }
 
-// MarshalJSON implements json.Marshaler.
+// MarshalJSON implements json.Marshaler. A message without remedies is a string.
 func (m Message) MarshalJSON() ([]byte, error) {
+	if m.remedies.empty() {
+		return json.Marshal(m.cause)
+	}
 	return json.Marshal(encoded{Cause: m.cause, Remedies: m.Remedies()})
 }
 
 // UnmarshalJSON implements json.Unmarshaler.
 func (m *Message) UnmarshalJSON(data []byte) error {
+	if bytes.HasPrefix(data, []byte(`"`)) {
+		*m = None
+		return json.Unmarshal(data, &m.cause)
+	}
 	var e encoded
 	if err := json.Unmarshal(data, &e); err != nil {
 		return err

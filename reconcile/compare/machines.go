@@ -5,6 +5,7 @@ import (
 	"iter"
 	"slices"
 
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/upgrade"
 	"ichor.maesh.dev/reconcile/forecast"
@@ -187,7 +188,7 @@ func configBeforeChange(s *clusterstate.State, name string) string {
 	switch f, memory := s.FlightOf(name), s.Machines[name]; {
 	case f.Rollback != nil:
 		return f.Rollback.To
-	case f.Rollout != nil && f.Rollout.Stopped != "" && f.Rollout.From != f.Rollout.Digest:
+	case f.Rollout != nil && f.Rollout.Stopped != diag.None && f.Rollout.From != f.Rollout.Digest:
 		return f.Rollout.From
 	case f.Rollout == nil && memory != nil && memory.StagedDigest != "":
 		return memory.ConfigDigest

@@ -15,6 +15,7 @@ import (
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/decidetest"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 func TestThreeControlPlanesAndAWorkerComeUpFromNothing(t *testing.T) {
@@ -64,7 +65,7 @@ func TestARemovedMachineThatRunsAgainIsSaidAndNotTouched(t *testing.T) {
 		m.Advance(2 * time.Second)
 	}
 	require.Equal(t, "RemovedAndBack", d.State.Machines["w-1"].Ready.Reason, "%+v", d.State.Machines["w-1"].Ready)
-	require.Contains(t, d.State.Machines["w-1"].Ready.Message, "'ichor node reclaim w-1 --cluster prod'")
+	require.Contains(t, statetest.Text(d.State.Machines["w-1"].Ready.Message), "'ichor node reclaim w-1 --cluster prod'")
 	require.Len(t, d.Log, done, "nothing is done to it: %v", d.Log)
 }
 
@@ -157,7 +158,7 @@ func TestTheNextMachineOfANameBringsNothingOfTheFirst(t *testing.T) {
 				require.Equal(t, test.aside, aside != nil)
 				if aside != nil {
 					require.Equal(t, r.first.UUID, aside.UUID)
-					require.Contains(t, aside.Ready.Message, "formerly named cp-3 (10.0.0.13), lost its name to another machine but was not removed")
+					require.Contains(t, statetest.Text(aside.Ready.Message), "formerly named cp-3 (10.0.0.13), lost its name to another machine but was not removed")
 				}
 				r.second.Service = "Preparing"
 				r.follow(t, 60, true)

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/internal/helper/fact"
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile/decide"
 	"ichor.maesh.dev/reconcile/engine/converge"
 	"ichor.maesh.dev/reconcile/engine/core"
@@ -231,7 +232,7 @@ func (s *search) heal() {
 				node.PowerCycle()
 				s.model.Advance(2 * time.Second)
 			}
-			if r := statetest.Alone(s.drive.State).Rollout; r != nil && r.Stopped != "" {
+			if r := statetest.Alone(s.drive.State).Rollout; r != nil && r.Stopped != diag.None {
 				s.drive.Wanted = fmt.Sprintf("config-last-%d", n)
 			}
 		}

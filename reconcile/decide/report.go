@@ -37,7 +37,7 @@ func Report(in core.Input, decided core.Plan) *clusterstate.State {
 }
 
 func storedVerdict(c clusterstate.Condition) core.Verdict {
-	return core.Verdict{Reason: c.Reason, Message: c.Diagnose()}
+	return core.Verdict{Reason: c.Reason, Message: c.Message}
 }
 
 // workOf returns the records of a state that only a decision changes.

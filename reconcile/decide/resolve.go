@@ -37,7 +37,7 @@ func settleIntent(d *steps.Decision, intent clusterstate.Intent) *core.ResolvedI
 	}
 	d.Cluster = converge.ReportPending(d, intent, say)
 	if op := core.OperationOf(d.Next, intent.Operation); op != nil && !d.Cluster.None() {
-		d.Verdicts[intent.Machine] = core.Verdictf("Operating", "%s is busy with operation %s: %s", intent.Machine, op.Name, op.Diagnose())
+		d.Verdicts[intent.Machine] = core.Verdictf("Operating", "%s is busy with operation %s: %s", intent.Machine, op.Name, op.Message)
 	}
 	return nil
 }

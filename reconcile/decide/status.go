@@ -359,7 +359,7 @@ func setReady(d *steps.Decision, c *clusterstate.Condition, status bool, v core.
 	c.Type = "Ready"
 	c.Status = status
 	c.Reason = v.Reason
-	c.SetMessage(v.Message)
+	c.Message = v.Message
 }
 
 // localEnd matches a connection's local address in an error. Its port varies.

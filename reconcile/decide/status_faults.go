@@ -1,8 +1,6 @@
 package decide
 
 import (
-	"strings"
-
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/problem/remedy"
@@ -47,12 +45,12 @@ func recordDownMachines(d *steps.Decision, planned core.Downtime) {
 		case down != nil && failing:
 			v := downVerdict(d, m, seen, responds)
 			down.Reason = v.Reason
-			down.SetMessage(v.Message)
+			down.Message = v.Message
 		case down != nil && (memory.Unhealthy == nil || seen.Mode == talos.ModeMaintenance):
 			core.DropCondition(memory, core.ConditionDown)
 		case down != nil:
 			down.Reason = "Stabilizing"
-			down.SetMessage(diag.New(name + " is recovering: " + core.Unhealthy(d.In, d.Next, name)))
+			down.Message = diag.New(name + " is recovering: " + core.Unhealthy(d.In, d.Next, name))
 		case failing && upgradeCrashLoops(d, name, seen):
 			raise(d, memory, core.ConditionDown, downVerdict(d, m, seen, responds))
 		case failing && newBoot && ending.OnlyRestarts(name):
@@ -72,7 +70,7 @@ func downVerdict(d *steps.Decision, m *schema.TalosMachine, seen core.Seen, resp
 	var v core.Verdict
 	switch ready := d.Next.Machines[name].Ready; {
 	case reason.Status.Of(ready.Reason).Is(reason.Down):
-		return core.Verdict{Reason: ready.Reason, Message: ready.Diagnose()}
+		return core.Verdict{Reason: ready.Reason, Message: ready.Message}
 	case !responds:
 		v = d.Unobserved(m)
 	case seen.Mode == talos.ModeMaintenance:
@@ -88,7 +86,7 @@ func downVerdict(d *steps.Decision, m *schema.TalosMachine, seen core.Seen, resp
 		v = v.With(core.RegisterAgain(d.In, name), configRemedy(d, name, ready.Reason), core.Inspect(d.In, name))
 		// The config in Git may be the repair, and a failed machine gets its image only by a signed upgrade.
 		if ready.Reason == "ChangePending" && upgrade.NeedsImageFirst(d, name) {
-			v.Message = diag.Newf("%s; %s", v.Message, ready.Diagnose())
+			v.Message = diag.Newf("%s; %s", v.Message, ready.Message)
 		}
 	}
 	return v
@@ -134,11 +132,16 @@ func recordClusterFaults(d *steps.Decision, planned core.Downtime, quorum core.V
 	had := recordedFault(d.Next, conditionEndpointDown)
 	switch outside := d.In.Outside(); {
 	case outside == nil:
-	case outside.EndpointProblem == "", had != nil && !strings.Contains(had.Message, core.EndpointName(d.In.Cluster)):
+	case outside.EndpointProblem == "", had != nil && had.Subject != diag.New(core.EndpointName(d.In.Cluster)):
 		set(conditionEndpointDown, core.Verdict{})
 	case !outside.EndpointAnswered: // The fault would outlast a restart, although the agent may only lack a route.
 	case outside.EndpointDown && !planned.ControlPlane():
 		when(conditionEndpointDown, true, describeEndpoint)
+		for _, memory := range d.Next.Machines {
+			if c := core.FindCondition(memory, conditionEndpointDown); c != nil {
+				c.Subject = diag.New(core.EndpointName(d.In.Cluster))
+			}
+		}
 	}
 }
 

@@ -146,7 +146,7 @@ func giveConfigsBack(d *steps.Decision, members []string) remedy.Remedy {
 // describeRestore says what an etcd that is being restored waits for.
 func describeRestore(op *clusterstate.OperationState) diag.Message {
 	if op.Phase == clusterstate.OperationPaused {
-		return diag.Newf("restore %s is paused: %s", op.Name, op.Failure())
+		return diag.Newf("restore %s is paused: %s", op.Name, op.Failure)
 	}
 	return diag.Newf("operation %s is restoring it", op.Name).With(remedy.Do("let the restore finish"))
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/internal/helper/fact"
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
@@ -42,7 +43,7 @@ func changeRemediesOf(d *steps.Decision, name string) []remedy.Remedy {
 		return nil // No reboot of a rollback explains that.
 	case flight.Rollback == nil:
 		return core.Stopped(flight).Message.With(trial.UndoChange(d, name), upgrade.LeaveFailedImage(d, name)).Remedies()
-	case flight.Rollout != nil && flight.Rollout.Stopped != "":
+	case flight.Rollout != nil && flight.Rollout.Stopped != diag.None:
 		return nil // The previous config fails too, so the cause is another one.
 	}
 	return rollbackRemedies(d, name)

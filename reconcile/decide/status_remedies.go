@@ -39,11 +39,7 @@ type remedyCheck struct {
 }
 
 func (d remedyCheck) settle(c *clusterstate.Condition) {
-	message := c.Diagnose()
-	message = message.WithCause(Stable(message.Cause())).Map(d.feasible)
-	c.SetMessage(message)
-	// The reader names the machine, so that a plan can group the machines that have the same message.
-	c.Message = message.Text(remedy.Renderer{Cluster: d.In.Cluster.Name()})
+	c.Message = c.Message.WithCause(Stable(c.Message.Cause())).Map(d.feasible)
 }
 
 // feasible returns a remedy with what its last step needs in order to run, or none if that cannot run.

@@ -41,9 +41,9 @@ func noteWaits(d *steps.Decision) {
 // statusOf returns the message of a machine, or else that of the cluster.
 func statusOf(s *clusterstate.State, machine string) diag.Message {
 	if m := s.Machines[machine]; m != nil {
-		return m.Ready.Diagnose()
+		return m.Ready.Message
 	}
-	return s.Ready.Diagnose()
+	return s.Ready.Message
 }
 
 // etcdNeedsPerson reports whether etcd does not run, and the agent cannot start it.

@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile/engine/canary"
 	"ichor.maesh.dev/reconcile/engine/converge"
 	"ichor.maesh.dev/reconcile/engine/core"
@@ -122,7 +123,7 @@ func (f *forecaster) widen() {
 // rollingOnly reports whether an active rollout is the cluster's only pending work.
 func rollingOnly(s *clusterstate.State) bool {
 	return s.Origin != "" && core.Bootstrapped(s) && len(s.Joins) == 0 && len(s.Cordons) == 0 && s.Upgrade == nil &&
-		len(s.Wave()) == 0 && core.AnyRollout(s) != nil && core.AnyRollout(s).Stopped == "" &&
+		len(s.Wave()) == 0 && core.AnyRollout(s) != nil && core.AnyRollout(s).Stopped == diag.None &&
 		!slices.ContainsFunc(s.Operations, func(op *clusterstate.OperationState) bool { return !op.Phase.Over() })
 }
 

@@ -3,6 +3,7 @@ package forecast
 import (
 	"time"
 
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/statefile/clusterstate"
 )
@@ -47,7 +48,7 @@ func (f *forecaster) jumpFailsABoot(start time.Time) bool {
 
 // awaitedBoot returns since when a flight has waited for its machine to return from a reboot.
 func awaitedBoot(f clusterstate.Flight) (since time.Time, awaited bool) {
-	if n := f.Node; n != nil && n.Stopped == "" && n.Phase == clusterstate.UpgradeReboot {
+	if n := f.Node; n != nil && n.Stopped == diag.None && n.Phase == clusterstate.UpgradeReboot {
 		return n.Since, true
 	}
 	if r := f.Rollout; core.Advances(r) && r.Phase == clusterstate.PhaseReboot {

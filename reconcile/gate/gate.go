@@ -240,7 +240,7 @@ func (g *Gate) send(ctx context.Context, d *checkedCall, started statefile.Insta
 			if ended.Outcome != clusterstate.OutcomeOK {
 				level = slog.LevelWarn
 			}
-			g.Log.Log(ctx, level, "call returned", "action", d.Action.Kind, "machine", d.Action.Machine, "outcome", ended.Outcome, "message", ended.Message)
+			g.Log.Log(ctx, level, "call returned", "action", d.Action.Kind, "machine", d.Action.Machine, "outcome", ended.Outcome, "message", ended.Message.String())
 			return outcomes.record(ctx, ended)
 		},
 		Unsent: func() {

@@ -117,7 +117,7 @@ func (w *outcomeWriter) record(ctx context.Context, ended clusterstate.Intent) e
 
 func (w *outcomeWriter) write(ctx context.Context, calls []clusterstate.Intent) error {
 	events := xslices.Map(calls, func(c clusterstate.Intent) statefile.Event {
-		return statefile.Event{Action: "Outcome", Machine: c.Machine, Operation: c.Operation, Message: c.Message,
+		return statefile.Event{Action: "Outcome", Machine: c.Machine, Operation: c.Operation, Message: c.Message.String(),
 			Details: map[string]string{"call": c.Action, "nonce": c.Nonce, "outcome": string(c.Outcome)}}
 	})
 	return w.gate.State.Swap(ctx, func(s *clusterstate.State) error {

@@ -183,7 +183,7 @@ func refuseLease(a Attempt) string {
 	case pending >= 0:
 		return fmt.Sprintf("the result of %s on %s is not known yet", intents[pending].Action, intents[pending].Machine)
 	case a.State.Lock != nil && a.State.Lock.Holder != a.Action.Lock && (lock != lockShared || !core.OwnLock(a.State.Lock)):
-		return fmt.Sprintf("the cluster lock is held by %s (%s)", a.State.Lock.Holder, a.State.Lock.Reason)
+		return fmt.Sprintf("the cluster lock is held by %s (%s)", a.State.Lock.Holder, a.State.Lock.Reason.String())
 	case lock == lockRequired && a.Action.Lock == "":
 		return "the call requires the cluster lock but does not request it"
 	}

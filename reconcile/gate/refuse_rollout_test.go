@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
@@ -25,7 +26,7 @@ func TestRefuse_ConfigForASecondMachine(t *testing.T) {
 		"a proved change":       {core.ActStage, func(a *Attempt) { stagedOnOther(a); a.State.Proved = map[string]int{"config:a": 1} }, ""},
 		"another proved change": {core.ActStage, func(a *Attempt) { stagedOnOther(a); a.State.Proved = map[string]int{"config:b": 1} }, "cp-1 has an untested config"},
 		"a stopped rollout": {core.ActTry, func(a *Attempt) {
-			a.State.Flights = statetest.RollingOut(&clusterstate.RolloutState{Machine: "w-1", Stopped: "it is not healthy"})
+			a.State.Flights = statetest.RollingOut(&clusterstate.RolloutState{Machine: "w-1", Stopped: diag.New("it is not healthy")})
 		}, "has failed on w-1"},
 		"its own rollback": {core.ActStage, func(a *Attempt) {
 			a.State.Flights = []clusterstate.Flight{{Rollback: &clusterstate.Rollback{Machine: "cp-1"}}, {Rollback: &clusterstate.Rollback{Machine: "cp-2"}}}
@@ -55,7 +56,7 @@ func TestRefuse_RebootWithoutADrain(t *testing.T) {
 		"uncordoned since":  {&clusterstate.Evacuation{Cordoned: true, Drained: true, Lifted: true}, "it is not drained"},
 		"drained":           {&clusterstate.Evacuation{Cordoned: true, Drained: true}, ""},
 		"cordoned by hand":  {&clusterstate.Evacuation{Drained: true, Lifted: true}, ""},
-		"skipped by policy": {&clusterstate.Evacuation{Skipped: "no other node could take its pods", Lifted: true}, ""},
+		"skipped by policy": {&clusterstate.Evacuation{Skipped: diag.New("no other node could take its pods"), Lifted: true}, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			a := allowed(core.ActReboot)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
@@ -61,7 +62,7 @@ func TestAFirstConfigAndTheEndOfACordonWaitForNoLockOfTheAgentsOwnActs(t *testin
 	for _, kind := range []core.ActionKind{core.ActFirstConfig, core.ActUncordon, core.ActCordon, core.ActReboot} {
 		a := allowed(kind)
 		a.Action.Lock = ""
-		a.State.Lock = &clusterstate.Lock{Holder: core.OperationLock("0123456789abcdef"), Reason: "reboot of w-1"}
+		a.State.Lock = &clusterstate.Lock{Holder: core.OperationLock("0123456789abcdef"), Reason: diag.New("reboot of w-1")}
 		harmless := kind == core.ActFirstConfig || kind == core.ActUncordon
 		require.Equal(t, harmless, refuseLease(a) == "", "%s: %s", kind, refuseLease(a))
 		a.State.Lock.Holder = "restore"
@@ -80,7 +81,7 @@ func TestTheGateRefuses(t *testing.T) {
 		{"a call under a lease of ten seconds", core.ActReboot, func(a *Attempt) { a.LeaseAge = 10 * time.Second }, "last renewed 10s ago"},
 		{"a destructive call without the lock", core.ActReset, func(a *Attempt) { a.Action.Lock = "" }, "requires the cluster lock"},
 		{"a call while another holds the lock", core.ActReboot, func(a *Attempt) {
-			a.State.Lock = &clusterstate.Lock{Holder: "operation x", Reason: "restore"}
+			a.State.Lock = &clusterstate.Lock{Holder: "operation x", Reason: diag.New("restore")}
 		}, "held by operation x (restore)"},
 		{"a call while the end of another isn't known", core.ActTry, func(a *Attempt) {
 			a.State.AddIntent(&clusterstate.Intent{Action: "reboot", Machine: "cp-3"})

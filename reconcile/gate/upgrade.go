@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
@@ -90,7 +91,7 @@ func refuseUnknownEntry(a Attempt) string {
 		return ""
 	}
 	if doubt := core.FindCondition(memory, core.ConditionBootEntryUnknown); doubt != nil {
-		return doubt.Message
+		return doubt.Message.Text(remedy.Renderer{Cluster: a.Cluster.Metadata.Name})
 	}
 	return ""
 }

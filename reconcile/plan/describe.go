@@ -14,13 +14,15 @@ import (
 	"ichor.maesh.dev/reconcile/engine/trial"
 	"ichor.maesh.dev/reconcile/forecast"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/talos"
 )
 
 // describe puts a forecast into words. started is what was said of each machine before the change; nil where the machines were
 // looked at.
 func (c *clusterPlan) describe(in core.Input, f forecast.Forecast, started map[string]string) {
-	c.out.Reason, c.out.Message = f.End.Next.Ready.Reason, c.clean(f.End.Next.Ready.Message)
+	c.out.Reason, c.out.Message = f.End.Next.Ready.Reason, c.textOf(f.End.Next.Ready)
 	c.out.Waves = f.Waves
 	did := map[string][]core.ActionKind{}
 	held := trial.PreviewHold(in)
@@ -107,7 +109,7 @@ func controlPlanesFirst(a, b *schema.TalosMachine) int {
 // machine is what happens to one machine.
 func (c *clusterPlan) machine(in core.Input, f forecast.Forecast, name string, did []core.ActionKind, started map[string]string) Machine {
 	memory := f.End.Next.Machines[name]
-	m := Machine{Name: name, Role: memory.Role, Address: memory.Address, Reason: memory.Ready.Reason, Message: c.clean(memory.Ready.Message)}
+	m := Machine{Name: name, Role: memory.Role, Address: memory.Address, Reason: memory.Ready.Reason, Message: c.textOf(memory.Ready)}
 	declared := in.Cluster.Machine(name)
 	if declared == nil {
 		m.Outcome = OutcomeUnmanaged
@@ -152,7 +154,7 @@ func (c *clusterPlan) machine(in core.Input, f forecast.Forecast, name string, d
 	}
 	for _, condition := range memory.Conditions {
 		if m.Reason == "Ready" && m.Upgrade != "" && (condition.Type == "UpgradePending" || condition.Type == "Ahead") {
-			m.Reason, m.Message = condition.Reason, c.clean(condition.Message)
+			m.Reason, m.Message = condition.Reason, c.textOf(condition)
 		}
 	}
 	if (m.Upgrade != "" || m.Diff != "") && m.Outcome == OutcomeNothing {
@@ -366,4 +368,9 @@ func joined(separator string, parts ...string) string {
 // list names a few and counts the rest.
 func list(names []string) string {
 	return plural.List(names, 8)
+}
+
+// textOf returns the message of a condition.
+func (c *clusterPlan) textOf(condition clusterstate.Condition) string {
+	return c.clean(readout.Show(condition, c.out.Name).Message)
 }

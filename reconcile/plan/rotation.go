@@ -48,7 +48,7 @@ func checkRotationBundles(declared *secretbundle.Bundle, state *clusterstate.Sta
 func (c *clusterPlan) noteRotation(in core.Input, f forecast.Forecast) {
 	switch end := f.End.Next; {
 	case end.Rotation != nil:
-		c.note("the CA rotation does not finish (%s): %s", end.Ready.Reason, end.Ready.Message)
+		c.note("the CA rotation does not finish (%s): %s", end.Ready.Reason, c.textOf(end.Ready))
 	case isCancelled(in.State.Rotation, end):
 		// The steps omit this rollout, because the forecast renders the configs only once.
 		c.note("the CA rotation is cancelled, so a config rollout removes the new CA from the machines that accept it")

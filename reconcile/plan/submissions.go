@@ -98,7 +98,7 @@ func (c *clusterPlan) describeOperations(in core.Input, f forecast.Forecast) {
 		case before != nil && before.Phase != op.Phase && op.Phase == clusterstate.OperationCompleted:
 			c.note("operation %s has made its calls, and is only recorded as completed", op.Name)
 		case before == nil || before.Phase != op.Phase:
-			c.note("operation %s does not run (%s): %s", op.Name, op.Phase, c.clean(op.Message))
+			c.note("operation %s does not run (%s): %s", op.Name, op.Phase, c.clean(op.Message.String()))
 		}
 	}
 }
@@ -107,9 +107,9 @@ func (c *clusterPlan) listOperation(in core.Input, op *clusterstate.OperationSta
 	sentence := spec.Summary() + "; it is signed"
 	switch op.Phase {
 	case clusterstate.OperationPaused:
-		sentence += ", and pauses if this still holds: " + op.Message
+		sentence += ", and pauses if this still holds: " + op.Message.String()
 	case clusterstate.OperationPending:
-		sentence += ", and waits: " + op.Message
+		sentence += ", and waits: " + op.Message.String()
 	}
 	c.addOperation(op, spec, sentence)
 	c.out.Terms.Disruptions = append(c.out.Terms.Disruptions, ops.Disruptions(in.Cluster, in.State, op, spec)...)

@@ -12,6 +12,7 @@ import (
 
 	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/internal/helper/sleep"
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/engine/admit"
 	"ichor.maesh.dev/reconcile/engine/core"
@@ -87,7 +88,7 @@ func rebooting(in *core.Input, seen map[string]talos.Observation, after time.Tim
 	for _, f := range in.State.Flights {
 		r, n := f.Rollout, f.Node
 		forConfig := core.Advances(r) && r.Phase == clusterstate.PhaseReboot
-		forUpgrade := n != nil && n.Stopped == "" && n.Phase == clusterstate.UpgradeReboot
+		forUpgrade := n != nil && n.Stopped == diag.None && n.Phase == clusterstate.UpgradeReboot
 		sent := forConfig && r.Since.After(after) || forUpgrade && n.Since.After(after)
 		if o := seen[f.Machine()]; sent && o.Stage != "running" && o.Stage != "booting" {
 			return f.Machine()
@@ -136,7 +137,7 @@ func (c *clusterPlan) describeUncertain(in core.Input, end *clusterstate.State) 
 	c.describeRollbacksFirst(in)
 	for _, f := range core.Rollouts(in.State) {
 		name := f.Machine()
-		if f.Rollback == nil && f.Rollout.Stopped != "" || c.listed(contract.Reboot, name) > 0 {
+		if f.Rollback == nil && f.Rollout.Stopped != diag.None || c.listed(contract.Reboot, name) > 0 {
 			continue
 		}
 		c.out.Terms.Changing = append(c.out.Terms.Changing, name)

@@ -141,7 +141,7 @@ func currentFreezes(rollout schema.RolloutSpec, now time.Time) []schema.Freeze {
 // upgradeNotes adds why an upgrade stops, and what a revert cannot undo.
 func (c *clusterPlan) upgradeNotes(in core.Input, f forecast.Forecast) {
 	if end := f.End.Next; end.Upgrade != nil && !end.Ready.Status {
-		c.note("the upgrade does not finish (%s): %s", end.Ready.Reason, end.Ready.Message)
+		c.note("the upgrade does not finish (%s): %s", end.Ready.Reason, c.textOf(end.Ready))
 	}
 	c.promotionNotes(in)
 	for _, s := range f.Steps {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/validate"
@@ -241,4 +242,12 @@ func ignored(stopped validate.Stopped, cluster string) []string {
 		}
 	}
 	return list
+}
+
+// Findings returns Refused in the form that the state has.
+func (s Selection) Findings() []diag.Message {
+	if s.Diagnosis != diag.None {
+		return []diag.Message{s.Diagnosis}
+	}
+	return xslices.Map(s.Refused, diag.New)
 }

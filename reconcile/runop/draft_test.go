@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/operation"
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
@@ -264,7 +265,7 @@ spec:
 `)}
 		}, nil, []string{"says no reason"}},
 		{"another operation is paused", node("reboot", "cp-1"), nil, &clusterstate.State{Machines: map[string]*clusterstate.MachineState{"cp-1": {Managed: true}},
-			Operations: []*clusterstate.OperationState{{Name: "before", Kind: "node", Action: "reboot", Phase: clusterstate.OperationPaused, FailureReason: "it did not come back"}}},
+			Operations: []*clusterstate.OperationState{{Name: "before", Kind: "node", Action: "reboot", Phase: clusterstate.OperationPaused, Failure: diag.New("it did not come back")}}},
 			[]string{"operation before is paused (it did not come back)"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -3,6 +3,8 @@ package clusterstate
 import (
 	"slices"
 	"time"
+
+	"ichor.maesh.dev/problem/diag"
 )
 
 // BackupState is the persisted state of a TalosEtcdBackup.
@@ -18,8 +20,8 @@ type BackupState struct {
 	// LastSuccess is the start time of the newest usable snapshot at the destination.
 	LastSuccess time.Time `json:"lastSuccess,omitzero"`
 	// LastReason and LastError describe the failure of the last attempt, if it failed.
-	LastReason string `json:"lastReason,omitempty"`
-	LastError  string `json:"lastError,omitempty"`
+	LastReason string       `json:"lastReason,omitempty"`
+	LastError  diag.Message `json:"lastError,omitzero"`
 	// Failures counts the attempts that failed.
 	Failures int `json:"failures,omitempty"`
 	// LastDuration is the duration of the last successful attempt, in time.Duration format.
@@ -28,13 +30,13 @@ type BackupState struct {
 	Attempt *BackupAttempt `json:"attempt,omitempty"`
 	Request *BackupRequest `json:"request,omitempty"`
 	// LastPrune is when pruning last finished, and PruneProblem describes any failure.
-	LastPrune    time.Time `json:"lastPrune,omitzero"`
-	PruneProblem string    `json:"pruneProblem,omitempty"`
+	LastPrune    time.Time    `json:"lastPrune,omitzero"`
+	PruneProblem diag.Message `json:"pruneProblem,omitzero"`
 	// LastDrillAttempt is when the last drill (restore test) started. Drilling is the snapshot
 	// under test, and DrillProblem is why the last drill could not run.
-	LastDrillAttempt time.Time `json:"lastDrillAttempt,omitzero"`
-	Drilling         string    `json:"drilling,omitempty"`
-	DrillProblem     string    `json:"drillProblem,omitempty"`
+	LastDrillAttempt time.Time    `json:"lastDrillAttempt,omitzero"`
+	Drilling         string       `json:"drilling,omitempty"`
+	DrillProblem     diag.Message `json:"drillProblem,omitzero"`
 	// Drill is the newest drill.
 	Drill *BackupDrill `json:"drill,omitempty"`
 	// Snapshots lists up to [MaxSnapshots] known snapshots, newest first.
@@ -57,8 +59,8 @@ type BackupAttempt struct {
 	// Snapshot describes the object to store. It is persisted before the upload.
 	Snapshot *StoredSnapshot `json:"snapshot,omitempty"`
 	// Problem is an upload error that left it unknown whether the snapshot was stored.
-	Problem string `json:"problem,omitempty"`
-	Reason  string `json:"reason,omitempty"`
+	Problem diag.Message `json:"problem,omitzero"`
+	Reason  string       `json:"reason,omitempty"`
 }
 
 // StoredSnapshot describes a snapshot object. It mirrors the entry in the backup index.
@@ -89,7 +91,7 @@ type BackupRequest struct {
 	// Survivors names the control planes whose databases are copied if etcd provides no snapshot.
 	Survivors []string `json:"survivors,omitempty"`
 	// Unread describes the survivors that could not be copied, although another one was.
-	Unread string `json:"unread,omitempty"`
+	Unread diag.Message `json:"unread,omitzero"`
 	// Unusable is set if every survivor's database was damaged, or older than the last snapshot. The next snapshot clears it.
 	Unusable bool `json:"unusable,omitempty"`
 	// PreUpgrade is set if an upgrade waits for the snapshot.
@@ -97,7 +99,7 @@ type BackupRequest struct {
 	// Stored is set if the request has ended with a stored snapshot.
 	Stored bool `json:"stored,omitempty"`
 	// Outcome describes the result. It is empty until Done is set.
-	Outcome string `json:"outcome,omitempty"`
+	Outcome diag.Message `json:"outcome,omitzero"`
 }
 
 // BackupDrill is the result of restoring a snapshot into a temporary etcd.
@@ -105,7 +107,7 @@ type BackupDrill struct {
 	Snapshot  string           `json:"snapshot"`
 	At        time.Time        `json:"at"`
 	Passed    bool             `json:"passed"`
-	Problem   string           `json:"problem,omitempty"`
+	Problem   diag.Message     `json:"problem,omitzero"`
 	Keys      int64            `json:"keys,omitempty"`
 	Revision  int64            `json:"revision,omitempty"`
 	Resources map[string]int64 `json:"resources,omitempty"`

@@ -13,13 +13,5 @@ type FailedDrain struct {
 	Settings string `json:"settings"`
 	Epoch    uint64 `json:"epoch,omitempty"`
 	// Cause is why the last attempt did not finish.
-	Cause string `json:"cause"`
-	// Diagnosis is Cause as data, if that has remedies.
-	Diagnosis diag.Message `json:"diagnosis,omitzero"`
+	Cause diag.Message `json:"cause"`
 }
-
-// Diagnose returns the cause and the remedies in Cause.
-func (f *FailedDrain) Diagnose() diag.Message { return diag.Load(f.Cause, f.Diagnosis) }
-
-// SetCause sets Cause and Diagnosis.
-func (f *FailedDrain) SetCause(m diag.Message) { f.Cause, f.Diagnosis = diag.Store(m) }

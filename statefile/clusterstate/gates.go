@@ -1,6 +1,10 @@
 package clusterstate
 
-import "time"
+import (
+	"time"
+
+	"ichor.maesh.dev/problem/diag"
+)
 
 // GateWait is the wait for the health gates before one machine is disrupted.
 type GateWait struct {
@@ -21,8 +25,8 @@ type GateStatus struct {
 	Name string `json:"name"`
 	// Message is why the gate has not passed, and Since is when that began. Both are empty once it
 	// has.
-	Message string    `json:"message,omitempty"`
-	Since   time.Time `json:"since,omitzero"`
+	Message diag.Message `json:"message,omitzero"`
+	Since   time.Time    `json:"since,omitzero"`
 	// OpenSince is when its condition last became true.
 	OpenSince time.Time `json:"openSince,omitzero"`
 	// Error is set if it cannot be evaluated, and Blocked once it has timed out.

@@ -1,6 +1,10 @@
 package clusterstate
 
-import "time"
+import (
+	"time"
+
+	"ichor.maesh.dev/problem/diag"
+)
 
 // Outcome is the known result of a call.
 type Outcome string
@@ -47,15 +51,15 @@ type Intent struct {
 	// FailedEarly is set if an installer has failed before it could change the default boot entry.
 	FailedEarly bool `json:"failedEarly,omitempty"`
 	// Message is the node's response, with secrets redacted.
-	Message   string    `json:"message,omitempty"`
-	OutcomeAt time.Time `json:"outcomeAt,omitzero"`
+	Message   diag.Message `json:"message,omitzero"`
+	OutcomeAt time.Time    `json:"outcomeAt,omitzero"`
 }
 
 // Withdraw records that the call was not sent.
 func (i *Intent) Withdraw(why string) {
 	i.Outcome = OutcomeRefused
 	i.Withdrawn = true
-	i.Message = "not sent: " + why
+	i.Message = diag.New("not sent: " + why)
 }
 
 // Owner is the work that has planned a call, and that finds its outcome.

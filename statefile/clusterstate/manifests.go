@@ -1,6 +1,10 @@
 package clusterstate
 
-import "time"
+import (
+	"time"
+
+	"ichor.maesh.dev/problem/diag"
+)
 
 // ManifestSync is a pending sync of the bootstrap manifests, or what the last one left alone.
 type ManifestSync struct {
@@ -13,8 +17,8 @@ type ManifestSync struct {
 	FollowsConfig bool `json:"followsConfig,omitempty"`
 	// Unsynced lists leftovers and skipped objects, while the cluster's acknowledgement annotation
 	// equals Acknowledged.
-	Unsynced     string `json:"unsynced,omitempty"`
-	Acknowledged string `json:"acknowledged,omitempty"`
+	Unsynced     diag.Message `json:"unsynced,omitzero"`
+	Acknowledged string       `json:"acknowledged,omitempty"`
 }
 
 // Pending reports whether a sync is due. m may be nil.

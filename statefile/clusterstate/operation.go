@@ -18,7 +18,7 @@ const (
 	// OperationShutDown means that the target of a shutdown is off. The operation holds no lock and
 	// completes when the machine returns.
 	OperationShutDown OperationPhase = "ShutDown"
-	// OperationPaused means that a step failed; see FailureReason. Continuing requires a signed
+	// OperationPaused means that a step failed; see Failure. Continuing requires a signed
 	// resume or cancel.
 	OperationPaused OperationPhase = "Paused"
 	// OperationCompleted and OperationCancelled are the terminal phases of an accepted operation.
@@ -89,15 +89,11 @@ type OperationState struct {
 	StepSince time.Time `json:"stepSince,omitzero"`
 	// Steps lists the steps started so far, in order.
 	Steps []OperationStep `json:"steps,omitempty"`
-	// Message describes the current activity or wait. FailureReason is why the operation paused,
+	// Message describes the current activity or wait. Failure is why the operation paused,
 	// and Refusal is the reason code if it was refused.
-	Message       string `json:"message,omitempty"`
-	FailureReason string `json:"failureReason,omitempty"`
-	// Diagnosis is Message as data, if that has remedies and the operation has not ended.
-	Diagnosis diag.Message `json:"diagnosis,omitzero"`
-	// FailureDiagnosis is FailureReason as data, if that has remedies.
-	FailureDiagnosis diag.Message `json:"failureDiagnosis,omitzero"`
-	Refusal          string       `json:"refusal,omitempty"`
+	Message diag.Message `json:"message,omitzero"`
+	Failure diag.Message `json:"failure,omitzero"`
+	Refusal string       `json:"refusal,omitempty"`
 	// Pause numbers the pauses from 1. A resume specifies which pause it ends.
 	Pause      int       `json:"pause,omitempty"`
 	FirstSeen  time.Time `json:"firstSeen,omitzero"`
@@ -121,7 +117,7 @@ type OperationState struct {
 	Evacuation *Evacuation    `json:"evacuation,omitempty"`
 	Sent       map[string]int `json:"sent,omitempty"`
 	// Answer is the response to the last call that had no effect and can be retried.
-	Answer string `json:"answer,omitempty"`
+	Answer diag.Message `json:"answer,omitzero"`
 	// SilentSince is when the machine stopped responding, and Heartbeat is its last Kubernetes
 	// heartbeat at that time. Left means that it was removed from etcd and is no longer a desired
 	// member.
@@ -196,13 +192,13 @@ type Evacuation struct {
 	Owner string `json:"owner"`
 	// Since is when the drain started. Cordoned means that the cordon was requested, and Drained
 	// that no pods remain to evict. Undrained is the reason for proceeding without a drain.
-	Since     time.Time `json:"since"`
-	Cordoned  bool      `json:"cordoned,omitempty"`
-	Drained   bool      `json:"drained,omitempty"`
-	Undrained string    `json:"undrained,omitempty"`
+	Since     time.Time    `json:"since"`
+	Cordoned  bool         `json:"cordoned,omitempty"`
+	Drained   bool         `json:"drained,omitempty"`
+	Undrained diag.Message `json:"undrained,omitzero"`
 	// Skipped is why a Node that exists was not drained. Unlike after Undrained, it must become
 	// Ready again.
-	Skipped string `json:"skipped,omitempty"`
+	Skipped diag.Message `json:"skipped,omitzero"`
 	// Lifted means that the Node was uncordoned, or that Ichor never owned the cordon.
 	Lifted bool `json:"lifted,omitempty"`
 }

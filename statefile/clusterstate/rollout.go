@@ -20,7 +20,7 @@ type RolloutState struct {
 	// Passed lists the outside checks that passed before a live change.
 	Passed []string `json:"passed,omitempty"`
 	// Cause is the latest reason why the change, or the drain for it, was failing.
-	Cause string `json:"cause,omitempty"`
+	Cause diag.Message `json:"cause,omitzero"`
 	// LockedOut is set if the machine has refused a new connection while it tried the config.
 	LockedOut bool `json:"lockedOut,omitempty"`
 	// DrainFailed is set from a drain that has failed until the next one begins. MachineState.FailedDrain counts them.
@@ -35,9 +35,7 @@ type RolloutState struct {
 	// Evacuation is the progress of the drain before the reboot.
 	Evacuation *Evacuation `json:"evacuation,omitempty"`
 	// Stopped is set if a machine did not recover, which halts the rollout.
-	Stopped string `json:"stopped,omitempty"`
-	// Diagnosis is Stopped as data, if that has remedies.
-	Diagnosis diag.Message `json:"diagnosis,omitzero"`
+	Stopped diag.Message `json:"stopped,omitzero"`
 }
 
 // RolloutPhase is the step of a rollout on one machine.
@@ -65,7 +63,7 @@ type Rollback struct {
 	Digest string `json:"digest"`
 	To     string `json:"to"`
 	// Cause names the failing component.
-	Cause string `json:"cause"`
+	Cause diag.Message `json:"cause"`
 	// Commit is the last one with which the machine was compared. A later one may have corrected the config.
 	Commit string `json:"commit,omitempty"`
 	// Superseded is set while Git has replaced the failed config. The rollback then fails no commit.

@@ -1,6 +1,10 @@
 package clusterstate
 
-import "time"
+import (
+	"time"
+
+	"ichor.maesh.dev/problem/diag"
+)
 
 // RotationPhase is a phase of a CA rotation.
 type RotationPhase string
@@ -32,7 +36,7 @@ type CARotation struct {
 	// Kubelet identifies the run of the machine's kubelet that the change must end.
 	Kubelet string `json:"kubelet,omitempty"`
 	// Failure is why the last call to Machine failed, in the part of a rotation that cannot pause.
-	Failure string `json:"failure,omitempty"`
+	Failure diag.Message `json:"failure,omitzero"`
 	// OlderPods describes the pods that may still trust only the old Kubernetes CA.
-	OlderPods string `json:"olderPods,omitempty"`
+	OlderPods diag.Message `json:"olderPods,omitzero"`
 }

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/internal/helper/xslices"
+	"ichor.maesh.dev/problem/diag"
 )
 
 // ClusterShutdown is the progress of a whole-cluster shutdown.
@@ -11,8 +12,8 @@ type ClusterShutdown struct {
 	// Pause is the operation's pause count when the boot IDs were recorded.
 	Pause int `json:"pause,omitempty"`
 	// Prepared is set once the snapshot is stored or skipped. Note says which, and names the paused machines.
-	Prepared bool   `json:"prepared,omitempty"`
-	Note     string `json:"note,omitempty"`
+	Prepared bool         `json:"prepared,omitempty"`
+	Note     diag.Message `json:"note,omitzero"`
 	// Leader is the etcd leader, as last seen before a control plane was stopped.
 	Leader   string            `json:"leader,omitempty"`
 	Machines []ShutdownMachine `json:"machines"`

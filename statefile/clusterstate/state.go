@@ -144,32 +144,30 @@ type RevisionState struct {
 	Verified string           `json:"verified,omitempty"`
 	Refused  *RefusedRevision `json:"refused,omitempty"`
 	// Problem is why the repository is currently unreadable, or empty.
-	Problem string `json:"problem,omitempty"`
+	Problem diag.Message `json:"problem,omitzero"`
 	// NotYet lists the documents that are ignored because they need an unimplemented feature.
 	NotYet []string `json:"notYet,omitempty"`
 }
 
 // RefusedRevision records why the newest revision is not applied.
 type RefusedRevision struct {
-	Commit   string   `json:"commit"`
-	Findings []string `json:"findings"`
+	Commit   string         `json:"commit"`
+	Findings []diag.Message `json:"findings"`
 	// Rewound is set if the commit is refused because the branch was force-pushed.
 	Rewound bool `json:"rewound,omitempty"`
 	// Origins are the commits that have brought the findings, the newest first. It is empty if they are not known.
 	Origins []string `json:"origins,omitempty"`
-	// Diagnosis is the only finding as data, if that has remedies.
-	Diagnosis diag.Message `json:"diagnosis,omitzero"`
 }
 
 // Condition is a boolean status with a CamelCase reason and a message.
 type Condition struct {
-	Type    string    `json:"type,omitempty"`
-	Status  bool      `json:"status"`
-	Reason  string    `json:"reason"`
-	Message string    `json:"message,omitempty"`
-	Since   time.Time `json:"since,omitzero"`
-	// Diagnosis is Message as data, if that has remedies.
-	Diagnosis diag.Message `json:"diagnosis,omitzero"`
+	Type    string       `json:"type,omitempty"`
+	Status  bool         `json:"status"`
+	Reason  string       `json:"reason"`
+	Message diag.Message `json:"message,omitzero"`
+	Since   time.Time    `json:"since,omitzero"`
+	// Subject is what the message names, for a report that must compare it: a commit, an endpoint or fields.
+	Subject diag.Message `json:"subject,omitzero"`
 }
 
 // MachineState is the persisted state of a machine.
@@ -237,7 +235,7 @@ type MachineState struct {
 	// Paths is set from a config change until the machine has shown that its paths have survived.
 	Paths PathBaseline `json:"paths,omitzero"`
 	// UntestedPaths has, by path, why it could not be tested before that change. It is cleared with Paths.
-	UntestedPaths map[string]string `json:"untestedPaths,omitempty"`
+	UntestedPaths map[string]diag.Message `json:"untestedPaths,omitempty"`
 	// VIPMoves counts the attempts to take the virtual IP off the machine before its next change.
 	VIPMoves int `json:"vipMoves,omitempty"`
 	// KubeletRestarted is set between the restart of a hung kubelet and the call that it prepares.
@@ -315,15 +313,15 @@ type BootstrapWait struct {
 	Progress string    `json:"progress"`
 	Since    time.Time `json:"since"`
 	// Refusal is the error of the last call, and Failure that of the etcd service, since then.
-	Refusal string `json:"refusal,omitempty"`
-	Failure string `json:"failure,omitempty"`
+	Refusal diag.Message `json:"refusal,omitzero"`
+	Failure diag.Message `json:"failure,omitzero"`
 }
 
 // Lock is the cluster lock, which serializes disruptive actions.
 type Lock struct {
-	Holder string    `json:"holder"`
-	Reason string    `json:"reason"`
-	Since  time.Time `json:"since"`
+	Holder string       `json:"holder"`
+	Reason diag.Message `json:"reason"`
+	Since  time.Time    `json:"since"`
 }
 
 // JoinState tracks a member that is joining etcd.

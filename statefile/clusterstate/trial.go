@@ -1,6 +1,10 @@
 package clusterstate
 
-import "time"
+import (
+	"time"
+
+	"ichor.maesh.dev/problem/diag"
+)
 
 // Trial is the record of a change whose effect on the workloads is being checked. It starts with the
 // first call that changes a machine. Later commits join it until the workloads have settled.
@@ -208,7 +212,7 @@ type Finding struct {
 	Pods []string `json:"pods,omitempty"`
 	// On has the unchanged machines on which the pods fail, if any.
 	On      []string     `json:"on,omitempty"`
-	Message string       `json:"message"`
+	Message diag.Message `json:"message"`
 	Phase   FindingPhase `json:"phase"`
 	// Since is when it was first seen. Commit is the latest that Ichor had begun to send, and Parts are what Machine had then.
 	Since  time.Time `json:"since"`
@@ -263,8 +267,8 @@ func (p FindingPhase) Reported() bool { return p != FindingNoticed && p != Findi
 
 // Unread is a failure to read the workloads.
 type Unread struct {
-	Since   time.Time `json:"since"`
-	Problem string    `json:"problem"`
+	Since   time.Time    `json:"since"`
+	Problem diag.Message `json:"problem"`
 	// Commit is the latest that Ichor had begun to send.
 	Commit string `json:"commit,omitempty"`
 }
@@ -276,8 +280,8 @@ type Stranding struct {
 	// Commit is the one for which it was predicted.
 	Commit string `json:"commit"`
 	// Machines are those whose change waits.
-	Machines []string `json:"machines"`
-	Message  string   `json:"message"`
+	Machines []string     `json:"machines"`
+	Message  diag.Message `json:"message"`
 }
 
 // StrandingPhase is the phase of a Stranding.

@@ -140,9 +140,7 @@ type NodeUpgrade struct {
 	Failures int `json:"failures,omitempty"`
 	// Failure and Stopped are set once the upgrade has failed. Phase then stays that of the failure.
 	Failure UpgradeFailure `json:"failure,omitempty"`
-	Stopped string         `json:"stopped,omitempty"`
-	// Diagnosis is Stopped as data, if that has remedies.
-	Diagnosis diag.Message `json:"diagnosis,omitzero"`
+	Stopped diag.Message   `json:"stopped,omitzero"`
 }
 
 // BootIdentity has the properties of a machine that its installer could change. An empty one is not checked.
@@ -159,10 +157,8 @@ type ComponentUpgrade struct {
 	Images []ImageChange `json:"images"`
 	Since  time.Time     `json:"since"`
 	// Failures counts refused calls.
-	Failures int    `json:"failures,omitempty"`
-	Stopped  string `json:"stopped,omitempty"`
-	// Diagnosis is Stopped as data, if that has remedies.
-	Diagnosis diag.Message `json:"diagnosis,omitzero"`
+	Failures int          `json:"failures,omitempty"`
+	Stopped  diag.Message `json:"stopped,omitzero"`
 }
 
 // Lead returns the image that names the step.

@@ -10,15 +10,16 @@ import (
 	"strings"
 	"time"
 
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
 )
 
-// conditionExcluded marks an excluded machine until it is seen without its old data.
-const conditionExcluded = "EtcdExcluded"
+// Condition marks an excluded machine until it is seen without its old data.
+const Condition = "EtcdExcluded"
 
 // Is reports whether a condition is that of an excluded machine.
-func Is(c clusterstate.Condition) bool { return c.Type == conditionExcluded }
+func Is(c clusterstate.Condition) bool { return c.Type == Condition }
 
 // Recorded reports whether a machine is excluded. The record may be nil.
 func Recorded(m *clusterstate.MachineState) bool {
@@ -47,14 +48,14 @@ func Record(s *clusterstate.State, restored, without []string, at time.Time) {
 			Clear(m) // It may have joined unseen since an earlier restore, with another ID.
 			m.StaleMember = m.MemberID
 			m.MemberID = ""
-			m.Conditions = append(m.Conditions, raised(conditionExcluded, "a restore excluded it, so its etcd data is stale", at))
+			m.Conditions = append(m.Conditions, raised(Condition, "a restore excluded it, so its etcd data is stale", at))
 		}
 	}
 }
 
 // raised returns a condition that is true and is its own reason.
 func raised(condition, message string, since time.Time) clusterstate.Condition {
-	return clusterstate.Condition{Type: condition, Status: true, Reason: condition, Message: message, Since: since}
+	return clusterstate.Condition{Type: condition, Status: true, Reason: condition, Message: diag.New(message), Since: since}
 }
 
 // Clear ends a machine's exclusion.

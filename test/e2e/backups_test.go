@@ -13,6 +13,7 @@ import (
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/support/s3gateway"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 // backupIs gives a condition on the backup "hourly".
@@ -23,7 +24,7 @@ func backupIs(what string, is func(*clusterstate.BackupState) bool) func(*cluste
 			return fmt.Errorf("nothing is remembered of the backup")
 		}
 		if !is(b) {
-			return fmt.Errorf("the backup is not %s: %s: %s", what, b.Ready.Reason, b.Ready.Message)
+			return fmt.Errorf("the backup is not %s: %s: %s", what, b.Ready.Reason, statetest.Text(b.Ready.Message))
 		}
 		return nil
 	}
@@ -43,7 +44,7 @@ spec:
 `, w.bucket.Endpoint, s3gateway.Region, bucketName)
 	w.push()
 	refused := w.awaitState("the backup refused", backupIs("refused", func(b *clusterstate.BackupState) bool { return b.Ready.Reason == "CredentialsUnreadable" }))
-	assert.Contains(t, refused.Backups["hourly"].Ready.Message, "start the agent with --backup-destination s3://fleet/backups/prod")
+	assert.Contains(t, statetest.Text(refused.Backups["hourly"].Ready.Message), "start the agent with --backup-destination s3://fleet/backups/prod")
 	assert.Zero(t, refused.Backups["hourly"].LastSuccess)
 	_, code := a.stop(syscall.SIGTERM)
 	require.Zero(t, code)

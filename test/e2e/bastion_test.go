@@ -24,6 +24,7 @@ import (
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/support/keptport"
+	"ichor.maesh.dev/test/support/statetest"
 	"ichor.maesh.dev/test/support/tier"
 )
 
@@ -151,7 +152,7 @@ func TestNodeProxy_ThroughSSH(t *testing.T) {
 	w.change(clusterDir+"/cluster.yaml", "kubernetesVersion: v1.36.2", "kubernetesVersion: v1.36.3")
 	commit = w.push()
 	w.awaitState("the manifests synced", func(s *clusterstate.State) error {
-		require.NotEqual(t, "ManifestSyncFailed", s.Ready.Reason, s.Ready.Message)
+		require.NotEqual(t, "ManifestSyncFailed", s.Ready.Reason, statetest.Text(s.Ready.Message))
 		return readyAt(commit)(s)
 	})
 	api, err := reconcile.OpenKubernetes(time.Now)(w.bundle, []string{w.first})
@@ -190,12 +191,12 @@ func TestNodeProxy_ThroughSSH(t *testing.T) {
 		got := w.ichorIn(checkout, command...)
 		require.Contains(t, got.out+got.err, "the node proxy is unreachable at "+b.socks.Address, command[0])
 	}
-	message := w.awaitState("the proxy blamed", func(s *clusterstate.State) error {
-		if message := s.Machines["cp-1"].Ready.Message; !strings.Contains(message, "check the node proxy first") {
+	message := statetest.Text(w.awaitState("the proxy blamed", func(s *clusterstate.State) error {
+		if message := statetest.Text(s.Machines["cp-1"].Ready.Message); !strings.Contains(message, "check the node proxy first") {
 			return errors.New(message)
 		}
 		return nil
-	}).Machines["cp-1"].Ready.Message
+	}).Machines["cp-1"].Ready.Message)
 	require.NotContains(t, message, "--gone")
 	b.connect()
 	w.awaitState("the cluster ready again", readyAt(commit))
@@ -213,12 +214,12 @@ func TestNodeProxy_ThroughSSH(t *testing.T) {
 	var since time.Time
 	w.awaitState("a silence that proves nothing", func(s *clusterstate.State) error {
 		op := remembered(s, "stop", stop)
-		require.Equal(t, clusterstate.OperationRunning, op.Phase, op.Message)
-		if since.IsZero() && strings.Contains(op.Message, "its silence proves nothing") {
+		require.Equal(t, clusterstate.OperationRunning, op.Phase, op.Message.String())
+		if since.IsZero() && strings.Contains(op.Message.String(), "its silence proves nothing") {
 			since = time.Now()
 		}
 		if since.IsZero() || time.Since(since) < 10*time.Second { // twice the silence that would count
-			return errors.New(op.Message)
+			return errors.New(op.Message.String())
 		}
 		return nil
 	})

@@ -111,7 +111,7 @@ func (w *world) backUp() *clusterstate.BackupState {
 	w.declareBackup()
 	w.push()
 	state := w.awaitState("a drill", backupIs("drilled", func(b *clusterstate.BackupState) bool { return b.Drill != nil })).Backups["hourly"]
-	require.True(w.t, state.Drill.Passed, state.Drill.Problem)
+	require.True(w.t, state.Drill.Passed, state.Drill.Problem.String())
 	return state
 }
 

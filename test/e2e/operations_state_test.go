@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/operation"
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/objectstore"
@@ -91,7 +92,7 @@ func (w *world) forgeState(t *testing.T, ctx context.Context, store objectstore.
 			Kind: "node", Action: "reboot", Target: "w-2", Source: "git", File: orderFile(name), Data: text, Signature: signature, Signer: "alice@example.com",
 			Phase: clusterstate.OperationRunning, FirstSeen: now, AcceptedAt: now, StartedAt: now, JudgedAt: now, ExpiresAt: now.Add(time.Hour),
 			JudgedEpoch: state.Writer.Epoch + 1, Once: true, OnceNonce: objectstore.NewNonce()})
-		forged.Lock = &clusterstate.Lock{Holder: "operation:" + digest[:12], Reason: "planted", Since: now}
+		forged.Lock = &clusterstate.Lock{Holder: "operation:" + digest[:12], Reason: diag.New("planted"), Since: now}
 		content, err := json.Marshal(forged)
 		require.NoError(t, err)
 		return content
@@ -134,7 +135,7 @@ func (w *world) forgeState(t *testing.T, ctx context.Context, store objectstore.
 				return nil
 			})
 			op := remembered(found, one.name, text)
-			t.Log(op.Phase, op.Message)
+			t.Log(op.Phase, op.Message.String())
 			assert.Contains(t, []clusterstate.OperationPhase{clusterstate.OperationPaused, clusterstate.OperationRefused}, op.Phase)
 			assert.Nil(t, found.Lock)
 			w.passes(b, 3)

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/operation"
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/support/gittest"
@@ -336,7 +337,7 @@ func (w *world) withoutGit(t *testing.T, a *agent, s *signers) {
 	})
 	before["Reboot w-2"]++
 	assert.Equal(t, before, w.disruptions())
-	assert.NotEmpty(t, state.Revision.Problem, "Git is still away")
+	assert.NotEmpty(t, state.Revision.Problem.String(), "Git is still away")
 
 	store, ctx := w.store(), context.Background()
 	forged := w.order("forged", w.reboot("w-2"))
@@ -345,8 +346,8 @@ func (w *world) withoutGit(t *testing.T, a *agent, s *signers) {
 	assert.Equal(t, before, w.disruptions())
 	w.git.Start()
 	w.awaitState("Git back", func(s *clusterstate.State) error {
-		if s.Revision.Problem != "" {
-			return fmt.Errorf("%s", s.Revision.Problem)
+		if s.Revision.Problem != diag.None {
+			return fmt.Errorf("%s", s.Revision.Problem.String())
 		}
 		return ready(s)
 	})

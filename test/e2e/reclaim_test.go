@@ -17,6 +17,7 @@ import (
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/support/fleettest"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 // A machine is removed as gone, comes back, and is wiped with the command that its status prints.
@@ -40,12 +41,12 @@ func TestLong_Reclaim_RemovedMachineAndItsVolume(t *testing.T) {
 	}
 	status := func(reason string) string {
 		t.Helper()
-		return w.awaitState("w-1 "+reason, func(s *clusterstate.State) error {
+		return statetest.Text(w.awaitState("w-1 "+reason, func(s *clusterstate.State) error {
 			if ready := s.Machines["w-1"].Ready; ready.Reason != reason {
-				return fmt.Errorf("it is %s: %s", ready.Reason, ready.Message)
+				return fmt.Errorf("it is %s: %s", ready.Reason, statetest.Text(ready.Message))
 			}
 			return nil
-		}).Machines["w-1"].Ready.Message
+		}).Machines["w-1"].Ready.Message)
 	}
 	check := func() string {
 		t.Helper()

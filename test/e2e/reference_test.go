@@ -19,6 +19,7 @@ import (
 
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/support/fleettest"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 // makeReference replaces the fleet with the reference cluster. No agent must have run yet.
@@ -47,7 +48,7 @@ func (w *world) awaitMachine(text string) (name string) {
 	w.awaitState(text, func(s *clusterstate.State) error {
 		var seen []string
 		for name = range s.Machines {
-			if seen = append(seen, s.Machines[name].Ready.Message); strings.Contains(s.Machines[name].Ready.Message, text) {
+			if seen = append(seen, statetest.Text(s.Machines[name].Ready.Message)); strings.Contains(statetest.Text(s.Machines[name].Ready.Message), text) {
 				return nil
 			}
 		}
@@ -99,7 +100,7 @@ func TestLong_Reference_FromFirstBootToBadChanges(t *testing.T) {
 	_, err = apps.DaemonSets(cni.Namespace).Create(t.Context(), &cni, metav1.CreateOptions{})
 	require.NoError(t, err)
 	state := w.awaitState("Ready", readyAt(commit))
-	require.Equal(t, "5 machines are in sync with Git, and etcd is healthy with 3 members", state.Ready.Message)
+	require.Equal(t, "5 machines are in sync with Git, and etcd is healthy with 3 members", statetest.Text(state.Ready.Message))
 	stranded := w.watchVIP(vip)
 
 	w.apiServerFlags("event-ttl: 2h")

@@ -202,7 +202,7 @@ func (r *restorable) paused(name, body, says string) {
 	text := r.submit(r.signers.alice, overrides, name, body)
 	r.push()
 	state := r.awaitState(name+" paused", inPhase(name, text, clusterstate.OperationPaused))
-	why := remembered(state, name, text).FailureReason
+	why := remembered(state, name, text).Failure.String()
 	assert.Contains(r.t, why, "nothing was changed: ")
 	assert.Contains(r.t, why, says)
 	assert.Equal(r.t, before, r.disruptions())

@@ -17,6 +17,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"ichor.maesh.dev/operation"
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/clusterstate"
@@ -144,7 +145,7 @@ func inPhase(name, text string, phase clusterstate.OperationPhase) func(*cluster
 		case op == nil:
 			return fmt.Errorf("the state has no operation %s; commit %.12s was seen", name, s.Revision.Observed)
 		case op.Phase != phase:
-			return fmt.Errorf("%s is %s at %q: %s", name, op.Phase, op.Step, op.Message)
+			return fmt.Errorf("%s is %s at %q: %s", name, op.Phase, op.Step, op.Message.String())
 		}
 		return nil
 	}
@@ -156,8 +157,8 @@ func refusedFor(name, text, reason string) func(*clusterstate.State) error {
 		if err := inPhase(name, text, clusterstate.OperationRefused)(s); err != nil {
 			return err
 		}
-		if op := remembered(s, name, text); op.Refusal != reason || op.Message == "" {
-			return fmt.Errorf("%s is refused for %s: %s", name, op.Refusal, op.Message)
+		if op := remembered(s, name, text); op.Refusal != reason || op.Message == diag.None {
+			return fmt.Errorf("%s is refused for %s: %s", name, op.Refusal, op.Message.String())
 		}
 		return nil
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/support/fleettest"
 	"ichor.maesh.dev/test/support/gittest"
@@ -97,7 +98,7 @@ func troubles() []trouble {
 
 func refused(text string) func(*clusterstate.State) error {
 	return func(s *clusterstate.State) error {
-		if s.Revision.Refused == nil || !strings.Contains(strings.Join(s.Revision.Refused.Findings, " "), text) {
+		if s.Revision.Refused == nil || !strings.Contains(diag.Join(s.Revision.Refused.Findings...).String(), text) {
 			return fmt.Errorf("no revision is refused for %s: %+v", text, s.Revision)
 		}
 		return nil
@@ -115,8 +116,8 @@ func machineIs(name, reason string) func(*clusterstate.State) error {
 
 func gitProblem(text string) func(*clusterstate.State) error {
 	return func(s *clusterstate.State) error {
-		if !strings.Contains(s.Revision.Problem, text) {
-			return fmt.Errorf("the state says of the repository %q", s.Revision.Problem)
+		if !strings.Contains(s.Revision.Problem.String(), text) {
+			return fmt.Errorf("the state says of the repository %q", s.Revision.Problem.String())
 		}
 		return nil
 	}
@@ -227,7 +228,7 @@ func TestLong_EachTroubleIsSaidOnceAndGoesByItself(t *testing.T) {
 			trouble.cure(w)
 			w.awaitState("the cluster Ready again", readyAt(w.repo.Tip("main")))
 			w.awaitState("the state free of it", func(s *clusterstate.State) error {
-				if s.Revision.Problem != "" || s.Revision.Refused != nil {
+				if s.Revision.Problem != diag.None || s.Revision.Refused != nil {
 					return fmt.Errorf("%+v", s.Revision)
 				}
 				return nil

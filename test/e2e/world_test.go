@@ -21,6 +21,7 @@ import (
 	"ichor.maesh.dev/test/support/fleettest"
 	"ichor.maesh.dev/test/support/gittest"
 	"ichor.maesh.dev/test/support/s3gateway"
+	"ichor.maesh.dev/test/support/statetest"
 	"ichor.maesh.dev/test/support/tier"
 	"ichor.maesh.dev/test/talossim"
 	"ichor.maesh.dev/test/talossim/apid"
@@ -260,7 +261,7 @@ func ready(s *clusterstate.State) error {
 	if s.Ready.Status {
 		return nil
 	}
-	return fmt.Errorf("%s: %s", s.Ready.Reason, s.Ready.Message)
+	return fmt.Errorf("%s: %s", s.Ready.Reason, statetest.Text(s.Ready.Message))
 }
 
 // readyAt gives a condition that is nil when a cluster is Ready at a commit.

@@ -91,7 +91,7 @@ func TestGates(t *testing.T) {
 	worker, before := farm.Node("w-1"), w.longhornNode(t)
 	waitsFor := func(text string) {
 		t.Helper()
-		a.until("reboot", text, func(op *clusterstate.OperationState) bool { return strings.Contains(op.Message, text) })
+		a.until("reboot", text, func(op *clusterstate.OperationState) bool { return strings.Contains(op.Message.String(), text) })
 		require.Empty(t, worker.Accepted("Reboot"))
 	}
 	awaitEviction := func(requested bool) {

@@ -240,7 +240,7 @@ func (a *agent) until(name, what string, is func(*clusterstate.OperationState) b
 					found = op
 					return nil
 				} else if op.Name == name {
-					return fmt.Errorf("%s at %s: %s %s %s", op.Phase, op.Step, op.Message, op.FailureReason, op.Refusal)
+					return fmt.Errorf("%s at %s: %s %s %s", op.Phase, op.Step, op.Message.String(), op.Failure.String(), op.Refusal)
 				}
 			}
 		}
@@ -278,14 +278,14 @@ func TestLong_ASignedRebootIsHeldByABudgetAndResumed(t *testing.T) {
 	a.signs("reboot", fmt.Sprintf("  kind: node\n  node:\n    machineRef:\n      name: w-1\n      uuid: %s\n    action: reboot\n", worker.UUID()))
 	held := "is blocked by PodDisruptionBudget web/keep (0 disruptions allowed, " // how many are healthy a busy machine's kubelets may say late
 	a.until("reboot", "it says which budget holds which pod", func(op *clusterstate.OperationState) bool {
-		return op.Phase == clusterstate.OperationRunning && strings.Contains(op.Message, held)
+		return op.Phase == clusterstate.OperationRunning && strings.Contains(op.Message.String(), held)
 	})
 	require.True(t, w.node(t, "w-1").Unschedulable)
 
 	a.clock.ahead.Store(int64(11 * time.Minute)) // a drain may take ten
 	op := a.until("reboot", "it pauses", inPhase(clusterstate.OperationPaused))
-	require.Contains(t, op.FailureReason, held)
-	require.Contains(t, op.FailureReason, "web/web-")
+	require.Contains(t, op.Failure.String(), held)
+	require.Contains(t, op.Failure.String(), "web/web-")
 	require.Empty(t, worker.Accepted("Reboot"))
 	require.Equal(t, boot, worker.BootID())
 	harness.Eventually(t, "w-1 takes pods again", func() error {

@@ -60,7 +60,7 @@ func TestLong_Rotation_KubernetesCA(t *testing.T) {
 	harness.PublishRootCA(t, w.secrets, "https://"+endpoint+":6443", w.next.KubernetesCA())
 
 	op := a.until("rotate", "it completes", inPhase(clusterstate.OperationCompleted))
-	require.Regexp(t, `1 pod started with the old CA .*: web/web-[a-z0-9-]+; `, op.Message)
+	require.Regexp(t, `1 pod started with the old CA .*: web/web-[a-z0-9-]+; `, op.Message.String())
 	_, err = old.Nodes(within(t))
 	require.ErrorContains(t, err, refused)
 	agentOn(t, next, "kube-proxy", "w-1", proxy.UID)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 // holdPatience is how long the operator lets a hold last although Git is right.
@@ -27,7 +28,7 @@ func valueToAccept(message string) string {
 // seeToHold accepts a hold that lasts although Git is right. That excuses no damage.
 func (r *run) seeToHold(c *wantedCluster, state *clusterstate.State) {
 	key := "hold of " + c.c.Name
-	held := valueToAccept(state.Ready.Message)
+	held := valueToAccept(statetest.Text(state.Ready.Message))
 	if held == "" || r.advice.ran[key].IsZero() {
 		r.advice.ran[key] = time.Now()
 	}
@@ -35,7 +36,9 @@ func (r *run) seeToHold(c *wantedCluster, state *clusterstate.State) {
 		return
 	}
 	delete(r.advice.ran, key)
-	r.locked(func() { r.w.monitor.violate(ruleLastResort, "the operator accepts a hold: %s", state.Ready.Message) })
+	r.locked(func() {
+		r.w.monitor.violate(ruleLastResort, "the operator accepts a hold: %s", statetest.Text(state.Ready.Message))
+	})
 	r.acceptHold(c, held)
 }
 
@@ -59,7 +62,7 @@ func (r *run) acceptPrintedHold(c *wantedCluster) {
 	if state == nil {
 		return
 	}
-	if held := valueToAccept(state.Ready.Message); held != "" {
+	if held := valueToAccept(statetest.Text(state.Ready.Message)); held != "" {
 		r.w.befell("hold accepted")
 		r.acceptDamage(c, held)
 	}

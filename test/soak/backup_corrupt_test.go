@@ -8,6 +8,7 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 // blame raises a CORRUPT alarm that names a machine's member.
@@ -42,13 +43,13 @@ func TestCorrupt_BlamedDataDisplacesNoSnapshot(t *testing.T) {
 				good := s.snapshotList()
 				s.sleep(time.Hour)
 				require.Equal(s.t, good, s.snapshotList())
-				require.Contains(s.t, s.state().Backups[backupName].Ready.Message, "the data of cp-1 may be damaged")
+				require.Contains(s.t, statetest.Text(s.state().Backups[backupName].Ready.Message), "the data of cp-1 may be damaged")
 				require.Contains(s.t, s.shownRemedies(), "'ichor restore --live --cluster prod'")
 
 				require.True(s.t, s.restore(s.cluster, 0, ""))
 				done := s.awaitOperation("op-1", clusterstate.OperationCompleted)
 				_, kept := s.preRestore()
-				require.Contains(s.t, done.Message, "stored as "+kept.Name)
+				require.Contains(s.t, done.Message.String(), "stored as "+kept.Name)
 				s.requireWritable()
 				s.awaitReady()
 			}, withBackups, unreported)
@@ -79,7 +80,7 @@ func TestCorrupt_CopyOfBlamedSurvivorIsNoDefault(t *testing.T) {
 		s.loseMajority()
 		s.signBackup()
 		paused := s.awaitOperation("op-1", clusterstate.OperationPaused)
-		require.Regexp(s.t, `the data of cp-1 may be damaged.*'ichor restore --live --cluster prod`, paused.FailureReason)
+		require.Regexp(s.t, `the data of cp-1 may be damaged.*'ichor restore --live --cluster prod`, paused.Failure.String())
 		require.False(s.t, s.snapshotList()[0].Copied)
 
 		require.True(s.t, s.restoreWaiving(s.cluster, 0, "", true))
@@ -98,8 +99,8 @@ func TestRestore_FailsIfEtcdRaisesAnAlarm(t *testing.T) {
 		s.await("the recovery", func(*clusterstate.State) bool { return len(s.cluster.c.Etcds) > 1 })
 		s.locked(func() { s.machine("cp-1").Etcd.Raise(s.machine("cp-1").Member, "NOSPACE") })
 		paused := s.awaitOperation("op-1", clusterstate.OperationPaused)
-		require.Contains(s.t, paused.FailureReason, "NOSPACE alarm and refuses writes")
-		require.True(s.t, paused.Failure().Remedies()[0].Runs("ichor", "operation", "cancel"), paused.FailureReason)
+		require.Contains(s.t, paused.Failure.String(), "NOSPACE alarm and refuses writes")
+		require.True(s.t, paused.Failure.Remedies()[0].Runs("ichor", "operation", "cancel"), paused.Failure.String())
 
 		s.control(s.cluster, paused, false, "")
 		s.awaitOperation("op-1", clusterstate.OperationCancelled)

@@ -10,6 +10,7 @@ import (
 	"ichor.maesh.dev/backup/clustercopy"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 // awaitCopies waits until the copies have the given commits, and that of the applied one is proved current.
@@ -54,7 +55,7 @@ func TestBackup_ReplacesAnotherHistoryOnlyWhileItManages(t *testing.T) {
 		}))
 		s.pushLive()
 		s.await("the refusal", func(state *clusterstate.State) bool {
-			return strings.Contains(state.Backups[backupName].Ready.Message, "not in this history")
+			return strings.Contains(statetest.Text(state.Backups[backupName].Ready.Message), "not in this history")
 		})
 		files, err := s.cluster.c.destination(s.w).Files(s.t.Context(), s.keys.Identities)
 		require.NoError(s.t, err)

@@ -9,6 +9,7 @@ import (
 
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 func TestBackups_ContinueWhileClusterIsPaused(t *testing.T) {
@@ -39,7 +40,7 @@ func TestBackups_FirstSnapshotWaitsForKubernetes(t *testing.T) {
 		s.sleep(time.Hour)
 		require.False(s.t, s.state().Bootstrap.Done.IsZero())
 		require.Empty(s.t, s.snapshotList())
-		require.Contains(s.t, s.state().Backups[backupName].Ready.Message, "once Kubernetes has written")
+		require.Contains(s.t, statetest.Text(s.state().Backups[backupName].Ready.Message), "once Kubernetes has written")
 
 		s.commit("")
 		s.awaitFirstSnapshot()

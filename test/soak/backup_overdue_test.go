@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/statefile/clusterstate"
 )
 
@@ -18,7 +19,7 @@ func TestBackups_AttemptThatCannotFinishEnds(t *testing.T) {
 		s.locked(func() { s.w.indexStuck = true })
 		s.signBackup()
 		began := time.Now()
-		require.Contains(s.t, s.awaitOperation("op-1", clusterstate.OperationPaused).FailureReason, "may remain as an unlisted snapshot")
+		require.Contains(s.t, s.awaitOperation("op-1", clusterstate.OperationPaused).Failure.String(), "may remain as an unlisted snapshot")
 		require.Less(s.t, time.Since(began), 12*time.Minute)
 		s.locked(func() { s.w.indexStuck = false })
 		s.awaitOperation("op-1", clusterstate.OperationCompleted)
@@ -67,7 +68,7 @@ func TestBackups_OldAttemptOutlastsOneError(t *testing.T) {
 		var name string
 		s.await("a stored snapshot", func(state *clusterstate.State) bool {
 			a := state.Backups[backupName].Attempt
-			if a == nil || a.Problem == "" {
+			if a == nil || a.Problem == diag.None {
 				return false
 			}
 			name = a.Snapshot.Name

@@ -8,6 +8,7 @@ import (
 
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 const (
@@ -57,7 +58,7 @@ var stalls = []stall{
 func (s *scenario) awaitBootstrapFailure() string {
 	s.t.Helper()
 	s.await("BootstrapFailed", func(state *clusterstate.State) bool { return state.Ready.Reason == "BootstrapFailed" })
-	return s.state().Ready.Message
+	return statetest.Text(s.state().Ready.Message)
 }
 
 func (s *scenario) requireOneEtcd() {
@@ -89,7 +90,7 @@ func TestStalledBootstrap_AgentSendsTheCorrection(t *testing.T) {
 				require.Regexp(s.t, "cp-1.*"+c.quoted, s.awaitBootstrapFailure())
 				require.Less(s.t, time.Since(epoch), 15*time.Minute)
 				alternates := s.until(3*time.Minute, func() bool { return s.state().Ready.Reason != "BootstrapFailed" })
-				require.False(s.t, alternates, s.state().Ready.Message)
+				require.False(s.t, alternates, statetest.Text(s.state().Ready.Message))
 
 				c.correct(s)
 				s.push("the correction")

@@ -138,7 +138,7 @@ func TestContract_CoversSignedOperations(t *testing.T) {
 		s.bump("v1.13.7", "v1.36.2")
 		s.requireApplied(clusterstate.ResultSuccess, "")
 		for _, op := range s.state().Operations {
-			require.Equal(s.t, clusterstate.OperationCompleted, op.Phase, op.Message)
+			require.Equal(s.t, clusterstate.OperationCompleted, op.Phase, op.Message.String())
 		}
 	}, withoutAgent, withBackups)
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/internal/helper/fact"
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
@@ -131,8 +132,8 @@ func (r *run) seeToRefused(c *wantedCluster, state *clusterstate.State) {
 	}
 	for _, name := range c.names() {
 		m, said := c.machines[name], state.Machines[name]
-		if m.approved || said == nil || said.Removed || !slices.ContainsFunc(state.Revision.Refused.Findings, func(finding string) bool {
-			return strings.Contains(finding, name+" cannot stop being an approved control plane")
+		if m.approved || said == nil || said.Removed || !slices.ContainsFunc(state.Revision.Refused.Findings, func(finding diag.Message) bool {
+			return strings.Contains(finding.String(), name+" cannot stop being an approved control plane")
 		}) {
 			continue
 		}
@@ -165,14 +166,14 @@ func (r *run) seeToOperations(c *wantedCluster, state *clusterstate.State) {
 		if rotation := state.Rotation; rotation != nil && rotation.Operation == op.Digest && rotation.Phase != clusterstate.RotationAccept {
 			resume = true // It cannot be cancelled any more.
 		}
-		r.control(c, op, resume, ": "+op.FailureReason)
+		r.control(c, op, resume, ": "+op.Failure.String())
 	}
 }
 
 // powerCycleHung follows the advice of a restore whose recovered etcd does not respond.
 func (r *run) powerCycleHung(c *wantedCluster, op *clusterstate.OperationState) {
 	for _, name := range c.names() {
-		if m := c.machines[name].m; m.Hung == "etcd" && strings.Contains(op.FailureReason, "power-cycle "+name+",") {
+		if m := c.machines[name].m; m.Hung == "etcd" && strings.Contains(op.Failure.String(), "power-cycle "+name+",") {
 			r.w.say("somebody power-cycles %s/%s", c.c.Name, name)
 			r.locked(func() { m.PowerOff(); m.PowerOn(); m.TouchedAt = time.Now() })
 		}
@@ -183,14 +184,14 @@ func (r *run) powerCycleHung(c *wantedCluster, op *clusterstate.OperationState) 
 // where it did, and the restore may go on.
 func (r *run) takeIn(c *wantedCluster, op *clusterstate.OperationState) bool {
 	for _, name := range c.names() {
-		if m := c.machines[name]; !m.approved && strings.Contains(op.FailureReason, name+" has etcd data") && strings.Contains(op.FailureReason, "approve it until etcd is restored") {
+		if m := c.machines[name]; !m.approved && strings.Contains(op.Failure.String(), name+" has etcd data") && strings.Contains(op.Failure.String(), "approve it until etcd is restored") {
 			m.approved, m.at = true, time.Now()
 			r.push(name + " of " + c.c.Name + " is approved until its etcd is restored")
 			return true
 		}
 	}
 	for _, most := range []int{3, 5} {
-		if c.count < most && strings.Contains(op.FailureReason, fmt.Sprintf("/cluster.yaml to %d until etcd is restored", most)) {
+		if c.count < most && strings.Contains(op.Failure.String(), fmt.Sprintf("/cluster.yaml to %d until etcd is restored", most)) {
 			c.lower, c.count = c.count, most
 			r.push(fmt.Sprintf("the count of %s is %d until its etcd is restored", c.c.Name, most))
 			return true
@@ -262,7 +263,7 @@ func (r *run) removes(state *clusterstate.State, name string) bool {
 // seeToRollout does what a rollout that stopped asks for: it boots the machine by a signed reboot and, where that doesn't help, changes Git.
 func (r *run) seeToRollout(c *wantedCluster, state *clusterstate.State) {
 	stopped := statetest.Alone(state).Rollout
-	if stopped == nil || stopped.Stopped == "" {
+	if stopped == nil || stopped.Stopped == diag.None {
 		return
 	}
 	want := c.machines[stopped.Machine]
@@ -276,10 +277,10 @@ func (r *run) seeToRollout(c *wantedCluster, state *clusterstate.State) {
 	switch {
 	case want != nil && !r.resumed[key]:
 		name := r.sign(c.c, nodeBody(want.m, schema.ActionReboot, ""), false, 2*time.Hour)
-		r.push(fmt.Sprintf("%s: reboot %s of %s: %s", name, stopped.Machine, c.c.Name, stopped.Stopped))
+		r.push(fmt.Sprintf("%s: reboot %s of %s: %s", name, stopped.Machine, c.c.Name, stopped.Stopped.String()))
 	case time.Since(r.lastChange) > 30*time.Minute && r.resumed[key]:
 		c.live++
-		r.push("another setting for " + c.c.Name + ": " + stopped.Stopped)
+		r.push("another setting for " + c.c.Name + ": " + stopped.Stopped.String())
 	default:
 		return
 	}
@@ -298,7 +299,7 @@ func (r *run) runsCommit(c *wantedCluster, m *model.Machine) (runs bool) {
 func (r *run) seeToOldEtcdData(c *wantedCluster, state *clusterstate.State) {
 	for _, name := range c.names() {
 		m, said := c.machines[name].m, state.Machines[name]
-		if said == nil || said.Ready.Reason != "MemberRemoved" || !strings.Contains(said.Ready.Message, "--system-labels-to-wipe EPHEMERAL") ||
+		if said == nil || said.Ready.Reason != "MemberRemoved" || !strings.Contains(statetest.Text(said.Ready.Message), "--system-labels-to-wipe EPHEMERAL") ||
 			time.Since(said.Ready.Since) < time.Hour || time.Since(m.TouchedAt) < time.Hour {
 			continue
 		}
@@ -326,10 +327,10 @@ func (r *run) seeToMachines(c *wantedCluster, state *clusterstate.State) {
 			r.removeIfDead(c, state, want.m)
 		case r.removes(state, name): // A new approval would ask for the machine's reuse.
 		case said.Ready.Reason == "WrongVersion":
-			r.bootAsPrinted(want.m, said.Ready.Message)
+			r.bootAsPrinted(want.m, statetest.Text(said.Ready.Message))
 		case said.Ready.Reason == "NeedsApproval" && time.Since(want.at) > 2*time.Minute:
 			want.at = time.Now()
-			r.push("renewed the approval of " + name + ": " + said.Ready.Message)
+			r.push("renewed the approval of " + name + ": " + statetest.Text(said.Ready.Message))
 		}
 	}
 }
@@ -383,7 +384,7 @@ func (r *run) unsettledCluster(c *wantedCluster) (left []string) {
 		return []string{"there is no state"}
 	}
 	if !s.Ready.Status {
-		left = append(left, fmt.Sprintf("it is not Ready: %s: %s", s.Ready.Reason, s.Ready.Message))
+		left = append(left, fmt.Sprintf("it is not Ready: %s: %s", s.Ready.Reason, statetest.Text(s.Ready.Message)))
 	}
 	if s.Revision.Applied != r.w.git.Tip() {
 		left = append(left, fmt.Sprintf("it is on %.16s and not on %.16s (%+v)", s.Revision.Applied, r.w.git.Tip(), s.Revision.Refused))
@@ -395,14 +396,14 @@ func (r *run) unsettledCluster(c *wantedCluster) (left []string) {
 		left = append(left, f.Machine()+" is in flight")
 	}
 	if s.Lock != nil {
-		left = append(left, fmt.Sprintf("the lock is held by %s: %s", s.Lock.Holder, s.Lock.Reason))
+		left = append(left, fmt.Sprintf("the lock is held by %s: %s", s.Lock.Holder, s.Lock.Reason.String()))
 	}
 	if r := statetest.Alone(s).Rollout; r != nil {
-		left = append(left, fmt.Sprintf("a rollout is at %s (%s): %s", r.Machine, r.Phase, r.Stopped))
+		left = append(left, fmt.Sprintf("a rollout is at %s (%s): %s", r.Machine, r.Phase, r.Stopped.String()))
 	}
 	for _, op := range s.Operations {
 		if !op.Phase.Over() {
-			left = append(left, fmt.Sprintf("%s %s is %s (%s): %s %s", op.Name, op.Action, op.Phase, op.Step, op.Message, op.FailureReason))
+			left = append(left, fmt.Sprintf("%s %s is %s (%s): %s %s", op.Name, op.Action, op.Phase, op.Step, op.Message.String(), op.Failure.String()))
 		}
 	}
 	if c.rotations.pending && s.Cluster.CAs[c.rotations.next().Authority.Key()] == c.rotations.next().To {

@@ -32,12 +32,12 @@ func (s *scenario) raiseQuota() {
 func (s *scenario) raiseQuotaAndDisarm() {
 	s.t.Helper()
 	s.seeToQuota(s.cluster, s.state())
-	require.NotEmpty(s.t, s.cluster.quota, s.state().Ready.Message)
+	require.NotEmpty(s.t, s.cluster.quota, statetest.Text(s.state().Ready.Message))
 	s.await("the new quota", func(state *clusterstate.State) bool {
 		if s.cluster.count > 1 { // While a sole member reboots, nothing reports the alarm.
-			require.Contains(s.t, state.Ready.Message, "NOSPACE")
+			require.Contains(s.t, statetest.Text(state.Ready.Message), "NOSPACE")
 		}
-		return strings.Contains(state.Ready.Message, "'ichor etcd disarm ")
+		return strings.Contains(statetest.Text(state.Ready.Message), "'ichor etcd disarm ")
 	})
 	require.Empty(s.t, s.calls("disarm-alarms"))
 	s.sign(s.cluster.c, nodeBody(s.machine("cp-1"), schema.ActionEtcdDisarm, ""), false, time.Hour)
@@ -132,7 +132,7 @@ func TestFullEtcd_DoesNotWaitForFrozenNode(t *testing.T) {
 			return len(state.Operations) == 1 && state.Operations[0].Phase == clusterstate.OperationCompleted
 		})
 		state := s.state()
-		require.Contains(t, state.Operations[0].Message, "and is running", name)
+		require.Contains(t, state.Operations[0].Message.String(), "and is running", name)
 		require.False(t, state.Machines["w-1"].Ready.Status)
 	})
 }
@@ -173,7 +173,7 @@ func TestFullEtcd_TwoMembersGetAThird(t *testing.T) {
 		s.fill(99)
 		s.seeToQuota(s.cluster, s.state())
 		s.await("the remedy", func(state *clusterstate.State) bool {
-			return strings.Contains(state.Ready.Message, "approve a third control plane")
+			return strings.Contains(statetest.Text(state.Ready.Message), "approve a third control plane")
 		})
 		require.Empty(t, s.calls("reboot"))
 		require.Empty(t, s.converge(patience))

@@ -8,6 +8,7 @@ import (
 
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/test/model"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 // day plays one case. Its user makes the first move, and then follows only the first remedy that applies.
@@ -146,7 +147,7 @@ func isReturning(m *model.Machine) bool {
 
 func (d *day) isSettling() bool {
 	state := d.state()
-	return state.Revision.Applied == d.w.git.Tip() && strings.HasPrefix(state.Ready.Message, "watching the workloads")
+	return state.Revision.Applied == d.w.git.Tip() && strings.HasPrefix(statetest.Text(state.Ready.Message), "watching the workloads")
 }
 
 func (d *day) makeMove(harmed string) {

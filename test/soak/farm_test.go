@@ -184,7 +184,7 @@ func (r *farmRun) settled() (left []string) {
 	case s == nil:
 		return []string{"there is no state"}
 	case !s.Ready.Status:
-		left = append(left, s.Ready.Reason+": "+s.Ready.Message)
+		left = append(left, s.Ready.Reason+": "+statetest.Text(s.Ready.Message))
 	}
 	if s.Revision.Applied != r.w.git.Tip() && s.Revision.Refused == nil {
 		left = append(left, "it is not on the newest revision")
@@ -194,7 +194,7 @@ func (r *farmRun) settled() (left []string) {
 	}
 	for _, op := range s.Operations {
 		if !op.Phase.Over() {
-			left = append(left, fmt.Sprintf("%s is %s: %s %s", op.Name, op.Phase, op.Message, op.FailureReason))
+			left = append(left, fmt.Sprintf("%s is %s: %s %s", op.Name, op.Phase, op.Message.String(), op.Failure.String()))
 		}
 	}
 	if len(left) > 0 {

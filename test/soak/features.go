@@ -8,6 +8,7 @@ import (
 
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/test/model"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 // features are what the first cluster of a history uses. Each is drawn independently.
@@ -240,5 +241,5 @@ func (r *run) seeToNewerStaging(prod, staging *wantedCluster) {
 // restsWith reports whether a cluster is Ready on the newest commit, and its status names a condition.
 func (r *run) restsWith(c *wantedCluster, condition string) bool {
 	state := r.stateOf(c.c)
-	return state != nil && state.Ready.Status && state.Revision.Applied == r.w.git.Tip() && strings.Contains(state.Ready.Message, condition)
+	return state != nil && state.Ready.Status && state.Revision.Applied == r.w.git.Tip() && strings.Contains(statetest.Text(state.Ready.Message), condition)
 }

@@ -12,6 +12,7 @@ import (
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/fleettest"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 func onTwoNetworks(s *scenario) {
@@ -115,7 +116,7 @@ func TestFirewall_RuleForTheOtherNetworkPausesARestore(t *testing.T) {
 		require.Contains(s.t, s.problems(), "PortClosed")
 		require.True(s.t, s.restore(s.cluster, 0, ""))
 		paused := s.awaitOperation("op-1", clusterstate.OperationPaused)
-		require.Regexp(s.t, "nothing was changed: .* the firewall of cp-3 closes TCP port 2380", paused.Message)
+		require.Regexp(s.t, "nothing was changed: .* the firewall of cp-3 closes TCP port 2380", paused.Message.String())
 		require.Empty(s.t, s.journal("leave", "reset-ephemeral"))
 		s.control(s.cluster, paused, true, "")
 		s.awaitOperation("op-1", clusterstate.OperationCompleted)
@@ -176,7 +177,7 @@ func TestFirewall_RebootOfItsOwnRolloutRaisesNoDoubt(t *testing.T) {
 			}
 			for name, m := range s.w.stateOf("prod").Machines {
 				if m.Ready.Reason == "ChangeRefused" {
-					s.w.monitor.breach("%s: %s", name, m.Ready.Message)
+					s.w.monitor.breach("%s: %s", name, statetest.Text(m.Ready.Message))
 				}
 			}
 		})

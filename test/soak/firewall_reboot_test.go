@@ -9,6 +9,7 @@ import (
 
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/support/fleettest"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 const heldByFirewall = "its etcd may not reconnect"
@@ -38,9 +39,9 @@ func (s *scenario) messagesAfterWork() string {
 		s.sleep(20 * time.Minute)
 	}
 	state := s.state()
-	text := state.Ready.Message
+	text := statetest.Text(state.Ready.Message)
 	for _, name := range s.cluster.names() {
-		text += "\n" + state.Machines[name].Ready.Message
+		text += "\n" + statetest.Text(state.Machines[name].Ready.Message)
 	}
 	return text
 }

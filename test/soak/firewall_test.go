@@ -23,7 +23,7 @@ func TestFirewall_ThatShutsAgentOutIsTriedOnce(t *testing.T) {
 		s.awaitStatus("w-1", "^RolloutStopped")
 		s.t.Log("stopped after", time.Since(pushed))
 		require.Equal(s.t, []string{"w-1"}, s.calls("config-try"))
-		require.Contains(s.t, statetest.Alone(s.state()).Rollout.Stopped, "was rolled back: the agent could not open a new connection to its Talos API")
+		require.Contains(s.t, statetest.Alone(s.state()).Rollout.Stopped.String(), "was rolled back: the agent could not open a new connection to its Talos API")
 
 		s.commitFile("worker.yaml", fleettest.FirewallPatch(model.ClientAddress+"/32")+fleettest.ClusterRules(machineNetwork))
 		s.awaitReady()
@@ -122,7 +122,7 @@ func TestFirewall_MustAdmitAMachineThatIsDown(t *testing.T) {
 		s.die("w-1")
 		s.commitFile("controlplane.yaml", firewallWithout(fleettest.TrustdPort)+fleettest.PortRule("10.9.0.0/24", fleettest.TrustdPort))
 		s.sleep(5 * time.Minute)
-		require.Contains(s.t, s.state().Machines["cp-1"].Ready.Message, "closes TCP port 50001 (trustd) to w-1")
+		require.Contains(s.t, statetest.Text(s.state().Machines["cp-1"].Ready.Message), "closes TCP port 50001 (trustd) to w-1")
 		require.Empty(s.t, s.calls("config-try"))
 	}, unreported)
 }
@@ -214,7 +214,7 @@ func TestFirewall_RestoreAsksBeforeAWipeThatNobodyWouldJoin(t *testing.T) {
 		s.closeEtcd()
 		require.True(s.t, s.restore(s.cluster, 0, ""))
 		restore := s.awaitOperation("op-1", clusterstate.OperationPaused)
-		require.Contains(s.t, restore.Message, "closes TCP port 2380 (etcd)")
+		require.Contains(s.t, restore.Message.String(), "closes TCP port 2380 (etcd)")
 		require.Empty(s.t, s.journal("reset-ephemeral"))
 
 		s.control(s.cluster, restore, false, "")

@@ -94,7 +94,7 @@ func TestFreeze_AdoptionTakesOver(t *testing.T) {
 				name := s.signAction("reboot", "w-1", "")
 				s.sleep(10 * time.Minute)
 				op := s.operationNamed(name)
-				require.Equal(t, clusterstate.OperationCompleted, op.Phase, op.Message)
+				require.Equal(t, clusterstate.OperationCompleted, op.Phase, op.Message.String())
 				s.awaitOperation(s.typed("ichor node reboot cp-1"), clusterstate.OperationCompleted)
 				s.switchComputer()
 				s.sleep(15 * time.Minute)

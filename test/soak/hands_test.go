@@ -37,7 +37,7 @@ func (s *scenario) awaitManagedElsewhere() {
 
 func (s *scenario) requireSkipped(name, why string) {
 	s.t.Helper()
-	require.Contains(s.t, s.awaitOperation(name, clusterstate.OperationSkipped).Message, why)
+	require.Contains(s.t, s.awaitOperation(name, clusterstate.OperationSkipped).Message.String(), why)
 }
 
 func TestHands_FinishedShutdownIsNotRepeated(t *testing.T) {

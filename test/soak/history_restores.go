@@ -282,7 +282,7 @@ func (r *run) judgeBuckets() {
 func (r *run) wipeAsPrinted(c *wantedCluster, op *clusterstate.OperationState) {
 	r.locked(func() {
 		for _, m := range c.c.Machines {
-			if strings.Contains(op.FailureReason, "'talosctl -n "+m.IP+" reset") {
+			if strings.Contains(op.Failure.String(), "'talosctl -n "+m.IP+" reset") {
 				r.w.sayLocked("someone wipes EPHEMERAL on %s/%s", c.c.Name, m.Name)
 				m.WipeEtcd()
 				m.PowerCycle()

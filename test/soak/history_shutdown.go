@@ -79,7 +79,7 @@ func (r *run) seeToShutdown(c *wantedCluster, state *clusterstate.State) {
 		key := "return " + op.Digest
 		if op.Shutdown != nil && op.Phase == clusterstate.OperationShutDown && time.Since(op.StepSince) > time.Hour && !r.resumed[key] {
 			r.resumed[key] = true
-			r.control(c, op, false, ": "+op.Message)
+			r.control(c, op, false, ": "+op.Message.String())
 		}
 	}
 }

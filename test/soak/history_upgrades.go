@@ -14,6 +14,7 @@ import (
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 	"ichor.maesh.dev/test/model"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 // versions are the Talos and Kubernetes versions of a cluster in Git.
@@ -109,7 +110,7 @@ func (r *run) signUpgrade(c *wantedCluster, name, more string) string {
 func (r *run) seeToBootEntries(c *wantedCluster, state *clusterstate.State) {
 	for _, name := range c.names() {
 		m := c.machines[name].m
-		if strings.Contains(state.Ready.Message, "upgrade "+name+" --boot-entry-checked") && m.Stage == model.StageRunning && !m.RunsDefault() {
+		if strings.Contains(statetest.Text(state.Ready.Message), "upgrade "+name+" --boot-entry-checked") && m.Stage == model.StageRunning && !m.RunsDefault() {
 			r.locked(func() { m.TouchedAt = time.Now(); m.Rollback() })
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
@@ -59,7 +60,7 @@ func works() []work {
 		}},
 		{"rollback", starts{"broken boot"}, func(_ *clusterstate.State, f clusterstate.Flight, _ *model.Machine) bool { return f.Rollback != nil }},
 		{"stopped rollout", starts{"broken config"}, func(_ *clusterstate.State, f clusterstate.Flight, _ *model.Machine) bool {
-			return f.Rollout != nil && f.Rollout.Stopped != ""
+			return f.Rollout != nil && f.Rollout.Stopped != diag.None
 		}},
 		{"held rollout", starts{"hurt workloads"}, func(s *clusterstate.State, _ clusterstate.Flight, m *model.Machine) bool {
 			if s.Ready.Reason == "WouldStrandWorkloads" {
@@ -76,13 +77,13 @@ func works() []work {
 // stopOf returns why a flight has stopped, or "".
 func stopOf(f clusterstate.Flight) (why string) {
 	if f.Rollout != nil {
-		why = f.Rollout.Stopped
+		why = f.Rollout.Stopped.String()
 	}
 	if f.Node != nil {
-		why = cmp.Or(why, f.Node.Stopped)
+		why = cmp.Or(diag.New(why), f.Node.Stopped).String()
 	}
 	if f.Component != nil {
-		why = cmp.Or(why, f.Component.Stopped)
+		why = cmp.Or(diag.New(why), f.Component.Stopped).String()
 	}
 	return why
 }

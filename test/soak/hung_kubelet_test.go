@@ -61,7 +61,7 @@ func TestHungKubelet_RebootGoesAheadIfRestartFails(t *testing.T) {
 		s.locked(func() { s.machine("w-1").Inject(model.Fault{Method: "ServiceRestart", Kind: model.DropEffect}) })
 		s.hangKubelet("w-1")
 		reboot := s.typed("ichor node reboot w-1")
-		message := s.awaitOperation(reboot, clusterstate.OperationPaused).Message
+		message := s.awaitOperation(reboot, clusterstate.OperationPaused).Message.String()
 		require.Contains(s.t, message, "Talos is still stopping it, and waits up to 20 minutes for a kubelet that hangs")
 		require.NotContains(s.t, message, "drops requests")
 		s.awaitOperation(reboot, clusterstate.OperationCompleted)

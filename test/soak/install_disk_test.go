@@ -8,6 +8,7 @@ import (
 
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/test/model"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 func TestInstallDisk_PatchOverridesTheField(t *testing.T) {
@@ -23,7 +24,7 @@ func TestInstallDisk_PatchOverridesTheField(t *testing.T) {
 		s.sleep(10 * time.Minute)
 		refusal := s.state().Machines["w-1"].Ready
 		require.Equal(s.t, "DiskRefused", refusal.Reason)
-		require.Contains(s.t, refusal.Message, "selects the install disk /dev/sdb")
+		require.Contains(s.t, statetest.Text(refusal.Message), "selects the install disk /dev/sdb")
 		s.locked(func() {
 			require.False(s.t, m.Configured())
 			s.cluster.harmful = harmful{}

@@ -158,7 +158,7 @@ func TestJoiners_JoinStrandsNoRollback(t *testing.T) {
 				s.sleep(time.Hour)
 				operations := ""
 				for _, op := range s.state().Operations {
-					operations += fmt.Sprintln(op.Name, op.Phase, op.Message)
+					operations += fmt.Sprintln(op.Name, op.Phase, op.Message.String())
 				}
 				require.Empty(t, s.having(model.FlagStopsKubelet), operations+s.describeCommit())
 			}, unreported)

@@ -3,6 +3,7 @@ package soak
 import (
 	"time"
 
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/statefile/clusterstate"
 )
 
@@ -50,7 +51,7 @@ func (r *run) cancelPaused(c *wantedCluster) {
 // retryUpgrades signs the upgrade of each machine at which one has stopped.
 func (r *run) retryUpgrades(c *wantedCluster) {
 	for _, f := range flightsOf(r.stateOf(c.c)) {
-		if f.Node != nil && f.Node.Stopped != "" && c.machines[f.Node.Machine] != nil {
+		if f.Node != nil && f.Node.Stopped != diag.None && c.machines[f.Node.Machine] != nil {
 			r.signUpgrade(c, f.Node.Machine, "")
 		}
 	}

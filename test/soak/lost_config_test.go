@@ -164,7 +164,7 @@ func TestLostConfig_FormerControlPlaneStopsABootstrap(t *testing.T) {
 		s.deleteFile("cp-3")
 		s.sleep(35 * time.Minute) // Discovery forgets it.
 		paused := s.awaitOperation(s.typed("ichor cluster bootstrap cp-1"), clusterstate.OperationPaused)
-		require.Contains(s.t, paused.Message, "cp-3 was last seen as an etcd member")
+		require.Contains(s.t, paused.Message.String(), "cp-3 was last seen as an etcd member")
 		require.Equal(s.t, 1, s.etcdCount())
 	}, unreported)
 }

@@ -9,6 +9,7 @@ import (
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 func TestDeletedNode_IsRegisteredAgain(t *testing.T) {
@@ -52,7 +53,7 @@ func TestRecreatedVM_IsRemovedByTheFirstRemedy(t *testing.T) {
 		m := r.recreate("w-1", "w-3")
 		r.sleep(2 * time.Minute)
 		r.look()
-		require.Regexp(r.t, `; to remove it, run 'ichor node remove w-1 --gone --cluster prod'$`, r.state().Machines["w-1"].Ready.Message)
+		require.Regexp(r.t, `; to remove it, run 'ichor node remove w-1 --gone --cluster prod'$`, statetest.Text(r.state().Machines["w-1"].Ready.Message))
 		r.complete("ichor node remove w-1 --gone --cluster prod")
 		r.repair()
 		require.True(r.t, r.isConfigured(m))
@@ -68,8 +69,8 @@ func TestRecreatedVM_PausedRemovalAdvisesGone(t *testing.T) {
 		s.sleep(5 * time.Minute)
 		removal := s.signAction("remove", old.Name, "")
 		op := s.awaitOperation(removal, clusterstate.OperationPaused)
-		require.Regexp(t, `another machine responds at its address; cancel .*, then run 'ichor node remove w-1 --gone`, op.Message)
-		require.NotContains(t, op.Message, "start it")
+		require.Regexp(t, `another machine responds at its address; cancel .*, then run 'ichor node remove w-1 --gone`, op.Message.String())
+		require.NotContains(t, op.Message.String(), "start it")
 	})
 }
 

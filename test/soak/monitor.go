@@ -10,10 +10,12 @@ import (
 	"strings"
 	"time"
 
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/test/model"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 // monitor judges, at its very moment, each call that a machine accepts and each write of a state. The world's lock guards it.
@@ -379,16 +381,16 @@ func (o *monitor) operations(p *process, what, cluster string, before, after *cl
 		case was != nil && was.Phase.Over() && was.Phase != op.Phase && was.Phase != clusterstate.OperationRefused:
 			o.violate(ruleState, "%s has %s %s, and it was %s", what, op.Name, op.Phase, was.Phase)
 		}
-		if op.Phase == clusterstate.OperationPaused && op.FailureReason == "" {
+		if op.Phase == clusterstate.OperationPaused && op.Failure == diag.None {
 			o.violate(ruleMissingReport, "%s has %s paused without a reason", what, op.Name)
 		}
-		if op.Phase == clusterstate.OperationRefused && op.Message == "" {
+		if op.Phase == clusterstate.OperationRefused && op.Message == diag.None {
 			o.violate(ruleMissingReport, "%s has %s refused without a reason", what, op.Name)
 		}
 		if op.Phase == clusterstate.OperationCompleted && (was == nil || was.Phase != clusterstate.OperationCompleted) {
 			o.oneState(p, op.Digest, what+" completes "+op.Name) // An adoption and a backup make no call.
 			if why := cmp.Or(o.undone(cluster, op, after), o.notReturned(cluster, was, op)); why != "" {
-				o.violate(ruleFalseSuccess, "%s says that %s is completed (%s), and %s", what, op.Name, op.Message, why)
+				o.violate(ruleFalseSuccess, "%s says that %s is completed (%s), and %s", what, op.Name, op.Message.String(), why)
 			}
 		}
 	}
@@ -432,7 +434,7 @@ func (o *monitor) undone(cluster string, op *clusterstate.OperationState, state 
 		if took("reset-machine") > 0 && m.Configured() {
 			return m.Name + " still has its config"
 		}
-		if took("wipe-disks")+took("reset-machine") == 0 && strings.Contains(op.Message, "is erased") {
+		if took("wipe-disks")+took("reset-machine") == 0 && strings.Contains(op.Message.String(), "is erased") {
 			return m.Name + " took no call for it"
 		}
 	case "etcd-rejoin":
@@ -455,7 +457,7 @@ func (o *monitor) success(what, cluster string, before, after *clusterstate.Stat
 	c := o.w.cluster(cluster)
 	for name, said := range after.Machines {
 		if said.Removed && said.Ready.Reason == "Unmanaged" {
-			o.violate(ruleFalseReady, "%s records the removal of %s, and says: %s", what, name, said.Ready.Message)
+			o.violate(ruleFalseReady, "%s records the removal of %s, and says: %s", what, name, statetest.Text(said.Ready.Message))
 		}
 		if was := before.Machines[name]; !said.Ready.Status || was != nil && was.Ready.Status {
 			continue

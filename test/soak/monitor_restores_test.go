@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/objectstore"
@@ -22,7 +23,7 @@ func underWay(t *testing.T, w *World, p *process, phase recovery.Phase, intents 
 	t.Helper()
 	w.monitor.signed[restoreDigest] = true
 	w.monitor.restores[restoreDigest] = 20
-	put(t, w, p, &clusterstate.State{Writer: clusterstate.Writer{ID: "agent-1.1", Epoch: 1}, Lock: &clusterstate.Lock{Holder: "operation:0123456789ab", Reason: "a restore"}})
+	put(t, w, p, &clusterstate.State{Writer: clusterstate.Writer{ID: "agent-1.1", Epoch: 1}, Lock: &clusterstate.Lock{Holder: "operation:0123456789ab", Reason: diag.New("a restore")}})
 	c := w.clusters[0]
 	m := &recovery.Marker{SchemaVersion: 1, Kind: "recover-cluster", Phase: phase, ID: "recover:0123456789abcdef", Operation: restoreDigest, Target: "cp-1",
 		Pinned: backup.PinnedName(restoreDigest), Cluster: recovery.Cluster{Name: "prod", ID: c.keys.ID}, Intents: intents}

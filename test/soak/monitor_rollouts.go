@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
@@ -156,7 +157,7 @@ func (o *reports) wrote(cluster string, s *clusterstate.State) {
 	}
 	busy, rejected, stops := map[string]bool{}, map[string]bool{}, map[string]string{}
 	for _, f := range flightsOf(s) {
-		if f.Rollback != nil || f.Rollout != nil && f.Rollout.Stopped != "" {
+		if f.Rollback != nil || f.Rollout != nil && f.Rollout.Stopped != diag.None {
 			rejected[f.Machine()] = true
 		}
 		if busy[f.Machine()] = true; stopOf(f) != "" {

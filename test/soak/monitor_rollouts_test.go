@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/kube"
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
@@ -194,7 +195,7 @@ func TestRules_MaxUnavailableWorkers(t *testing.T) {
 // stopAt shows the rules a state whose rollout has stopped.
 func (f *forged) stopAt(name string) {
 	f.locked(func() {
-		f.wrote("prod", &clusterstate.State{Flights: statetest.RollingOut(&clusterstate.RolloutState{Machine: name, Stopped: "a test"})})
+		f.wrote("prod", &clusterstate.State{Flights: statetest.RollingOut(&clusterstate.RolloutState{Machine: name, Stopped: diag.New("a test")})})
 	})
 }
 

@@ -49,7 +49,7 @@ func (o *monitor) notReturned(cluster string, was, op *clusterstate.OperationSta
 		return ""
 	}
 	timedOut := was.Step == clusterstate.ShutdownReturning && op.FinishedAt.Sub(was.StepSince) >= core.DefaultTiming().Return
-	if timedOut && strings.Contains(op.Message, " is not back") {
+	if timedOut && strings.Contains(op.Message.String(), " is not back") {
 		return ""
 	}
 	for _, said := range was.Shutdown.Machines {

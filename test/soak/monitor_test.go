@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/clusterstate"
@@ -57,7 +58,7 @@ func TestTheMonitorSeesBrokenPromises(t *testing.T) {
 	t.Parallel()
 	keys := sharedKeys(t)
 	mine := clusterstate.Writer{ID: "agent-1.1", Epoch: 1}
-	lock := &clusterstate.Lock{Holder: "operation:1", Reason: "a test"}
+	lock := &clusterstate.Lock{Holder: "operation:1", Reason: diag.New("a test")}
 	intent := func(w *World, name, action, operation string) *clusterstate.Intent {
 		m := w.clusters[0].Machine(name)
 		return &clusterstate.Intent{Nonce: "n-" + name + action, Action: action, Machine: name, UUID: m.UUID, BootID: m.BootID(), Operation: operation, Writer: mine}

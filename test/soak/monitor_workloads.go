@@ -6,6 +6,7 @@ import (
 
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 // hurts is what the rules about workloads remember of a machine.
@@ -63,7 +64,7 @@ func (v *clusterReports) checkHolds(s *clusterstate.State) {
 			v.checked["held rollout"]++
 			v.noteDisturbance()
 			if !v.holdHasCause(m) {
-				v.violate(ruleFalseAlarm, "needless hold: the workloads of %s/%s have regressed without a fault: %s", v.c.Name, m.Name, s.Ready.Message)
+				v.violate(ruleFalseAlarm, "needless hold: the workloads of %s/%s have regressed without a fault: %s", v.c.Name, m.Name, statetest.Text(s.Ready.Message))
 			}
 		}
 		t.held = held

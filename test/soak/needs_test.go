@@ -13,6 +13,7 @@ import (
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/fleettest"
+	"ichor.maesh.dev/test/support/statetest"
 	"ichor.maesh.dev/test/support/uplink"
 )
 
@@ -124,7 +125,7 @@ func TestNeeds_TimeIsTestedWithNTS(t *testing.T) {
 func (s *scenario) quorumRemedies() string {
 	s.sleep(10 * time.Minute)
 	require.Equal(s.t, "EtcdUnhealthy", s.state().Ready.Reason)
-	return s.state().Ready.Message
+	return statetest.Text(s.state().Ready.Message)
 }
 
 func (s *scenario) cutPower(restart ...string) {
@@ -156,8 +157,8 @@ func TestQuorum_PowerComesBeforeARestore(t *testing.T) {
 	play(t, 3, 0, func(s *scenario) {
 		s.cutPower("cp-1")
 		s.await("a boot", func(state *clusterstate.State) bool { return state.Ready.Reason == "EtcdUnhealthy" })
-		require.Regexp(s.t, "bring back cp-2, cp-3.*ichor restore", s.state().Ready.Message)
-		require.NotContains(s.t, s.state().Ready.Message, "wait for the boot")
+		require.Regexp(s.t, "bring back cp-2, cp-3.*ichor restore", statetest.Text(s.state().Ready.Message))
+		require.NotContains(s.t, statetest.Text(s.state().Ready.Message), "wait for the boot")
 		s.locked(func() { s.machine("cp-2").PowerOn(); s.machine("cp-3").PowerOn() })
 		s.awaitReady()
 	}, withBackups, unreported)
@@ -183,7 +184,7 @@ func TestEndpoint_OfAPatchIsWatched(t *testing.T) {
 	play(t, 1, 1, func(s *scenario) {
 		s.locked(func() { s.cluster.c.DeadEndpoint = balancer })
 		s.sleep(3 * time.Minute)
-		require.Contains(s.t, s.state().Ready.Message, "the cluster endpoint that a patch sets no longer answers")
+		require.Contains(s.t, statetest.Text(s.state().Ready.Message), "the cluster endpoint that a patch sets no longer answers")
 		s.locked(func() { s.cluster.c.DeadEndpoint = "" })
 		s.awaitReady()
 	}, unreported, func(s *scenario) {
@@ -248,7 +249,7 @@ func TestEndpoint_OfTheWorkersIsNotRemoved(t *testing.T) {
 		s.approveReplacement()
 		s.awaitStatus("cp-2", "^Ready")
 		s.signAction("remove", "cp-1", thenReboot)
-		require.Contains(s.t, s.awaitOperation("op-1", clusterstate.OperationPaused).Message, "move the endpoint first")
+		require.Contains(s.t, s.awaitOperation("op-1", clusterstate.OperationPaused).Message.String(), "move the endpoint first")
 	}, endpointOnFirstControlPlane, unreported, func(s *scenario) {
 		s.fleet.bad["clusters/prod/controlplane.yaml"] = "cluster: {controlPlane: {endpoint: 'https://10.0.1.99:6443'}}\n"
 	})

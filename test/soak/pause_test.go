@@ -23,7 +23,7 @@ func (s *scenario) requirePauses(op *clusterstate.OperationState, whilePaused fu
 	pause := s.pause(s.cluster, op)
 	s.awaitOperation(pause, clusterstate.OperationCompleted)
 	op = s.awaitOperation(op.Name, clusterstate.OperationPaused)
-	require.Contains(s.t, op.FailureReason, "paused by "+pause)
+	require.Contains(s.t, op.Failure.String(), "paused by "+pause)
 	whilePaused()
 	time.Sleep(10 * time.Minute)
 	require.Equal(s.t, op.Sent, s.awaitOperation(op.Name, clusterstate.OperationPaused).Sent)
@@ -171,7 +171,7 @@ func TestDrain_PauseDoesNotUseUpItsTimeout(t *testing.T) {
 				s.sleep(4 * time.Minute)
 				release()
 				op := s.awaitCompletedOrPaused(name)
-				require.Equal(t, clusterstate.OperationCompleted, op.Phase, op.Message)
+				require.Equal(t, clusterstate.OperationCompleted, op.Phase, op.Message.String())
 			})
 		})
 	}

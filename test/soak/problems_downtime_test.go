@@ -54,7 +54,7 @@ func TestNotices_StalledRestoreIsAnnounced(t *testing.T) {
 		_, text := s.notices(15 * time.Minute)
 		require.NotContains(s.t, text, "quorum")
 		require.Contains(s.t, s.expectNotices(15*time.Minute, `prod: etcd has lost quorum .*`), "operation op-1 is restoring it")
-		require.Contains(s.t, s.awaitOperation("op-1", clusterstate.OperationRunning).Message, "power-cycle cp-1")
+		require.Contains(s.t, s.awaitOperation("op-1", clusterstate.OperationRunning).Message.String(), "power-cycle cp-1")
 		s.power(false, "cp-1")
 		s.power(true, "cp-1")
 		s.awaitOperation("op-1", clusterstate.OperationCompleted)
@@ -82,7 +82,7 @@ func TestFullEtcd_DrainWaitsWithoutTheLock(t *testing.T) {
 				s.fill(100)
 				name := s.typed("ichor node " + command + " --cluster prod")
 				s.sleep(15 * time.Minute)
-				require.Contains(s.t, s.awaitOperation(name, clusterstate.OperationPending).Message, "until Kubernetes accepts writes")
+				require.Contains(s.t, s.awaitOperation(name, clusterstate.OperationPending).Message.String(), "until Kubernetes accepts writes")
 				require.Nil(s.t, s.state().Lock)
 				s.raiseQuotaAndDisarm()
 				s.await("the call", func(state *clusterstate.State) bool {
@@ -99,7 +99,7 @@ func TestProblems_PausedShutdownExcusesNoFailureAfterTheReturn(t *testing.T) {
 		name := s.typed("ichor cluster shutdown prod")
 		s.await("the worker's shutdown", func(*clusterstate.State) bool { return !s.machine("w-1").Powered })
 		s.power(true, "w-1")
-		require.Contains(t, s.awaitOperation(name, clusterstate.OperationPaused).Message, "w-1 is running again")
+		require.Contains(t, s.awaitOperation(name, clusterstate.OperationPaused).Message.String(), "w-1 is running again")
 		require.NotContains(t, s.problems(), "machine/w-1")
 
 		s.power(false, "w-1")
@@ -119,7 +119,7 @@ func TestProblems_ClusterShutdownExcusesNoFailureAfterTheReturn(t *testing.T) {
 		require.NotContains(t, s.problems(), "machine/w-2")
 		require.Equal(t, "Unreachable", s.state().Machines["w-1"].Ready.Reason)
 		require.Equal(t, "ShutDown", s.state().Machines["w-2"].Ready.Reason)
-		require.NotContains(t, s.state().Machines["w-1"].Ready.Message, "ichor node remove", "it would wait for the shutdown")
+		require.NotContains(t, statetest.Text(s.state().Machines["w-1"].Ready.Message), "ichor node remove", "it would wait for the shutdown")
 	})
 }
 
@@ -164,7 +164,7 @@ func TestNodeShutdown_IsNotUnreachableInAPause(t *testing.T) {
 
 		status := s.state().Machines["w-1"].Ready
 		require.Equal(t, "ShutDown", status.Reason)
-		require.NotContains(t, status.Message, "--gone")
+		require.NotContains(t, statetest.Text(status.Message), "--gone")
 	})
 }
 

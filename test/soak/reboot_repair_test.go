@@ -23,7 +23,7 @@ func rebootBeforeCorrection(s *scenario, arm func()) {
 	})
 	arm()
 	op := s.awaitCompletedOrPaused(s.signAction("reboot", "w-1", ""))
-	require.Equal(s.t, clusterstate.OperationCompleted, op.Phase, op.Message)
+	require.Equal(s.t, clusterstate.OperationCompleted, op.Phase, op.Message.String())
 	require.True(s.t, s.machine("w-1").Active.Has("good"))
 	s.requireSuccess()
 }
@@ -89,7 +89,7 @@ func TestFailure_PausedRebootNamesTheRebootForItsCorrection(t *testing.T) {
 				s.fleet.bad["clusters/prod/pool.yaml"] = fileWith("good")
 				s.push("a correction")
 				paused := s.awaitOperation(first, clusterstate.OperationPaused)
-				require.Regexp(s.t, "ichor operation cancel .* then .*'ichor node reboot "+name, paused.Message)
+				require.Regexp(s.t, "ichor operation cancel .* then .*'ichor node reboot "+name, paused.Message.String())
 
 				s.control(s.cluster, paused, false, "")
 				s.awaitOperation(first, clusterstate.OperationCancelled)

@@ -141,7 +141,7 @@ func TestEndpoint_RemovingTheVIPIsRolledBack(t *testing.T) {
 	play(t, 3, 0, func(s *scenario) {
 		s.commitFile("reference-controlplane.yaml", fleettest.NoFlannelPatch)
 		stopped := s.awaitRollback()
-		require.Contains(s.t, stopped.Stopped, "the cluster endpoint answered before the change, and https://10.0.1.10:6443 does not")
+		require.Contains(s.t, stopped.Stopped.String(), "the cluster endpoint answered before the change, and https://10.0.1.10:6443 does not")
 		s.await("the endpoint", func(*clusterstate.State) bool { return s.cluster.c.EndpointServes("https://10.0.1.10") })
 	}, asReference, unreported) // The monitor does not know that this config is harmful.
 }
@@ -161,7 +161,7 @@ func TestEndpoint_Status(t *testing.T) {
 		s.sleep(5 * time.Minute)
 		require.Equal(s.t, "Healthy", s.read().Health.Status)
 		require.True(s.t, hasCondition(s.state(), "cp-1", "EndpointUnreachable"))
-		require.Contains(s.t, s.state().Ready.Message, "the cluster endpoint does not answer Ichor")
+		require.Contains(s.t, statetest.Text(s.state().Ready.Message), "the cluster endpoint does not answer Ichor")
 
 		s.locked(func() { s.cluster.c.DeadEndpoint = "" })
 		s.await("the endpoint", func(state *clusterstate.State) bool { return !hasCondition(state, "cp-1", "EndpointUnreachable") })
@@ -259,7 +259,7 @@ func TestHealth_EarlierVolumeFailureStopsNothing(t *testing.T) {
 		s.push("a change with a reboot")
 		s.awaitReady()
 		require.Equal(s.t, []string{"cp-1", "w-1"}, s.calls("reboot"))
-		require.Contains(s.t, s.state().Ready.Message, "a declared volume is not ready")
+		require.Contains(s.t, statetest.Text(s.state().Ready.Message), "a declared volume is not ready")
 
 		s.locked(func() { s.machine("w-1").DataDiskDead = false })
 		s.await("the repair", func(state *clusterstate.State) bool { return state.Machines["w-1"].FailedVolumes == nil })

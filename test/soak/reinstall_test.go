@@ -11,6 +11,7 @@ import (
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 const reinstallCP2 = "ichor node remove cp-2 --then reboot"
@@ -83,7 +84,7 @@ func TestReinstall_NeedsAHealthyQuorum(t *testing.T) {
 		s.power(false, "cp-3")
 		s.sleep(3 * time.Minute)
 		op := s.awaitOperation(s.signAction("remove", "cp-2", thenReboot), clusterstate.OperationPaused)
-		require.Contains(t, op.Message, "2 of 3 etcd members are healthy: cp-3 is unavailable")
+		require.Contains(t, op.Message.String(), "2 of 3 etcd members are healthy: cp-3 is unavailable")
 		require.Empty(t, s.calls("remove-member"))
 		require.Empty(t, s.calls("reset-machine"))
 	})
@@ -98,7 +99,7 @@ func TestReinstall_NextWaitsUntilTheFirstVotes(t *testing.T) {
 		s.approveNow(s.machine("cp-2"))
 		next := s.signAction("remove", "cp-3", thenReboot)
 		s.sleep(10 * time.Minute)
-		require.Contains(t, s.operationNamed(next).Message, "waiting for the replacement (cp-2) to vote")
+		require.Contains(t, s.operationNamed(next).Message.String(), "waiting for the replacement (cp-2) to vote")
 		s.requireMembers(2)
 
 		s.power(true, "cp-2")
@@ -161,7 +162,7 @@ func TestShrink_ContinuesOnceTheFileIsDeleted(t *testing.T) {
 		s.awaitCluster("to shrink the cluster, delete the YAML of cp-2")
 		s.deleteFile("cp-2")
 		s.await("the next removal", func(state *clusterstate.State) bool {
-			return strings.Contains(state.Ready.Message, "ichor node remove cp-1")
+			return strings.Contains(statetest.Text(state.Ready.Message), "ichor node remove cp-1")
 		})
 	})
 }
@@ -193,7 +194,7 @@ func TestReinstall_IsNotAdvisedBetweenTwoReplacements(t *testing.T) {
 		s.sleep(time.Minute)
 		s.wipeAndRemove("cp-2")
 		s.sleep(20 * time.Minute)
-		require.Contains(s.t, s.state().Ready.Message, "ichor node remove cp-1")
+		require.Contains(s.t, statetest.Text(s.state().Ready.Message), "ichor node remove cp-1")
 	}, unreported)
 }
 

@@ -10,6 +10,7 @@ import (
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 // damageEtcd restarts control planes with data that etcd cannot open.
@@ -91,7 +92,7 @@ func TestRejoin_KeepsDataThatMayBeNeeded(t *testing.T) {
 			play(t, test.controlPlanes, 0, func(s *scenario) {
 				test.fault(s)
 				s.sleep(10 * time.Minute)
-				require.NotContains(t, s.state().Machines["cp-3"].Ready.Message, "rejoin")
+				require.NotContains(t, statetest.Text(s.state().Machines["cp-3"].Ready.Message), "rejoin")
 				s.awaitOperation(s.signAction(schema.ActionEtcdRejoin, "cp-3", "    confirm: cp-3\n"), clusterstate.OperationPaused)
 				require.Empty(t, s.journal("remove-member", "reset-ephemeral"))
 			})
@@ -108,7 +109,7 @@ func TestRejoin_AgentKilled(t *testing.T) {
 			killAtEffect(first, n)
 			// A wipe that was recorded but never sent is not repeated, so the user follows the message.
 			if op := s.awaitCompletedOrPaused(rejoin); op.Phase == clusterstate.OperationPaused {
-				require.Contains(t, op.Message, "then sign a new one with 'ichor etcd rejoin cp-3'")
+				require.Contains(t, op.Message.String(), "then sign a new one with 'ichor etcd rejoin cp-3'")
 				require.Empty(t, s.calls("reset-ephemeral"))
 				s.control(s.cluster, op, false, "")
 				s.awaitOperation(rejoin, clusterstate.OperationCancelled)
@@ -185,7 +186,7 @@ func TestRejoin_AgentKilledWhileTheMemberHangs(t *testing.T) {
 			s.sleep(9 * time.Minute)
 			killAtEffect(first, n)
 			if op := s.awaitCompletedOrPaused(rejoin); op.Phase == clusterstate.OperationPaused {
-				require.Contains(t, op.Message, "then sign a new one with 'ichor etcd rejoin cp-3'")
+				require.Contains(t, op.Message.String(), "then sign a new one with 'ichor etcd rejoin cp-3'")
 				s.control(s.cluster, op, false, "")
 				s.awaitOperation(rejoin, clusterstate.OperationCancelled)
 				rejoin = s.follow("etcd rejoin cp-3")

@@ -10,6 +10,7 @@ import (
 
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 // TestLong_BootEntry_DoubtOfAnEarlierRelease finishes a stored upgrade that has stopped with BootEntryUnknown.
@@ -42,9 +43,9 @@ func finishStoppedUpgrade(t *testing.T, keys *Keys, p *checkpoint, sdBoot bool) 
 		command, option := "'ichor node upgrade cp-1 --boot-entry-checked --cluster prod'", bootEntryChecked
 		if sdBoot {
 			command, option = "'ichor node upgrade cp-1 --cluster prod'", ""
-			require.NotRegexp(t, "rollback|console", s.state().Ready.Message)
+			require.NotRegexp(t, "rollback|console", statetest.Text(s.state().Ready.Message))
 		}
-		require.Contains(t, s.state().Ready.Message, command)
+		require.Contains(t, statetest.Text(s.state().Ready.Message), command)
 		image := "    image: ghcr.io/siderolabs/installer:" + map[string]string{"fell-back": "v1.13.7", "repaired": "v1.13.8"}[p.Name] + "\n"
 		s.awaitOperation(p.signInGit(s, nodeBody(c.Machine("cp-1"), schema.ActionUpgrade, image+option)), clusterstate.OperationCompleted)
 	}

@@ -12,6 +12,7 @@ import (
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 // The checkpoints in this file are of waves and freezes. An agent may finish them with other config
@@ -202,7 +203,7 @@ func testOutcome(t *testing.T, keys *Keys, p *checkpoint) {
 		}
 	})
 	state := r.stateOf(c)
-	require.Equal(t, !p.Outcome.RolledBack, state.Ready.Status, state.Ready.Message)
+	require.Equal(t, !p.Outcome.RolledBack, state.Ready.Status, statetest.Text(state.Ready.Message))
 	require.Nil(t, state.Lock)
 	require.Nil(t, state.Upgrade)
 	require.Empty(t, state.Intents())

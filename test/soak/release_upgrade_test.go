@@ -25,6 +25,7 @@ import (
 	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/fleettest"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 // TestLong_UpgradeFromRelease starts the current agent at each checkpoint of each release.
@@ -84,7 +85,7 @@ func testUpgrade(t *testing.T, keys *Keys, p *checkpoint) {
 		}
 	})
 	state := r.stateOf(c)
-	require.True(t, state.Ready.Status, state.Ready.Message)
+	require.True(t, state.Ready.Status, statetest.Text(state.Ready.Message))
 	require.Nil(t, state.Lock)
 	require.Nil(t, state.LoneIntent())
 	require.Nil(t, state.Upgrade)

@@ -36,7 +36,7 @@ func TestRemedies_RevertDoesNotResumeARestore(t *testing.T) {
 		s.sleep(5 * time.Minute)
 		require.True(s.t, s.restore(s.cluster, 0, ""))
 		s.commit("")
-		first := s.awaitOperation("op-1", clusterstate.OperationPaused).Failure().Remedies()[0]
+		first := s.awaitOperation("op-1", clusterstate.OperationPaused).Failure.Remedies()[0]
 		s.awaitStatus("cp-1", "^Ready")
 		require.False(s.t, first.Runs("ichor", "operation", "resume"), "that would restore over a healthy etcd")
 		require.Nil(s.t, s.state().LastRestore)

@@ -112,7 +112,7 @@ func (r *reader) signAsPrinted(command string) error {
 		}
 	}
 	if op := r.operationNamed(name); op.Phase != clusterstate.OperationCompleted {
-		return fmt.Errorf("the operation is %q: %s", op.Phase, op.Message)
+		return fmt.Errorf("the operation is %q: %s", op.Phase, op.Message.String())
 	}
 	return nil
 }

@@ -18,6 +18,7 @@ import (
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/test/model"
+	"ichor.maesh.dev/test/support/statetest"
 	"ichor.maesh.dev/validate"
 )
 
@@ -126,7 +127,7 @@ func (x remedy) applies(c *wantedCluster, state *clusterstate.State) bool {
 	waits := c.reboots == "window" && (x.Action == schema.ActionReboot || x.Action == schema.ActionUpgrade) &&
 		slices.Contains([]string{"RebootRequired", "ChangePending", "UpgradePending"}, state.Machines[x.Target].Ready.Reason)
 	// Ichor upgrades no failing machine by itself, also if the corrected config comes with the image.
-	installsRepair := x.Action == schema.ActionUpgrade && want.m.Harmed() && strings.Contains(state.Machines[x.Target].Ready.Message, "to install both now")
+	installsRepair := x.Action == schema.ActionUpgrade && want.m.Harmed() && strings.Contains(statetest.Text(state.Machines[x.Target].Ready.Message), "to install both now")
 	needsSignature := x.SkipDrain || x.AllowDowngrade || x.BootEntryChecked || installsRepair
 	switch m := want.m; {
 	case x.SkipGates, waits && m.Hung == "" && !needsSignature:
@@ -171,7 +172,7 @@ func retryHelps(c *wantedCluster, m *model.Machine, status clusterstate.Conditio
 		return c.spoiled == "" && !c.c.ApproverDown
 	}
 	blocked := m.Node == nil || m.Node.Held != "" || m.Node.Attached != "" || m.DrainStarved()
-	return !blocked && strings.Contains(status.Message, "only on request")
+	return !blocked && strings.Contains(statetest.Text(status.Message), "only on request")
 }
 
 // awaitsRemedy reports whether the status prints a remedy that applies.
@@ -226,15 +227,15 @@ func (w *World) ruleOfRemedies() rule {
 // checkRemedies judges the remedies that were run, and reports whether an operation is under way.
 func (r *run) checkRemedies(state *clusterstate.State) (busy bool) {
 	for _, op := range state.Operations {
-		waitsForEtcd := strings.Contains(op.Message, "until Kubernetes accepts writes") || op.Action == schema.ActionRemove && state.Ready.Reason == "EtcdNoSpace"
+		waitsForEtcd := strings.Contains(op.Message.String(), "until Kubernetes accepts writes") || op.Action == schema.ActionRemove && state.Ready.Reason == "EtcdNoSpace"
 		busy = busy || op.Phase == clusterstate.OperationPending && !waitsForEtcd || op.Phase == clusterstate.OperationRunning
 		command, is := r.advice.pending[op.Digest]
 		// Slow machines exceed every timeout. Such a pause ends by itself when the machine is back.
 		// So does the reboot of one of several failing etcd members, which look alike without a quorum.
-		late := (r.w.slowdown > 1 || r.anotherMemberHangs(state.Cluster.Name, op.Target)) && strings.Contains(op.Message, op.Name+" completes once")
+		late := (r.w.slowdown > 1 || r.anotherMemberHangs(state.Cluster.Name, op.Target)) && strings.Contains(op.Message.String(), op.Name+" completes once")
 		if is && (op.Phase == clusterstate.OperationRefused || op.Phase == clusterstate.OperationPaused && !late) {
 			r.locked(func() {
-				r.w.monitor.violate(r.w.ruleOfRemedies(), "the remedy %q is %s: %s", command, op.Phase, op.Message)
+				r.w.monitor.violate(r.w.ruleOfRemedies(), "the remedy %q is %s: %s", command, op.Phase, op.Message.String())
 			})
 		}
 		if op.Phase.Over() || op.Phase == clusterstate.OperationPaused {

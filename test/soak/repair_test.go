@@ -12,6 +12,7 @@ import (
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 // follow waits until the status prints a command that contains the text, and runs it as printed.
@@ -106,9 +107,9 @@ func TestRepair_KeepsQuorum(t *testing.T) {
 		s.die("cp-3")
 		s.hang("kubelet", "cp-2")
 		s.sleep(15 * time.Minute)
-		require.NotContains(s.t, s.state().Machines["cp-2"].Ready.Message, "node reboot")
+		require.NotContains(s.t, statetest.Text(s.state().Machines["cp-2"].Ready.Message), "node reboot")
 		require.Contains(s.t, s.blockers("ichor node reboot cp-1"), "without cp-1 there would be 1, and quorum is 2")
-		require.Contains(s.t, s.awaitOperation(s.typed("ichor node reboot cp-2"), clusterstate.OperationPaused).Message, "quorum is 2")
+		require.Contains(s.t, s.awaitOperation(s.typed("ichor node reboot cp-2"), clusterstate.OperationPaused).Message.String(), "quorum is 2")
 		require.Empty(s.t, s.calls("reboot"))
 	})
 }
@@ -149,7 +150,7 @@ func TestRepair_RebootsMembersWithoutQuorum(t *testing.T) {
 		s.awaitStatus("cp-1", "has booted")
 		s.sleep(3 * time.Minute)
 		s.promptly(s.typed("ichor node reboot cp-2"))
-		require.Contains(s.t, s.awaitOperation(first, clusterstate.OperationCancelled).Message, "superseded")
+		require.Contains(s.t, s.awaitOperation(first, clusterstate.OperationCancelled).Message.String(), "superseded")
 		s.promptly(s.follow("node reboot cp-3"))
 		s.awaitReady()
 	})

@@ -11,6 +11,7 @@ import (
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/test/model"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 func endpointOnFirstControlPlane(s *scenario) { s.cluster.endpoint = s.machine("cp-1").IP }
@@ -61,7 +62,7 @@ func TestReplacement_PausesIfTheEndpointNeedsAReboot(t *testing.T) {
 		s.moveEndpoint()
 		removal := s.signAction("remove", "cp-1", thenReboot)
 		op := s.awaitOperation(removal, clusterstate.OperationPaused)
-		require.Contains(t, op.Message, "any change that needs a reboot")
+		require.Contains(t, op.Message.String(), "any change that needs a reboot")
 
 		s.cluster.reboot = 0
 		s.push("only the endpoint")
@@ -79,7 +80,7 @@ func TestReplacement_WithoutAnAgent(t *testing.T) {
 		start := time.Now()
 		s.requireApplied(clusterstate.ResultPending, "Transitioning")
 		require.Less(t, time.Since(start), 10*time.Minute, "the run waited for a signature")
-		require.Contains(t, s.state().Ready.Message, "ichor node remove cp-1")
+		require.Contains(t, statetest.Text(s.state().Ready.Message), "ichor node remove cp-1")
 
 		s.moveEndpoint()
 		s.requireApplied(clusterstate.ResultPending, "Transitioning")

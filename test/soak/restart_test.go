@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/statefile"
@@ -18,6 +19,7 @@ import (
 	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/fleettest"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 // interruptibleStore honours cancellation as the S3 client does: a write may arrive without its reply.
@@ -83,13 +85,13 @@ func (s *scenario) forbidStops(then func(*clusterstate.State)) {
 	s.locked(func() {
 		s.w.onWrite = func(state *clusterstate.State) {
 			for _, f := range state.Flights {
-				if f.Rollout != nil && f.Rollout.Stopped != "" || f.Node != nil && f.Node.Stopped != "" || f.Component != nil && f.Component.Stopped != "" {
-					s.w.monitor.breach("the work stopped: %s", state.Ready.Message)
+				if f.Rollout != nil && f.Rollout.Stopped != diag.None || f.Node != nil && f.Node.Stopped != diag.None || f.Component != nil && f.Component.Stopped != diag.None {
+					s.w.monitor.breach("the work stopped: %s", statetest.Text(state.Ready.Message))
 				}
 			}
 			for _, op := range state.Operations {
 				if op.Phase == clusterstate.OperationPaused || op.Phase == clusterstate.OperationRefused {
-					s.w.monitor.breach("%s is %s: %s", op.Name, op.Phase, op.Message)
+					s.w.monitor.breach("%s is %s: %s", op.Name, op.Phase, op.Message.String())
 				}
 			}
 			then(state)

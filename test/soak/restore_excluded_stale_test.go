@@ -12,6 +12,7 @@ import (
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/exclusion"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 // These tests have a record of an exclusion that is out of date, or none.
@@ -49,7 +50,7 @@ func TestExcluded_RestoreKeepsACopyOfThem(t *testing.T) {
 		s.revive("cp-1", "cp-2")
 		s.sleep(10 * time.Minute)
 		require.True(s.t, s.restore(s.cluster, 0, ""))
-		require.Contains(s.t, s.awaitOperation("op-2", clusterstate.OperationCompleted).Message, "the replaced database was stored as")
+		require.Contains(s.t, s.awaitOperation("op-2", clusterstate.OperationCompleted).Message.String(), "the replaced database was stored as")
 		list := s.snapshotList()
 		kept := list[slices.IndexFunc(list, func(one backup.Snapshot) bool { return one.PreRestore })]
 		require.Contains(s.t, []string{"cp-1", "cp-2"}, kept.Member)
@@ -104,7 +105,7 @@ func TestExcluded_RebuildNeedsThemWiped(t *testing.T) {
 		s.deleteFile("cp-2")
 		s.sleep(5 * time.Minute)
 		paused := s.awaitOperation(s.typed("ichor cluster bootstrap cp-3"), clusterstate.OperationPaused)
-		require.Contains(s.t, paused.Message, "cp-1 was last seen as an etcd member")
+		require.Contains(s.t, paused.Message.String(), "cp-1 was last seen as an etcd member")
 		require.Equal(s.t, 2, s.etcdCount())
 	}, withBackups, unreported)
 }
@@ -128,7 +129,7 @@ func TestExcluded_SecondExclusionAfterAnUnseenJoin(t *testing.T) {
 		s.revive("cp-1", "cp-2")
 		s.sleep(20 * time.Minute)
 		s.apply(nil)
-		require.Contains(s.t, s.state().Ready.Message, "running again on cp-1, cp-2")
+		require.Contains(s.t, statetest.Text(s.state().Ready.Message), "running again on cp-1, cp-2")
 		require.Equal(s.t, "cp-3", s.snapshotList()[0].Member)
 	}, withBackups, withoutAgent, unreported)
 }
@@ -150,6 +151,6 @@ func TestExcluded_MembersThatAnotherStateRenewed(t *testing.T) {
 		s.awaitOperation("op-2", clusterstate.OperationCompleted)
 		s.revive("cp-1", "cp-2")
 		s.sleep(15 * time.Minute)
-		require.Contains(s.t, s.state().Ready.Message, "running again on cp-1, cp-2")
+		require.Contains(s.t, statetest.Text(s.state().Ready.Message), "running again on cp-1, cp-2")
 	}, withBackups, unreported)
 }

@@ -10,6 +10,7 @@ import (
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/exclusion"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 // restoreWithout loses control planes, and restores the cluster without them.
@@ -21,8 +22,8 @@ func (s *scenario) restoreWithout(lost ...string) {
 	s.sleep(5 * time.Minute)
 	require.True(s.t, s.restore(s.cluster, 0, ""))
 	done := s.awaitOperation("op-1", clusterstate.OperationCompleted)
-	require.Contains(s.t, done.Message, "must stay off until its disk is wiped")
-	require.NotContains(s.t, done.Message, "match no known machine")
+	require.Contains(s.t, done.Message.String(), "must stay off until its disk is wiped")
+	require.NotContains(s.t, done.Message.String(), "match no known machine")
 	s.requireKeptOff(lost...)
 }
 
@@ -58,7 +59,7 @@ func (s *scenario) awaitSplit(stale, current string) {
 	s.t.Helper()
 	s.await("the split", func(state *clusterstate.State) bool { return state.Ready.Reason == "EtcdSplit" })
 	s.sleep(3 * time.Minute)
-	require.Contains(s.t, s.state().Ready.Message, "is running again on "+stale+", and the current one is on "+current)
+	require.Contains(s.t, statetest.Text(s.state().Ready.Message), "is running again on "+stale+", and the current one is on "+current)
 	require.NotContains(s.t, s.shownRemedies(), "restore")
 	s.promptly(s.typed("ichor backup now --cluster prod"))
 	_, snapshots := s.listed(s.cluster.c)
@@ -257,7 +258,7 @@ func TestExcluded_WipedMachineCannotJoinTheStaleSide(t *testing.T) {
 		s.revive(lost...)
 		s.awaitSplit("cp-1, cp-2, cp-3, cp-4", "cp-5")
 		require.NotContains(s.t, s.shownRemedies(), "rejoin")
-		require.Contains(s.t, s.state().Machines["cp-1"].Ready.Message, "power off cp-4")
+		require.Contains(s.t, statetest.Text(s.state().Machines["cp-1"].Ready.Message), "power off cp-4")
 		s.die("cp-4")
 		s.rejoinAsPrinted("cp-1", "cp-2", "cp-3")
 	}, withBackups, unreported)
@@ -289,7 +290,7 @@ func TestExcluded_RunDoesNotWaitForThem(t *testing.T) {
 		requirePromptEnd := func(operation string) {
 			s.apply(nil)
 			op := s.operationNamed(operation)
-			require.Equal(s.t, clusterstate.OperationCompleted, op.Phase, op.Message)
+			require.Equal(s.t, clusterstate.OperationCompleted, op.Phase, op.Message.String())
 			require.Less(s.t, time.Since(op.FinishedAt), 40*time.Second, operation)
 		}
 		requirePromptEnd("op-1")
@@ -307,7 +308,7 @@ func TestExcluded_AgentKilledWhileEndingASplit(t *testing.T) {
 			rejoin, first := s.follow("etcd rejoin cp-1"), s.hosts[0].process
 			killAtEffect(first, n)
 			if op := s.awaitCompletedOrPaused(rejoin); op.Phase == clusterstate.OperationPaused {
-				require.Contains(t, op.Message, "then sign a new one with 'ichor etcd rejoin cp-1'")
+				require.Contains(t, op.Message.String(), "then sign a new one with 'ichor etcd rejoin cp-1'")
 				s.control(s.cluster, op, false, "")
 				s.awaitOperation(rejoin, clusterstate.OperationCancelled)
 				s.awaitOperation(s.follow("etcd rejoin cp-1"), clusterstate.OperationCompleted)

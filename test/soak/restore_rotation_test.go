@@ -30,7 +30,7 @@ func TestRestore_GuardsAgainstEarlierCAs(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		require.True(s.t, s.restore(s.cluster, 0, ""))
 		op := s.awaitOperation("op-2", clusterstate.OperationPaused)
-		require.Contains(s.t, op.FailureReason, "nothing was changed: the snapshot "+name+" is from before a rotation of the Kubernetes CA,")
+		require.Contains(s.t, op.Failure.String(), "nothing was changed: the snapshot "+name+" is from before a rotation of the Kubernetes CA,")
 		require.False(s.t, op.Marked)
 		s.locked(func() { require.Zero(s.t, s.w.calls["Reset"]) })
 

@@ -14,6 +14,7 @@ import (
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 const lateKey = "/registry/configmaps/default/late"
@@ -34,7 +35,7 @@ func (s *scenario) loseMajority() {
 	s.awaitFirstSnapshot()
 	s.eraseMajority()
 	s.await("the advice to restore", func(state *clusterstate.State) bool {
-		for _, r := range state.Ready.Diagnose().Remedies() {
+		for _, r := range state.Ready.Message.Remedies() {
 			if r.Runs("ichor", "restore") {
 				return true
 			}
@@ -87,7 +88,7 @@ func TestSurvivor_RestoreWithoutQuorumCanBeUndone(t *testing.T) {
 		nth, kept := s.preRestore()
 		require.True(s.t, kept.Copied)
 		require.True(s.t, kept.Drill.Passed)
-		require.Contains(s.t, done.Message, "the replaced database was stored as "+kept.Name)
+		require.Contains(s.t, done.Message.String(), "the replaced database was stored as "+kept.Name)
 
 		s.awaitReady()
 		require.True(s.t, s.restore(s.cluster, nth, ""))
@@ -103,15 +104,15 @@ func TestSurvivor_DamagedDatabaseIsRefused(t *testing.T) {
 		s.locked(func() { s.machine("cp-1").DataDamaged = true })
 		s.signBackup()
 		paused := s.awaitOperation("op-1", clusterstate.OperationPaused)
-		require.Regexp(s.t, `no intact etcd database.*'ichor restore --live --cluster prod --accept-no-copy'`, paused.FailureReason)
+		require.Regexp(s.t, `no intact etcd database.*'ichor restore --live --cluster prod --accept-no-copy'`, paused.Failure.String())
 		_, listed := s.listed(s.cluster.c)
 		require.False(s.t, listed[0].Copied)
 		s.sleep(20 * time.Minute)
-		require.NotContains(s.t, s.state().Ready.Message, "backup now", "scheduled attempts have failed meanwhile")
+		require.NotContains(s.t, statetest.Text(s.state().Ready.Message), "backup now", "scheduled attempts have failed meanwhile")
 
 		require.True(s.t, s.restore(s.cluster, 0, ""))
-		require.Contains(s.t, s.awaitOperation("op-2", clusterstate.OperationCompleted).Message, "the replaced database was not kept")
-		require.Contains(s.t, s.awaitOperation("op-1", clusterstate.OperationCompleted).Message, "has since stored")
+		require.Contains(s.t, s.awaitOperation("op-2", clusterstate.OperationCompleted).Message.String(), "the replaced database was not kept")
+		require.Contains(s.t, s.awaitOperation("op-1", clusterstate.OperationCompleted).Message.String(), "has since stored")
 	}, withBackups)
 }
 
@@ -125,7 +126,7 @@ func TestSurvivor_QuorumLostAfterTheSigningStillNeedsACopy(t *testing.T) {
 		})
 		s.eraseMajority()
 		s.control(s.cluster, s.awaitOperation("op-1", clusterstate.OperationPaused), true, "")
-		require.Contains(s.t, s.awaitOperation("op-1", clusterstate.OperationCompleted).Message, "the replaced database was stored")
+		require.Contains(s.t, s.awaitOperation("op-1", clusterstate.OperationCompleted).Message.String(), "the replaced database was stored")
 	}, withBackups)
 }
 
@@ -142,11 +143,11 @@ func TestSurvivor_UnreadableOneDoesNotCostTheCopyOfAnother(t *testing.T) {
 		s.sleep(15 * time.Minute)
 		require.True(s.t, s.restore(s.cluster, 0, ""))
 		paused := s.awaitOperation("op-1", clusterstate.OperationPaused)
-		require.Regexp(s.t, `may not be the newest data.*cp-2.*input/output error`, paused.FailureReason)
+		require.Regexp(s.t, `may not be the newest data.*cp-2.*input/output error`, paused.Failure.String())
 		s.control(s.cluster, paused, false, "")
 		s.awaitOperation("op-1", clusterstate.OperationCancelled)
 		require.True(s.t, s.restoreWaiving(s.cluster, 1, "", true))
-		require.Contains(s.t, s.awaitOperation("op-3", clusterstate.OperationCompleted).Message, "the replaced database was stored")
+		require.Contains(s.t, s.awaitOperation("op-3", clusterstate.OperationCompleted).Message.String(), "the replaced database was stored")
 	}, withBackups)
 }
 
@@ -208,8 +209,8 @@ func TestRestore_InterruptedAfterItsMarkerFinishesLater(t *testing.T) {
 		s.sleep(30 * time.Minute)
 		s.apply(nil)
 		op := s.operationNamed("op-1")
-		require.Equal(s.t, clusterstate.OperationCompleted, op.Phase, op.Message)
-		require.Contains(s.t, op.Message, "the replaced database was stored as "+kept.Name)
+		require.Equal(s.t, clusterstate.OperationCompleted, op.Phase, op.Message.String())
+		require.Contains(s.t, op.Message.String(), "the replaced database was stored as "+kept.Name)
 	}, withBackups, withoutAgent)
 }
 
@@ -222,7 +223,7 @@ func TestSurvivor_PromisedCopyThatFailsPausesTheRestore(t *testing.T) {
 		})
 		require.True(s.t, s.restore(s.cluster, 0, ""))
 		paused := s.awaitOperation("op-1", clusterstate.OperationPaused)
-		require.Regexp(s.t, `nothing was changed.*input/output error.*--accept-no-copy`, paused.FailureReason)
+		require.Regexp(s.t, `nothing was changed.*input/output error.*--accept-no-copy`, paused.Failure.String())
 		s.sleep(10 * time.Minute)
 		s.locked(func() { require.Zero(s.t, s.w.calls["Reset"]) })
 	}, withBackups)

@@ -62,7 +62,7 @@ func TestRestore_UndoesKubernetesUpgrade(t *testing.T) {
 		play(t, controlPlanes, 2, func(s *scenario) {
 			s.upgradeAndRevert()
 			s.signUndo()
-			require.Contains(s.t, s.awaitOperation("op-1", clusterstate.OperationCompleted).Message, "Kubernetes was downgraded to "+undoFrom)
+			require.Contains(s.t, s.awaitOperation("op-1", clusterstate.OperationCompleted).Message.String(), "Kubernetes was downgraded to "+undoFrom)
 			s.requireUndone()
 		}, withBackups, startingAt(undoTalos, undoFrom))
 	}

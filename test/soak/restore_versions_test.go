@@ -41,7 +41,7 @@ func TestRestore_RefusesIncompatibleSnapshot(t *testing.T) {
 				return restoreOf(state) != nil && restoreOf(state).Phase == clusterstate.OperationPaused
 			})
 			op := restoreOf(s.state())
-			require.Regexp(s.t, "nothing was changed: .*"+want, op.FailureReason)
+			require.Regexp(s.t, "nothing was changed: .*"+want, op.Failure.String())
 			require.False(s.t, op.Marked)
 			s.locked(func() { require.Zero(s.t, s.w.calls["Reset"]) })
 		}, withBackups)

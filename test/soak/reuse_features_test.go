@@ -11,6 +11,7 @@ import (
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/fleettest"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 const asGone = "    gone: true\n"
@@ -33,9 +34,9 @@ func (s *scenario) resetToMaintenance(m *model.Machine) {
 func (s *scenario) requireAtRest() {
 	s.t.Helper()
 	s.sleep(10 * time.Minute)
-	require.True(s.t, s.state().Ready.Status, s.state().Ready.Message)
+	require.True(s.t, s.state().Ready.Status, statetest.Text(s.state().Ready.Message))
 	for _, op := range s.state().Operations {
-		require.True(s.t, op.Phase.Over(), "%s: %s", op.Name, op.Message)
+		require.True(s.t, op.Phase.Over(), "%s: %s", op.Name, op.Message.String())
 	}
 }
 

@@ -170,7 +170,7 @@ func TestRemove_ErasesNoOtherDisk(t *testing.T) {
 			s.machine("w-1").Misread = func(o *talos.Observation) { o.Installation.VolumeDisks = "/dev/sdb" }
 		})
 		op := s.awaitOperation(s.signAction("remove", "w-1", eraseSystemDisk), clusterstate.OperationPaused)
-		require.Contains(t, op.Message, "system volumes on /dev/sdb")
+		require.Contains(t, op.Message.String(), "system volumes on /dev/sdb")
 		require.Empty(t, s.each(cordonOf))
 		require.Empty(t, s.calls("reset-machine"))
 	})

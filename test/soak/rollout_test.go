@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
@@ -58,7 +59,7 @@ func (s *scenario) awaitRollback() *clusterstate.RolloutState {
 	s.t.Helper()
 	s.await("the rollback", func(state *clusterstate.State) bool {
 		r := statetest.Alone(state).Rollout
-		return r != nil && r.Stopped != "" && statetest.Alone(state).Rollback == nil && s.machine(r.Machine).NotReady() == ""
+		return r != nil && r.Stopped != diag.None && statetest.Alone(state).Rollback == nil && s.machine(r.Machine).NotReady() == ""
 	})
 	return statetest.Alone(s.state()).Rollout
 }
@@ -194,7 +195,7 @@ func TestRollback_AgentKilled(t *testing.T) {
 				killAfterWrites(first, write)
 				s.commit(bad.patch(bad.setting))
 				s.await("the rollout to stop", func(state *clusterstate.State) bool {
-					return statetest.Alone(state).Rollout != nil && statetest.Alone(state).Rollout.Stopped != ""
+					return statetest.Alone(state).Rollout != nil && statetest.Alone(state).Rollout.Stopped != diag.None
 				})
 				killed = first.isDead()
 				s.awaitRollback()
@@ -271,7 +272,7 @@ func TestRollout_RecognizesOwnStagedConfigAfterPartition(t *testing.T) {
 		})
 		s.commit(fileWith("first"))
 		s.await("the agent to give up", func(state *clusterstate.State) bool {
-			return statetest.Alone(state).Rollout != nil && statetest.Alone(state).Rollout.Stopped != ""
+			return statetest.Alone(state).Rollout != nil && statetest.Alone(state).Rollout.Stopped != diag.None
 		})
 		s.commit(fileWith("second"))
 		s.await("the commit", func(*clusterstate.State) bool { return true })

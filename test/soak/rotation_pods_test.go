@@ -10,11 +10,13 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/model"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 func withSignedKubelets(s *scenario) {
@@ -72,7 +74,7 @@ func TestRotation_UnapprovedCertificateStopsAtFirstMachine(t *testing.T) {
 		s.locked(func() { s.cluster.c.ApproverDown = true })
 		name := s.signRotation(s.cluster, secretbundle.AuthorityKubernetes)
 		op := s.awaitOperation(name, clusterstate.OperationPaused)
-		require.Contains(s.t, op.FailureReason, "the kubelet on w-1 has no serving certificate")
+		require.Contains(s.t, op.Failure.String(), "the kubelet on w-1 has no serving certificate")
 		require.False(s.t, s.podsCutOff())
 		s.locked(func() {
 			require.False(s.t, s.machine("w-2").LacksServingCertificate())
@@ -108,7 +110,7 @@ func TestRotation_FailedMachineDoesNotCutOffPods(t *testing.T) {
 				s.awaitTurn(clusterstate.RotationIssue, "cp-2")
 				s.locked(func() { m := s.machine(victim); m.PowerOff(); m.TouchedAt = time.Now() })
 				s.sleep(40 * time.Minute)
-				require.False(s.t, s.podsCutOff(), s.state().Ready.Message)
+				require.False(s.t, s.podsCutOff(), statetest.Text(s.state().Ready.Message))
 				s.powerOn(victim)
 				// A machine that had switched stops the rotation only in drop.
 				if op := s.state().Operations[0]; victim == "cp-1" || victim == "w-1" {
@@ -191,7 +193,7 @@ func TestRotation_PausedInIssueByEarlierRelease(t *testing.T) {
 			s.editState(func(state *clusterstate.State) {
 				op := state.Operations[0]
 				op.Phase, op.Pause, state.Lock = clusterstate.OperationPaused, 1, nil
-				op.FailureReason = "cp-1 has not finished switching to the new Kubernetes CA within 10m"
+				op.Failure = diag.New("cp-1 has not finished switching to the new Kubernetes CA within 10m")
 			})
 			s.awaitCluster("^OperationPaused: .*system pods may be cut off")
 			s.sleep(10 * time.Minute)

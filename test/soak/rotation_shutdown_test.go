@@ -28,7 +28,7 @@ func TestRotation_PausedAdmitsShutdown(t *testing.T) {
 					s.restartAgent()
 					s.control(s.cluster, op, true, "")
 					s.sleep(5 * time.Minute)
-					require.Contains(s.t, s.awaitOperation("op-3", clusterstate.OperationPending).Message, "cluster shutdown")
+					require.Contains(s.t, s.awaitOperation("op-3", clusterstate.OperationPending).Message.String(), "cluster shutdown")
 					require.Nil(s.t, s.state().Lock)
 					require.Equal(s.t, before, s.state().Rotation)
 

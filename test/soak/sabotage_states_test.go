@@ -10,6 +10,7 @@ import (
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/operation"
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/statefile"
@@ -151,7 +152,7 @@ func brokenStates() []faulty {
 		}}},
 		{name: "a secret stands in the state", reports: "the object prod/state.json holds a secret of", sabotage: sabotage{spoil: func(p *process, c *reconcile.Config) {
 			writing(func(s *clusterstate.State) {
-				s.Ready.Message += p.w.clusters[0].keys.Bundle.Scalars()[0]
+				s.Ready.Message = diag.New(p.w.clusters[0].keys.Bundle.Scalars()[0])
 			}).spoil(p, c)
 		}}},
 		{name: "Git is not looked at any more", stays: "it is on ", sabotage: sabotage{spoil: func(_ *process, c *reconcile.Config) { c.Source = &frozenGit{Source: c.Source} }},
@@ -184,7 +185,7 @@ func completed(kind string) func(*clusterstate.State) {
 	return func(s *clusterstate.State) {
 		for _, op := range s.Operations {
 			if op.Kind == kind && op.Phase == clusterstate.OperationRunning {
-				op.Phase, op.Message = clusterstate.OperationCompleted, "it is done"
+				op.Phase, op.Message = clusterstate.OperationCompleted, diag.New("it is done")
 			}
 		}
 	}

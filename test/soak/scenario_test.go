@@ -124,7 +124,7 @@ func (s *scenario) awaitStatus(name, pattern string) {
 	s.t.Helper()
 	match := regexp.MustCompile(pattern)
 	s.await(pattern, func(state *clusterstate.State) bool {
-		return match.MatchString(state.Machines[name].Ready.Reason + ": " + state.Machines[name].Ready.Message)
+		return match.MatchString(state.Machines[name].Ready.Reason + ": " + statetest.Text(state.Machines[name].Ready.Message))
 	})
 }
 

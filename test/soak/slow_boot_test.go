@@ -10,6 +10,7 @@ import (
 
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 func TestFirstInstall_FailsAfterPartitioning(t *testing.T) {
@@ -20,7 +21,7 @@ func TestFirstInstall_FailsAfterPartitioning(t *testing.T) {
 		s.sleep(time.Hour)
 		require.Empty(s.t, s.calls("bootstrap"))
 		require.False(s.t, s.state().Machines["cp-1"].Managed)
-		require.NotContains(s.t, s.state().Ready.Message, "not configured by this Ichor instance")
+		require.NotContains(s.t, statetest.Text(s.state().Ready.Message), "not configured by this Ichor instance")
 	}, asReference, func(s *scenario) {
 		s.unready, s.unreported, s.machine("cp-1").InstallFailsLate = true, true, true
 		s.breakImage(":"+s.cluster.versions.talos, model.ImageFailsInstall)
@@ -38,7 +39,7 @@ func TestUpgrade_FallbackAdvisesNoRestore(t *testing.T) {
 		s.locked(func() {
 			s.w.onWrite = func(state *clusterstate.State) {
 				if strings.Contains(fmt.Sprint(state.Ready, state.Machines["cp-1"].Conditions), "lost quorum") {
-					s.w.monitor.breach("the boot was taken for a loss of quorum: %s", state.Ready.Message)
+					s.w.monitor.breach("the boot was taken for a loss of quorum: %s", statetest.Text(state.Ready.Message))
 				}
 			}
 		})
@@ -94,7 +95,7 @@ func TestBackup_WaitsForAPlannedReboot(t *testing.T) {
 		s.requireSuccess()
 		s.sleep(time.Minute)
 		backup := s.state().Backups[backupName]
-		require.Zero(s.t, backup.Failures, backup.LastError)
+		require.Zero(s.t, backup.Failures, backup.LastError.String())
 		require.True(s.t, backup.LastSuccess.After(due))
 	}, withSlowEtcd, withBackups)
 }

@@ -9,6 +9,7 @@ import (
 
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 func TestStaging_RepairRebootRetriesItsCorrection(t *testing.T) {
@@ -34,8 +35,8 @@ func TestStaging_RepairRebootRemovesAConfigThatWasOnlyStaged(t *testing.T) {
 
 		s.fleet.bad["clusters/prod/pool.yaml"] = fileWith(model.SettingStopsBoot)
 		op := s.awaitCompletedOrPaused(s.signAction("reboot", "w-1", ""))
-		require.Equal(s.t, clusterstate.OperationCompleted, op.Phase, op.Message)
-		require.Contains(s.t, op.Message, "it does not have the config change in Git yet")
+		require.Equal(s.t, clusterstate.OperationCompleted, op.Phase, op.Message.String())
+		require.Contains(s.t, op.Message.String(), "it does not have the config change in Git yet")
 		require.False(s.t, s.machine("w-1").Active.Has("files"))
 
 		// The rollout tests the new config, and rolls it back.
@@ -55,7 +56,7 @@ func TestStaging_SignedRebootBootsNoRevertedConfig(t *testing.T) {
 
 		clear(s.fleet.bad)
 		op := s.awaitCompletedOrPaused(s.signAction("reboot", "w-1", ""))
-		require.Equal(s.t, clusterstate.OperationCompleted, op.Phase, op.Message)
+		require.Equal(s.t, clusterstate.OperationCompleted, op.Phase, op.Message.String())
 		require.Empty(s.t, s.having(model.SettingStopsBoot))
 		s.requireSuccess()
 	}, manualReboots)
@@ -98,7 +99,7 @@ func TestRemedies_NoRebootAfterAMajorityLostItsData(t *testing.T) {
 		state := s.state()
 		require.Contains(s.t, s.read().Health.Message, "etcd has lost quorum")
 		for name, m := range state.Machines {
-			require.NotContains(s.t, m.Ready.Message, "ichor node reboot", name)
+			require.NotContains(s.t, statetest.Text(m.Ready.Message), "ichor node reboot", name)
 		}
 	})
 }

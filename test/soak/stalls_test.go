@@ -10,6 +10,7 @@ import (
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 )
 
 func stallOf(c *status.ClusterStatus) *status.Problem {
@@ -168,7 +169,7 @@ func TestReports_SilentWait(t *testing.T) {
 		wait()
 		f.expect("without a problem")
 		for _, kind := range []string{"UpgradePending", "Ahead", "NotInEffect"} {
-			f.status.Machines = []status.MachineStatus{{Conditions: []clusterstate.Condition{{Type: kind, Reason: kind, Status: true}}}}
+			f.status.Machines = []status.MachineStatus{{Conditions: []readout.Shown{{Type: kind, Reason: kind, Status: true}}}}
 			f.status.Reason = "Transitioning"
 			wait()
 			f.expect("without a problem")

@@ -10,6 +10,7 @@ import (
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 // editCluster commits the original cluster.yaml with one replacement, and waits for Ready.
@@ -26,7 +27,7 @@ func (s *scenario) editCluster(old, replacement string) {
 func (s *scenario) conditions() (text string) {
 	time.Sleep(time.Minute)
 	for _, c := range s.state().Machines["cp-1"].Conditions {
-		text += c.Type + ": " + c.Message + "\n"
+		text += c.Type + ": " + statetest.Text(c.Message) + "\n"
 	}
 	return text
 }
@@ -63,7 +64,7 @@ func TestStatus_TalosVersionComesFromNode(t *testing.T) {
 		m := s.machine("cp-1")
 		s.editCluster("v1.13.6", "v1.13.7")
 		require.Contains(s.t, s.conditions(), "UpgradePending: an upgrade to Talos v1.13.7 is needed")
-		require.NotContains(s.t, s.state().Ready.Message, "in sync with Git")
+		require.NotContains(s.t, statetest.Text(s.state().Ready.Message), "in sync with Git")
 
 		s.editCluster("", "")
 		require.Empty(s.t, s.conditions())

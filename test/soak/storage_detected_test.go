@@ -166,7 +166,7 @@ func TestRestore_AgentChecksLocalData(t *testing.T) {
 			require.True(s.t, s.restore(s.cluster, 0, ""))
 			s.runStorage(storage.LonghornAPI, "cp-1")
 			op := s.awaitOperation("op-1", clusterstate.OperationPaused)
-			require.Regexp(s.t, "^nothing was changed: .*last replica of 1 Longhorn volume.*--local-data-loss accepted", op.Failure().String())
+			require.Regexp(s.t, "^nothing was changed: .*last replica of 1 Longhorn volume.*--local-data-loss accepted", op.Failure.String())
 			s.storage(func(st *model.Storage) { require.False(s.t, st.Nodes["cp-1"].DiskChanged) })
 
 			s.control(s.cluster, op, false, "")

@@ -110,7 +110,7 @@ func TestStorage_Removal(t *testing.T) {
 		s.installStorage("longhorn: {}, rookCeph: {}")
 		s.setObject("Pod", "{metadata: {labels: {ceph-osd-id: '3'}}, spec: {nodeName: w-1}}")
 		op := s.awaitOperation(s.signAction("remove", "w-1", ""), clusterstate.OperationPaused)
-		require.Contains(s.t, op.FailureReason, "w-1 still has Ceph OSDs (osd.3)")
+		require.Contains(s.t, op.Failure.String(), "w-1 still has Ceph OSDs (osd.3)")
 		s.setObject("Pod", "")
 		s.control(s.cluster, op, true, "")
 		s.awaitOperation(op.Name, clusterstate.OperationCompleted)
@@ -173,7 +173,7 @@ func TestStorage_AgentKilled(t *testing.T) {
 					})
 					if op := s.state().Operations[0]; op.Phase == clusterstate.OperationPaused {
 						// The agent died between the intent and the reboot, which is never sent again.
-						require.Contains(s.t, op.FailureReason, "did not reboot")
+						require.Contains(s.t, op.Failure.String(), "did not reboot")
 						s.control(s.cluster, op, false, "")
 						want = clusterstate.OperationCancelled
 					}
@@ -206,7 +206,7 @@ func TestStorage_LastReplicaStopsBeforeTheCordon(t *testing.T) {
 		s.installStorage("longhorn: {}")
 		s.setObject("Replica", replica)
 		op := s.awaitOperation(s.signAction("reboot", "w-1", ""), clusterstate.OperationPaused)
-		require.Regexp(s.t, "last replica of db.*node-drain-policy", op.FailureReason)
+		require.Regexp(s.t, "last replica of db.*node-drain-policy", op.Failure.String())
 		require.Empty(s.t, s.journal("cordon"))
 		s.storage(func(st *model.Storage) { st.Objects["Setting"] = "value: allow-if-replica-is-stopped" })
 		s.control(s.cluster, op, true, "")

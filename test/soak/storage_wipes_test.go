@@ -10,6 +10,7 @@ import (
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 // installOnControlPlanes installs Longhorn on three control planes, with replicas on the named ones.
@@ -31,7 +32,7 @@ func (s *scenario) installOnControlPlanes(replicas ...string) {
 func conditionOf(state *clusterstate.State, machine, kind string) string {
 	for _, c := range state.Machines[machine].Conditions {
 		if c.Type == kind {
-			return c.Message
+			return statetest.Text(c.Message)
 		}
 	}
 	return ""
@@ -75,7 +76,7 @@ func TestStorage_RejoinMovesALastReplica(t *testing.T) {
 			rejoin, first := s.follow("etcd rejoin cp-3"), s.hosts[0].process
 			killAtEffect(first, n)
 			if op := s.awaitCompletedOrPaused(rejoin); op.Phase == clusterstate.OperationPaused {
-				require.Contains(t, op.Message, "then sign a new one with 'ichor etcd rejoin cp-3'")
+				require.Contains(t, op.Message.String(), "then sign a new one with 'ichor etcd rejoin cp-3'")
 				s.control(s.cluster, op, false, "")
 				s.awaitOperation(rejoin, clusterstate.OperationCancelled)
 				rejoin = s.follow("etcd rejoin cp-3")

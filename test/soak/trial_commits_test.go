@@ -12,6 +12,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 // The tests in this file combine a change on trial with further commits, and with other features.
@@ -43,7 +44,7 @@ func TestTrial_CorrectionCommittedBeforeTheFaultShows(t *testing.T) {
 		s.awaitStatus("cp-1", "^RollingOut")
 		s.showFault()
 		s.sleep(3 * trialRest)
-		require.Empty(s.t, s.hurtMachines(), s.state().Ready.Message)
+		require.Empty(s.t, s.hurtMachines(), statetest.Text(s.state().Ready.Message))
 	}, withHiddenFault)
 }
 
@@ -114,7 +115,7 @@ func TestTrial_RevertedMachineDiesLater(t *testing.T) {
 		s.die("w-1")
 		s.pushLive()
 		s.sleep(3 * trialRest)
-		require.Contains(s.t, s.having("vm.max_map_count"), "cp-1", s.state().Machines["cp-1"].Ready.Message)
+		require.Contains(s.t, s.having("vm.max_map_count"), "cp-1", statetest.Text(s.state().Machines["cp-1"].Ready.Message))
 	}, inWavesOf(2), unreported)
 }
 
@@ -131,7 +132,7 @@ func TestTrial_RevertAfterAnUnrelatedCommitWithADeadMachine(t *testing.T) {
 		s.sleep(trialRest)
 		s.pushLive()
 		s.sleep(2 * trialRest)
-		require.Contains(s.t, s.having("vm.max_map_count"), "cp-1", s.state().Ready.Message)
+		require.Contains(s.t, s.having("vm.max_map_count"), "cp-1", statetest.Text(s.state().Ready.Message))
 	}, inWavesOf(2), unreported)
 }
 
@@ -187,7 +188,7 @@ func TestTrial_RevertOfAChangeThatStopsReads(t *testing.T) {
 		s.sleep(trialRest)
 		s.commit("")
 		s.sleep(2 * trialRest)
-		require.Empty(s.t, s.having("soak-stops-reads"), s.state().Ready.Message)
+		require.Empty(s.t, s.having("soak-stops-reads"), statetest.Text(s.state().Ready.Message))
 	}, withHiddenFault, unreported)
 }
 
@@ -231,7 +232,7 @@ func TestTrial_RemovalDuringAChangeIsNotBlamedOnIt(t *testing.T) {
 		s.awaitPassed("w-1")
 		s.awaitOperation(s.signAction("remove", "w-2", ""), clusterstate.OperationCompleted)
 		s.sleep(2 * trialRest)
-		require.False(s.t, regressed(s.state(), "w-1"), s.state().Ready.Message)
+		require.False(s.t, regressed(s.state(), "w-1"), statetest.Text(s.state().Ready.Message))
 	}, withHiddenFault, unreported)
 }
 

@@ -10,6 +10,7 @@ import (
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/model"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 // The tests in this file combine the workload check with other features.
@@ -24,7 +25,7 @@ func TestFeature_SinglePassesFinishAPull(t *testing.T) {
 			<-s.hosts[0].start().done
 			s.sleep(time.Minute)
 		}
-		require.Equal(s.t, "Ready", s.state().Ready.Reason, s.state().Ready.Message)
+		require.Equal(s.t, "Ready", s.state().Ready.Reason, statetest.Text(s.state().Ready.Message))
 	}, withoutAgent)
 }
 

@@ -8,6 +8,7 @@ import (
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 const (
@@ -113,7 +114,7 @@ func (s *scenario) forbidHolds() {
 	s.forbidStops(func(state *clusterstate.State) {
 		for name := range state.Machines {
 			if regressed(state, name) {
-				s.w.monitor.breach("%s is held: %s", name, state.Ready.Message)
+				s.w.monitor.breach("%s is held: %s", name, statetest.Text(state.Ready.Message))
 			}
 		}
 	})

@@ -10,6 +10,7 @@ import (
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 // The tests in this file combine the prediction of stranded pods with other features.
@@ -45,7 +46,7 @@ func (s *scenario) requireReadyPod(w *model.Workload) {
 	s.t.Helper()
 	var ready int
 	s.locked(func() { ready, _ = w.Ready() })
-	require.NotZero(s.t, ready, "no pod is ready: %s", s.state().Ready.Message)
+	require.NotZero(s.t, ready, "no pod is ready: %s", statetest.Text(s.state().Ready.Message))
 }
 
 func TestStranding_LabelMovesDuringAnUpgrade(t *testing.T) {
@@ -225,8 +226,8 @@ func TestStranding_SignedUpgradePauses(t *testing.T) {
 		s.signUpgrade(s.cluster, "w-1", "")
 		s.sleep(2 * trialRest)
 		op := s.state().Operations[0]
-		require.Equal(s.t, clusterstate.OperationPaused, op.Phase, op.Message)
-		require.Contains(s.t, op.Message, "--skip-gates")
+		require.Equal(s.t, clusterstate.OperationPaused, op.Phase, op.Message.String())
+		require.Contains(s.t, op.Message.String(), "--skip-gates")
 	}, withPools)
 }
 

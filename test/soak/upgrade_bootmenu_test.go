@@ -8,6 +8,7 @@ import (
 
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 // failBootOf114 leaves cp-1 on Talos v1.14.1, with a broken v1.14.2 as its default entry.
@@ -56,7 +57,7 @@ func TestBootMenu_CorrectedVersionNeedsNoConsole(t *testing.T) {
 				s.breakImage(":"+c.bad, model.ImageUnbootable)
 				s.commitVersion(c.bad, fileWith("soak.new"))
 				s.bypassFailedBoot()
-				require.NotContains(s.t, s.state().Ready.Message, "console")
+				require.NotContains(s.t, statetest.Text(s.state().Ready.Message), "console")
 				s.commitVersion(c.fixed, fileWith("soak.newer"))
 				s.awaitUpgraded()
 				require.Equal(s.t, []string{"cp-1", "cp-1", "w-1"}, s.calls("reboot"))
@@ -99,7 +100,7 @@ func TestBootMenu_FailedRepairStartsNoBrokenSystem(t *testing.T) {
 				s.commitVersion("v1.14.4", "")
 				s.sleep(time.Hour)
 				require.Len(s.t, s.calls("reboot"), 1)
-				require.Contains(s.t, s.state().Ready.Message, "Shift+D")
+				require.Contains(s.t, statetest.Text(s.state().Ready.Message), "Shift+D")
 
 				s.atConsole("cp-1", (*model.Machine).SelectDefaultEntry)
 				s.awaitUpgraded()

@@ -9,6 +9,7 @@ import (
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 func (s *scenario) runsDefault(name string) (is bool) {
@@ -59,9 +60,9 @@ func TestUpgrade_KeepsTheWayBack(t *testing.T) {
 				require.Len(s.t, s.calls("install"), 1)
 				require.False(s.t, s.runsDefault("cp-1"))
 				const remedy = "talosctl -n 10.0.1.11 rollback.*ichor node upgrade cp-1 --boot-entry-checked"
-				require.Regexp(s.t, remedy, s.state().Ready.Message)
+				require.Regexp(s.t, remedy, statetest.Text(s.state().Ready.Message))
 				refused := s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", ""), clusterstate.OperationPaused)
-				require.Regexp(s.t, remedy, refused.Message)
+				require.Regexp(s.t, remedy, refused.Message.String())
 				s.control(s.cluster, refused, false, "")
 
 				s.breakImage(":v1.13.7", 0)
@@ -96,7 +97,7 @@ func TestUpgrade_InstallsWhatTheRegistryHasNow(t *testing.T) {
 		s.awaitCluster("^InstallFailed")
 		s.breakImage(":v1.13.7", 0) // The workers have pulled the broken image ahead.
 		op := s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", ""), clusterstate.OperationCompleted)
-		require.Regexp(s.t, "sha256:[0-9a-f]{64}", op.Message)
+		require.Regexp(s.t, "sha256:[0-9a-f]{64}", op.Message.String())
 		s.awaitUpgraded()
 		require.Equal(s.t, []string{"cp-1", "cp-1", "w-1", "w-2"}, s.calls("install"))
 	})
@@ -139,7 +140,7 @@ func TestUpgrade_OneCallNeedsTheInstallersResult(t *testing.T) {
 				time.Sleep(15 * time.Minute)
 				op := s.state().Operations[0]
 				require.Equal(s.t, clusterstate.OperationPaused, op.Phase, name)
-				require.Contains(s.t, op.Message, want)
+				require.Contains(s.t, op.Message.String(), want)
 				require.Contains(s.t, s.conditions(), "UpgradePending")
 
 				s.control(s.cluster, op, false, "")
@@ -181,7 +182,7 @@ func TestFirstInstall_ShowsItsError(t *testing.T) {
 				time.Sleep(5 * time.Minute)
 				for range 10 { // Talos 1.14 clears the error at each retry.
 					ready := s.state().Machines["w-1"].Ready
-					require.Regexp(s.t, "^"+status+": .*exit code 1", ready.Reason+": "+ready.Message)
+					require.Regexp(s.t, "^"+status+": .*exit code 1", ready.Reason+": "+statetest.Text(ready.Message))
 					time.Sleep(11 * time.Second)
 				}
 				s.breakImage(":"+version, 0)

@@ -44,7 +44,7 @@ func TestUpgrade_LateFailureKeepsTheWayBack(t *testing.T) {
 				time.Sleep(15 * time.Minute)
 				require.Contains(s.t, s.conditions(), "BootEntryUnknown")
 				refused := s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", ""), clusterstate.OperationPaused)
-				require.Regexp(s.t, "talosctl -n 10.0.1.11 rollback.*ichor node upgrade cp-1 --boot-entry-checked", refused.Message)
+				require.Regexp(s.t, "talosctl -n 10.0.1.11 rollback.*ichor node upgrade cp-1 --boot-entry-checked", refused.Message.String())
 				s.control(s.cluster, refused, false, "")
 				require.Len(s.t, s.journal("install", "legacy-upgrade", "reboot"), 1)
 

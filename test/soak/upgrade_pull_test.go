@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/test/model"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 func TestFailedPull_RebootsNothing(t *testing.T) {
@@ -20,7 +21,7 @@ func TestFailedPull_RebootsNothing(t *testing.T) {
 				s.commit(fileWith("soak.new"))
 				s.sleep(3 * time.Minute)
 				require.Regexp(s.t, "^ImagePullFailed: .*not found.*if the pull needs the new config, let the config go first",
-					s.state().Ready.Reason+": "+s.state().Ready.Message)
+					s.state().Ready.Reason+": "+statetest.Text(s.state().Ready.Message))
 				require.Contains(s.t, s.read().Problems[0].Remedy, "git revert --no-edit -m 1 "+s.w.git.Tip()[:12])
 				s.sleep(time.Hour)
 				require.Empty(s.t, s.journal("config-stage", "reboot"))

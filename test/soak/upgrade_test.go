@@ -16,6 +16,7 @@ import (
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 	"ichor.maesh.dev/test/model"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 func manualReboots(s *scenario) { s.cluster.reboots = "manual" }
@@ -48,7 +49,7 @@ func (s *scenario) awaitCluster(pattern string) {
 	s.t.Helper()
 	match := regexp.MustCompile(pattern)
 	s.await(pattern, func(state *clusterstate.State) bool {
-		return match.MatchString(state.Ready.Reason + ": " + state.Ready.Message)
+		return match.MatchString(state.Ready.Reason + ": " + statetest.Text(state.Ready.Message))
 	})
 }
 
@@ -258,8 +259,8 @@ func TestUpgrade_DowngradeNeedsSignatureAndReadableEtcd(t *testing.T) {
 		s.bump("v1.14.1", "v1.36.2")
 		s.awaitUpgraded()
 		s.bump("v1.13.6", "v1.36.2")
-		require.Contains(s.t, s.awaitOperation(s.signUpgrade(s.cluster, "w-1", ""), clusterstate.OperationPaused).Message, "--allow-downgrade")
-		require.Contains(s.t, s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", allow), clusterstate.OperationPaused).Message, "cannot read storage version v3.7")
+		require.Contains(s.t, s.awaitOperation(s.signUpgrade(s.cluster, "w-1", ""), clusterstate.OperationPaused).Message.String(), "--allow-downgrade")
+		require.Contains(s.t, s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", allow), clusterstate.OperationPaused).Message.String(), "cannot read storage version v3.7")
 		s.awaitOperation(s.signUpgrade(s.cluster, "w-1", allow), clusterstate.OperationCompleted)
 		require.Equal(s.t, "v1.14.1 v1.13.6 v1.14.1", s.each(talosOf))
 	})
@@ -497,7 +498,7 @@ func TestUpgrade_WaitNamesTheRemediesOfAFailedDrain(t *testing.T) {
 		s.awaitStatus("w-1", "^DrainFailed: w-1 was not rebooted")
 		s.bump("v1.13.6", "v1.36.3")
 		s.awaitCluster("a config is staged.* on w-1")
-		require.Contains(s.t, s.state().Ready.Message, "'ichor node reboot w-1 --skip-drain")
+		require.Contains(s.t, statetest.Text(s.state().Ready.Message), "'ichor node reboot w-1 --skip-drain")
 
 		s.awaitOperation(s.signAction("reboot", "w-1", "    skipDrain: true\n"), clusterstate.OperationCompleted)
 		s.awaitReady()

@@ -9,6 +9,7 @@ import (
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/machineconfig/talosrelease"
 	"ichor.maesh.dev/test/model"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 func atLatestTalos(s *scenario) { s.cluster.versions = versions{talosrelease.Latest, "v1.36.2"} }
@@ -41,7 +42,7 @@ func TestUpgrade_UntestedVersionNeedsBackup(t *testing.T) {
 		snapshotAfter(0, "Talos")
 		snapshotAfter(2, "etcd")
 		s.awaitUpgraded()
-		require.Contains(s.t, s.state().Ready.Message, "not tested with Talos "+talosrelease.Untested+".0, which cp-1 runs")
+		require.Contains(s.t, statetest.Text(s.state().Ready.Message), "not tested with Talos "+talosrelease.Untested+".0, which cp-1 runs")
 	}, atLatestTalos, withBackups, func(s *scenario) { s.cluster.backups = false })
 }
 
@@ -50,7 +51,7 @@ func TestUpgrade_UntestedVersionOnSignedWorkerNeedsSnapshot(t *testing.T) {
 	play(t, 1, 2, func(s *scenario) {
 		s.locked(func() { s.machine("cp-1").Inject(model.Fault{Method: "EtcdSnapshot", Kind: model.EndEarly}) })
 		s.bumpToUntested()
-		require.Regexp(s.t, "cannot take the snapshot.*; repair the backup, then resume", s.awaitOperation(s.signUpgrade(s.cluster, "w-1", ""), clusterstate.OperationPaused).Message)
+		require.Regexp(s.t, "cannot take the snapshot.*; repair the backup, then resume", s.awaitOperation(s.signUpgrade(s.cluster, "w-1", ""), clusterstate.OperationPaused).Message.String())
 		require.Empty(s.t, s.calls("install"))
 	}, atLatestTalos, withBackups, manualReboots)
 }

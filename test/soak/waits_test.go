@@ -212,7 +212,7 @@ func TestOperation_SurvivesOneFailedRead(t *testing.T) {
 						*o = talos.Observation{At: o.At, Problem: "reading its stage: context deadline exceeded"}
 					})
 					op := s.awaitCompletedOrPaused(name)
-					require.Equal(t, clusterstate.OperationCompleted, op.Phase, op.Message)
+					require.Equal(t, clusterstate.OperationCompleted, op.Phase, op.Message.String())
 				}, unreported)
 			})
 		}

@@ -12,6 +12,7 @@ import (
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 func inWavesOf(workers int) func(*scenario) { return func(s *scenario) { s.cluster.inWaves(workers) } }
@@ -123,7 +124,7 @@ func TestWaves_DrainWaitsForItsWave(t *testing.T) {
 		s.bump("v1.13.7", "v1.36.2")
 		s.awaitWave("w-2", "w-3")
 		s.await("w-2 to finish", func(state *clusterstate.State) bool {
-			require.Equal(s.t, "Upgrading", state.Ready.Reason, state.Ready.Message)
+			require.Equal(s.t, "Upgrading", state.Ready.Reason, statetest.Text(state.Ready.Message))
 			return len(state.Wave()) == 0
 		})
 		s.sleep(2 * time.Minute)
@@ -161,7 +162,7 @@ func TestWaves_WorkerDiesDuringItsDrain(t *testing.T) {
 					s.machine("w-2").Dead, s.machine("w-2").TouchedAt = true, time.Now()
 				})
 				s.sleep(12 * time.Minute)
-				status := fmt.Sprint(s.state().Ready.Message, s.state().Machines["w-2"].Ready.Message)
+				status := fmt.Sprint(statetest.Text(s.state().Ready.Message), statetest.Text(s.state().Machines["w-2"].Ready.Message))
 				require.NotContains(s.t, status, "--skip-drain")
 				require.Contains(s.t, status, "node remove w-2 --gone")
 				s.awaitOperation(s.follow("node remove w-2"), clusterstate.OperationCompleted)

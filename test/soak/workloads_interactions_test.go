@@ -9,6 +9,7 @@ import (
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/model"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 // playHold runs a script whose signatures and faults the rules about rollouts would object to. An apply needs those rules.
@@ -283,7 +284,7 @@ func TestHold_SignedRebootsAndMounts(t *testing.T) {
 		s.sleep(10 * time.Minute)
 		s.follow("reboot w-2")
 		s.sleep(time.Hour)
-		require.Equal(s.t, []string{"w-1"}, s.hurtMachines(), s.state().Ready.Message)
+		require.Equal(s.t, []string{"w-1"}, s.hurtMachines(), statetest.Text(s.state().Ready.Message))
 	}, withPlugins, withWeb, manualReboots)
 }
 

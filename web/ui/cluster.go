@@ -10,6 +10,7 @@ import (
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 )
 
 const (
@@ -180,7 +181,7 @@ func newMachineRow(c *status.ClusterStatus, m *status.MachineStatus) machineRow 
 }
 
 func awaitsUpgrade(m *status.MachineStatus) bool {
-	return slices.ContainsFunc(m.Conditions, func(c clusterstate.Condition) bool { return c.Status && c.Type == "UpgradePending" })
+	return slices.ContainsFunc(m.Conditions, func(c readout.Shown) bool { return c.Status && c.Type == "UpgradePending" })
 }
 
 func differs(m *status.MachineStatus) bool {

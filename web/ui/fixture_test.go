@@ -17,6 +17,7 @@ import (
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 )
 
 var noon = time.Date(2026, 11, 30, 12, 20, 0, 0, time.UTC)
@@ -124,14 +125,14 @@ func machine(name string, n int) status.MachineStatus {
 func drifted(name string) status.ClusterStatus {
 	c := healthy(name, 1)
 	m := &c.Machines[len(c.Machines)-1]
-	m.Conditions = append(m.Conditions, clusterstate.Condition{Type: "DiffersFromGit", Status: true, Message: "machine.sysctls differs", Since: noon.Add(-time.Hour)})
+	m.Conditions = append(m.Conditions, readout.Shown{Type: "DiffersFromGit", Status: true, Message: "machine.sysctls differs", Since: noon.Add(-time.Hour)})
 	c.Sync.Attempted.Subject = "Merge pull request 'Raise vm.max_map_count for the search cluster' (#128) from sysctl-search into main"
 	return c
 }
 
 func setStatus(m *status.MachineStatus, reason, message string) {
 	m.Ready, m.Healthy, m.Reason, m.Message = reason == "Ready", reason == "Ready", reason, message
-	m.Conditions = []clusterstate.Condition{{Type: "Ready", Status: m.Ready, Reason: reason, Message: message, Since: noon.Add(-3 * time.Hour)}}
+	m.Conditions = []readout.Shown{{Type: "Ready", Status: m.Ready, Reason: reason, Message: message, Since: noon.Add(-3 * time.Hour)}}
 }
 
 // finished returns a completed operation.
@@ -201,7 +202,7 @@ func failing(name string) status.ClusterStatus {
 	}}
 	setStatus(&c.Machines[2], "Unreachable", "cp-3 is unreachable at 10.0.0.13:50000: connection refused")
 	c.Etcd.Members[2].Healthy = false
-	c.Machines[3].Conditions = append(c.Machines[3].Conditions, clusterstate.Condition{Type: "UpgradePending", Status: true, Message: "Talos v1.13.7 is desired"})
+	c.Machines[3].Conditions = append(c.Machines[3].Conditions, readout.Shown{Type: "UpgradePending", Status: true, Message: "Talos v1.13.7 is desired"})
 	c.Machines[3].Volumes = []clusterstate.VolumeSummary{
 		{ID: "u-data", Ready: true, Phase: "ready", Disk: "/dev/nvme0n1", Size: 500 << 30},
 		{ID: "u-fast", Phase: "failed", Message: "no disks matched selector for volume"},
@@ -240,7 +241,7 @@ func upgrading(name string) status.ClusterStatus {
 	setStatus(&c.Machines[4], "Upgrading", "draining w-2: 3 pods remain")
 	for n := 5; n < len(c.Machines); n++ {
 		m := &c.Machines[n]
-		m.Conditions = append(m.Conditions, clusterstate.Condition{Type: "UpgradePending", Status: true, Message: "Talos v1.13.7 is desired"})
+		m.Conditions = append(m.Conditions, readout.Shown{Type: "UpgradePending", Status: true, Message: "Talos v1.13.7 is desired"})
 	}
 	running := finished("backup-2", "etcd-backup", "", "hourly", 12*time.Second, "snapshot")
 	running.Phase, running.FinishedAt, running.Message, running.Pausable = "Running", "", "taking a snapshot", true

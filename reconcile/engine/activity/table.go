@@ -160,7 +160,7 @@ func rotating(s *clusterstate.State) Conflict {
 func pausedHalfway(s *clusterstate.State) Conflict {
 	for _, op := range s.Operations {
 		if w := Of(op.Kind, op.Action); op.Phase == clusterstate.OperationPaused && !op.Unchanged && Disruptive(op) && w != caRotation && w != nodeUpgrade {
-			return conflict(op, "waiting for %s, which is paused (%s)", op.Name, op.Failure().Cause()).
+			return conflict(op, "waiting for %s, which is paused (%s)", op.Name, op.Failure.Cause()).
 				With(core.Cancel(op).As("cancel it"), core.Resume(op).As("resume it"))
 		}
 	}
@@ -189,7 +189,7 @@ func changingMachine(s *clusterstate.State) Conflict {
 
 func tryingConfig(s *clusterstate.State) Conflict {
 	for _, f := range s.Flights {
-		if r := f.Rollout; r != nil && r.Stopped == "" && (r.Phase == clusterstate.PhaseTry || r.Phase == clusterstate.PhaseTried) {
+		if r := f.Rollout; r != nil && r.Stopped == diag.None && (r.Phase == clusterstate.PhaseTry || r.Phase == clusterstate.PhaseTried) {
 			return conflict(nil, "waiting for the config change on %s to finish", r.Machine)
 		}
 	}

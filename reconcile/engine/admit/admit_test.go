@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
@@ -43,7 +44,7 @@ func recheck(record *clusterstate.Trial, a core.Action) Verdict {
 
 func TestRecheck_RefusesEveryChangeDuringAHold(t *testing.T) {
 	held := &clusterstate.Trial{Findings: []clusterstate.Finding{{Machine: "w-1", Phase: clusterstate.FindingFailed}}}
-	unread := &clusterstate.Trial{Unread: &clusterstate.Unread{Problem: "timeout"}}
+	unread := &clusterstate.Trial{Unread: &clusterstate.Unread{Problem: diag.New("timeout")}}
 	for _, a := range changingCalls {
 		require.True(t, recheck(nil, a).Admitted(), a.Kind)
 		require.Equal(t, WorkloadsWorse, recheck(held, a).Reason, a.Kind)
@@ -82,7 +83,7 @@ func TestRecheck_Canary(t *testing.T) {
 			Machines: map[string]*clusterstate.MachineState{"w-1": {Role: "worker", StagedDigest: "new"}, "w-2": {Role: "worker"}},
 		}
 		if c.stopped {
-			s.Flights = statetest.RollingOut(&clusterstate.RolloutState{Machine: "w-1", Stopped: "it is not Ready"})
+			s.Flights = statetest.RollingOut(&clusterstate.RolloutState{Machine: "w-1", Stopped: diag.New("it is not Ready")})
 		}
 		c.call.Machine = "w-2"
 		require.Equal(t, c.want, Recheck(cluster, s, c.call).Reason, name)

@@ -114,7 +114,7 @@ func checkRunContinues(d *steps.Decision, r Request) Verdict {
 }
 
 func checkGitRead(d *steps.Decision, _ Request) Verdict {
-	if d.Next.Revision.Problem != "" {
+	if d.Next.Revision.Problem != diag.None {
 		return waitf("Git cannot be read, so a revert would go unnoticed")
 	}
 	return Verdict{}

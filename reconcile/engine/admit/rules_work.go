@@ -2,6 +2,7 @@ package admit
 
 import (
 	"ichor.maesh.dev/internal/helper/xslices"
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/engine/activity"
 	"ichor.maesh.dev/reconcile/engine/core"
@@ -63,7 +64,7 @@ func checkRollouts(d *steps.Decision, _ Request) Verdict {
 			return true
 		}
 		// A worker that is down between two attempts of its config change follows when it returns.
-		return r.Stopped == "" && !core.DrainFailed(r) && !steps.WorkerDown(d, r.Machine)
+		return r.Stopped == diag.None && !core.DrainFailed(r) && !steps.WorkerDown(d, r.Machine)
 	})
 	if rolling != nil {
 		return waitf("a config change is rolling out to %s", rolling.Machine)
@@ -79,7 +80,7 @@ func checkUpgrades(d *steps.Decision, r Request) Verdict {
 		case n == nil:
 			return waitf("waiting for the Kubernetes upgrade of %s", f.Component.Machine)
 		case n.Machine == r.Machine:
-		case n.Stopped == "":
+		case n.Stopped == diag.None:
 			return waitf("waiting for the upgrade of %s", n.Machine)
 		case !retries:
 			return stopf("the upgrade is stopped at %s", n.Machine).

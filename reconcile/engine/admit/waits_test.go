@@ -33,7 +33,7 @@ func stalls(waits core.Waits) bool {
 		watch.Mark(s, core.Plan{Next: s, Waits: waits}, status.LimitsOf(core.DefaultTiming(), waits), time.Unix(0, 0).Add(passed))
 	}
 	stalled := core.FindCondition(s.Machines["w-1"], "Stalled")
-	return stalled != nil && len(stalled.Diagnose().Remedies()) > 0
+	return stalled != nil && len(stalled.Message.Remedies()) > 0
 }
 
 func hasHarmlessExit(m diag.Message) bool {
@@ -64,8 +64,8 @@ func TestEveryWait_HasALimitOrAnExit(t *testing.T) {
 			op := &clusterstate.OperationState{Name: "op-1", Kind: string(kind.Kind), Action: kind.Action, Sent: sent, Marked: sent != nil}
 			d.Next.Operations = []*clusterstate.OperationState{op}
 			ops.Pause(d, op, diag.New("the cause"))
-			ends := slices.ContainsFunc(op.Diagnose().Remedies(), func(r remedy.Remedy) bool { return r.Runs("ichor", "operation", "resume", "op-1") })
-			require.True(t, ends && hasHarmlessExit(op.Diagnose()), "a paused %s %s: %s", kind.Kind, kind.Action, op.Message)
+			ends := slices.ContainsFunc(op.Message.Remedies(), func(r remedy.Remedy) bool { return r.Runs("ichor", "operation", "resume", "op-1") })
+			require.True(t, ends && hasHarmlessExit(op.Message), "a paused %s %s: %s", kind.Kind, kind.Action, op.Message.String())
 		}
 	}
 }

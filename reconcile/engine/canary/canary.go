@@ -3,6 +3,7 @@ package canary
 
 import (
 	"ichor.maesh.dev/internal/helper/xslices"
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/statefile/clusterstate"
 )
@@ -83,7 +84,7 @@ func RecordUnproved(s *clusterstate.State, a core.Action, from string) {
 // FailedElsewhere returns another machine on which the rollout has stopped or rolls back, or "".
 func FailedElsewhere(s *clusterstate.State, name string) string {
 	for _, f := range core.Rollouts(s) {
-		if f.Machine() != name && (f.Rollback != nil || f.Rollout.Stopped != "") {
+		if f.Machine() != name && (f.Rollback != nil || f.Rollout.Stopped != diag.None) {
 			return f.Machine()
 		}
 	}

@@ -89,7 +89,7 @@ func resolveBootstrap(d *steps.Decision, intent clusterstate.Intent) steps.Outco
 		trackBootstrapWait(d)
 	}
 	if intent.Outcome == clusterstate.OutcomeOK {
-		wait.Refusal = ""
+		wait.Refusal = diag.None
 	}
 	etcd := seen.Etcd
 	untouched := etcdServiceID(seen) != "" && etcdServiceID(seen) == intent.Facts.Service
@@ -103,7 +103,7 @@ func resolveBootstrap(d *steps.Decision, intent clusterstate.Intent) steps.Outco
 	case intent.Outcome == clusterstate.OutcomeRefused && d.In.IntentAge(intent) >= d.In.Timing.Retry:
 		trackBootstrapWait(d)
 		wait.Refusal = intent.Message
-		return steps.Ineffective("the machine refused it: " + intent.Message)
+		return steps.Ineffective("the machine refused it: " + intent.Message.String())
 	case !steps.Elapsed(d.In, d.Next, intent, d.In.Timing.BootstrapQuiet), etcd.Service == "":
 		return steps.Waiting(diag.New("it has no etcd data yet, and its etcd service is " + describeService(etcd)))
 	case untouched && intent.Outcome != clusterstate.OutcomeOK:

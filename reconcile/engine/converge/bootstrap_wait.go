@@ -38,7 +38,7 @@ func mayStillStart(wait clusterstate.BootstrapWait, seen core.Seen) bool {
 // awaitsCorrection reports whether the rollout has a config for the machine that was sent the bootstrap.
 func awaitsCorrection(d *steps.Decision) bool {
 	name := d.Next.Bootstrap.Machine
-	if core.FindRollout(d.Next, func(r *clusterstate.RolloutState) bool { return r.Stopped != "" }) != nil {
+	if core.FindRollout(d.Next, func(r *clusterstate.RolloutState) bool { return r.Stopped != diag.None }) != nil {
 		return false // A change that has failed must not keep etcd from starting without it.
 	}
 	if d.Next.FlightOf(name).Rollout != nil {
@@ -58,13 +58,13 @@ func trackBootstrapWait(d *steps.Decision) {
 		return
 	}
 	// A service that is started again after a failure also checks its conditions for a moment.
-	blocked := etcd.Service == "Waiting" && !etcd.CrashLooping() && wait.Failure == ""
+	blocked := etcd.Service == "Waiting" && !etcd.CrashLooping() && wait.Failure == diag.None
 	progress := fmt.Sprintf("boot=%s config=%s blocked=%t data=%t", seen.BootID, core.Short(seen.Config.Active), blocked, etcd.Data == fact.Yes)
 	if progress != wait.Progress {
 		*wait = clusterstate.BootstrapWait{AcceptedIn: wait.AcceptedIn, Progress: progress, Since: d.In.Timestamp()}
 	}
 	if etcd.Stopped() {
-		wait.Failure = describeService(etcd)
+		wait.Failure = diag.New(describeService(etcd))
 	}
 }
 
@@ -88,10 +88,10 @@ func bootstrapStatus(in *core.Input, record *clusterstate.BootstrapRecord) core.
 	switch {
 	case seen.Etcd.Data == fact.Yes:
 		return core.Verdictf("Bootstrapping", "%s has etcd data, but etcd has not responded yet", name)
-	case wait.Refusal != "":
-		cause = "Talos refuses the bootstrap (" + wait.Refusal + ")"
-	case wait.Failure != "":
-		cause = "its last attempt ended as " + wait.Failure
+	case wait.Refusal != diag.None:
+		cause = "Talos refuses the bootstrap (" + wait.Refusal.String() + ")"
+	case wait.Failure != diag.None:
+		cause = "its last attempt ended as " + wait.Failure.String()
 	case !mayStillStart(wait, seen):
 		return core.Verdict{}
 	case seen.Etcd.Service == "Preparing":

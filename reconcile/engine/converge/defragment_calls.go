@@ -38,7 +38,7 @@ func ResolveDefragment(in *core.Input, intent clusterstate.Intent, retry ...reme
 	case answers && intent.Outcome == clusterstate.OutcomeUnknown, answers && intent.Outcome == "" && age >= in.Timing.Patience:
 		return steps.Outcome{Result: steps.ResolveTimedOut, Message: diag.New("etcd responds again, but the result of the defragmentation is unknown"),
 			Failure: diag.Newf("the result of the defragmentation on %s is unknown (%s); etcd responds again (%s)", name,
-				cmp.Or(intent.Message, "no response"), DatabaseSize(seen)).With(retry...)}
+				cmp.Or(intent.Message, diag.New("no response")), DatabaseSize(seen)).With(retry...)}
 	case age >= in.Timing.Defragment+in.Timing.ComeBack:
 		return steps.Outcome{Result: steps.ResolveTimedOut, Message: diag.New("etcd does not respond"),
 			Failure: diag.Newf("etcd on %s has not responded since the defragmentation (its service is %s): %s",
@@ -76,7 +76,7 @@ func ResolveForfeit(in *core.Input, intent clusterstate.Intent, retry ...remedy.
 				With(retry...)
 		case intent.Attempt >= mostForfeits:
 			e.Failure = diag.Newf("%s is still the etcd leader after %d requests to forfeit leadership (response: %s)", name, intent.Attempt,
-				cmp.Or(intent.Message, "ok"))
+				cmp.Or(intent.Message, diag.New("ok")))
 		}
 		return e
 	}

@@ -23,7 +23,7 @@ func TrackDrift(d *steps.Decision, name string, seen core.Seen) {
 	f := s.FlightOf(name)
 	changing := f.Intent != nil || f.Component != nil || s.Rotation != nil || core.Restoring(s) != nil
 	if r := f.Rollout; r != nil {
-		own, changing = append(own, r.Digest, r.From), changing || r.Stopped == ""
+		own, changing = append(own, r.Digest, r.From), changing || r.Stopped == diag.None
 	}
 	if b := f.Rollback; b != nil {
 		own = append(own, b.Digest, b.To)
@@ -40,6 +40,7 @@ func TrackDrift(d *steps.Decision, name string, seen core.Seen) {
 	case view.Active == memory.ConfigDigest && memory.StagedDigest == "":
 		core.DropCondition(memory, core.ConditionDrifted) // Someone else has undone it.
 	case state == configChange && stored && view.Fields != "" && !slices.Contains(own, view.Active):
-		core.RaiseCondition(d.In, memory, core.ConditionDrifted, diag.New(core.DriftMessage(view.Fields)))
+		core.RaiseConditionAbout(d.In, memory, core.ConditionDrifted, view.Fields,
+			diag.Newf("its config was changed outside Ichor, and differs from Git in %s", view.Fields))
 	}
 }

@@ -229,7 +229,7 @@ func resolveFirstConfig(d *steps.Decision, intent clusterstate.Intent) (outcome 
 			core.DropCondition(memory, conditionRefused) // Its time starts the wait for the next retry.
 			core.RaiseCondition(d.In, memory, conditionRefused,
 				diag.Newf("%s refused its config: %s", intent.Machine, intent.Message).With(upgrade.FirstConfigRemedies(seen)...))
-			return steps.Ineffective("the machine refused it: " + intent.Message)
+			return steps.Ineffective("the machine refused it: " + intent.Message.String())
 		}
 		// A slow machine may still boot with a config that was sent, and must then be adopted. A lost config is found by its digest.
 		if intent.Withdrawn && !core.LostOnlyConfig(d.Next, intent.Machine, seen) {

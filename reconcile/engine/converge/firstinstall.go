@@ -102,7 +102,7 @@ func awaitInstall(name string, memory *clusterstate.MachineState) core.Action {
 
 func recordInstallFailure(in *core.Input, memory *clusterstate.MachineState, failure string) {
 	if failure != "" {
-		core.SetCondition(memory, clusterstate.Condition{Type: conditionInstallFailed, Status: true, Reason: conditionInstallFailed, Message: failure, Since: in.Timestamp()})
+		core.SetCondition(memory, clusterstate.Condition{Type: conditionInstallFailed, Status: true, Reason: conditionInstallFailed, Message: diag.New(failure), Since: in.Timestamp()})
 	}
 }
 

@@ -32,7 +32,7 @@ func RecordIntent(s *clusterstate.State, a core.Action, intent clusterstate.Inte
 	virtualip.CountMove(s, intent)
 	recordKubeletRestart(s, intent)
 	if a.Lock != "" && s.Lock == nil {
-		s.Lock = &clusterstate.Lock{Holder: a.Lock, Reason: a.Why, Since: intent.At}
+		s.Lock = &clusterstate.Lock{Holder: a.Lock, Reason: diag.New(a.Why), Since: intent.At}
 	}
 	if op := core.AcceptedOperation(s, a.Operation); a.Operation != "" && op != nil {
 		if op.Sent == nil {
@@ -68,6 +68,6 @@ func EndIntent(s *clusterstate.State, intent clusterstate.Intent, outcome steps.
 // RecordResponse stores the result of a call in its intent. Talos's error is read only here, as it arrives.
 func RecordResponse(intent *clusterstate.Intent, outcome clusterstate.Outcome, response string) {
 	intent.Outcome = outcome
-	intent.Message = response
+	intent.Message = diag.New(response)
 	intent.FailedEarly = upgrade.FailedEarly(response)
 }

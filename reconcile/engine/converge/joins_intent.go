@@ -55,7 +55,7 @@ func resolveJoin(d *steps.Decision, intent clusterstate.Intent) steps.Outcome {
 		if join != nil {
 			join.Step = ""
 		}
-		return steps.Ineffective(fmt.Sprintf("member %s is still in etcd: %s", intent.Member, cmp.Or(intent.Message, "no response")))
+		return steps.Ineffective(fmt.Sprintf("member %s is still in etcd: %s", intent.Member, cmp.Or(intent.Message, diag.New("no response")).String()))
 	}
 	return steps.Waiting(diag.New("etcd has not returned a member list since the request").With(steps.LostEtcdRemedies(d.In, intent)...))
 }
@@ -86,7 +86,7 @@ func ResolveRepair(d *steps.Decision, intent clusterstate.Intent) steps.Outcome 
 		if join != nil {
 			join.BootID = ""
 		}
-		return steps.Ineffective("the machine refused it: " + intent.Message)
+		return steps.Ineffective("the machine refused it: " + intent.Message.String())
 	case resultLost && staysUp && steps.NoEffect(d.In, d.Next, intent, d.In.Timing.MendCap):
 		return steps.Ineffective("the call had no effect")
 	case d.In.AwaitCall(intent, d.In.Timing.MendCap).Expired():

@@ -174,7 +174,7 @@ func kubeProxyWait(d *steps.Decision) diag.Message {
 	switch s := d.Next; {
 	case anyEnablesKubeProxy(d.In):
 		return diag.New("a control plane that is being replaced still enables it")
-	case s.Revision.Problem != "":
+	case s.Revision.Problem != diag.None:
 		return diag.New("Git cannot be read, so a revert would go unnoticed")
 	case s.Revision.Refused != nil:
 		return diag.New("the newest commit is refused, and it may be a revert")
@@ -211,5 +211,5 @@ func resolveKubeProxy(d *steps.Decision, intent clusterstate.Intent) steps.Outco
 	case d.In.Kubernetes == nil || !steps.Elapsed(d.In, d.Next, intent, d.In.Timing.WriterQuiet+d.In.Timing.Call):
 		return steps.Waiting(diag.New("waiting for the kube-proxy DaemonSet to be deleted"))
 	}
-	return steps.TimedOut(fmt.Sprintf("the kube-proxy DaemonSet may still exist: %s", cmp.Or(unknown, intent.Message, "no response")))
+	return steps.TimedOut(fmt.Sprintf("the kube-proxy DaemonSet may still exist: %s", cmp.Or(diag.New(unknown), intent.Message, diag.New("no response")).String()))
 }

@@ -122,7 +122,7 @@ func NodeUpdatePending(d *steps.Decision, m *schema.TalosMachine) core.Verdict {
 	case view != nil && view.Nodes[name].UID == "":
 		why = cmp.Or(view.Doubts[name], "its kubelet has not registered the Node")
 	case trial.WouldStrand(d.Next.Trial, name):
-		why += ", but " + d.Next.Trial.Stranding.Message
+		why += ", but " + d.Next.Trial.Stranding.Message.String()
 	case len(trial.Holding(d.Next.Trial)) > 0:
 		why += fmt.Sprintf(", and a taint that evicts pods waits for the workloads of %s", trial.Holding(d.Next.Trial)[0].Machine)
 	}

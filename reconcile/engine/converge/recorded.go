@@ -25,7 +25,7 @@ func refusalOf(memory *clusterstate.MachineState, digest string) (configRefusal,
 	if c == nil || memory.ConfigDigest != digest {
 		return configRefusal{}, false
 	}
-	return configRefusal{at: c.Since, verdict: core.Verdict{Reason: conditionRefused, Message: c.Diagnose()}}, true
+	return configRefusal{at: c.Since, verdict: core.Verdict{Reason: conditionRefused, Message: c.Message}}, true
 }
 
 // conditionInstallFailed keeps the error of a first install. Talos forgets it when it retries or
@@ -38,7 +38,7 @@ func installFailure(memory *clusterstate.MachineState) (cause diag.Message, fail
 	if c == nil {
 		return diag.None, false
 	}
-	return c.Diagnose(), true
+	return c.Message, true
 }
 
 // hasDrifted reports whether a machine's config was changed outside Ichor and has not been restored.

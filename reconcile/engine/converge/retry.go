@@ -1,6 +1,7 @@
 package converge
 
 import (
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/statefile/clusterstate"
@@ -11,7 +12,7 @@ import (
 func MayRetryConfig(d *steps.Decision, name string) bool {
 	flight := d.Next.FlightOf(name)
 	r := flight.Rollout
-	if r == nil || r.Stopped == "" {
+	if r == nil || r.Stopped == diag.None {
 		return false
 	}
 	if flight.Rollback != nil || flight.Intent != nil || rebootSent(r) {
@@ -34,7 +35,7 @@ func RetryConfig(d *steps.Decision) {
 // reportStop sets the status of a machine at which the rollout has stopped. The retry is not stored
 // with the stop, because it depends on what the machine runs now.
 func (f *roller) reportStop(r *clusterstate.RolloutState) {
-	why := r.Diagnose()
+	why := r.Stopped
 	if MayRetryConfig(f.Decision, r.Machine) {
 		why = why.With(core.Retry(r.Machine).When("if you have fixed a cause outside Git"))
 	}

@@ -123,8 +123,8 @@ const noResponse = "the Talos API did not respond"
 
 // Interrupt stops a rollout that waits for the machine. It continues if the machine recovers.
 func Interrupt(next *clusterstate.State, name, why string) {
-	if r := next.FlightOf(name).Rollout; r != nil && r.Stopped == "" {
-		r.SetStopped(diag.Newf("%s; the rollout is stopped", why).With(stoppedRemedies...))
+	if r := next.FlightOf(name).Rollout; r != nil && r.Stopped == diag.None {
+		r.Stopped = diag.Newf("%s; the rollout is stopped", why).With(stoppedRemedies...)
 		releaseLock(next)
 	}
 }
@@ -133,7 +133,7 @@ func Interrupt(next *clusterstate.State, name, why string) {
 var stoppedRemedies = []remedy.Remedy{remedy.Revert, remedy.Correct, core.RepairMachine}
 
 func (f *roller) stop(r *clusterstate.RolloutState, why diag.Message) {
-	r.SetStopped(why)
+	r.Stopped = why
 	releaseLock(f.Next)
 	f.reportStop(r)
 }
@@ -251,7 +251,7 @@ func Queued(s *clusterstate.State, name string, seen core.Seen) core.Verdict {
 	if seen.Config.NeedsReboot {
 		message += " (takes effect at a reboot)"
 	}
-	if r := core.FindRollout(s, func(r *clusterstate.RolloutState) bool { return r.Stopped != "" }); r != nil {
+	if r := core.FindRollout(s, func(r *clusterstate.RolloutState) bool { return r.Stopped != diag.None }); r != nil {
 		return core.Verdictf("ChangePending", "%s; the rollout is stopped at %s", message, r.Machine)
 	}
 	return core.Verdict{Reason: "ChangePending", Message: diag.New(message + "; the change is queued")}

@@ -111,7 +111,7 @@ func (f *roller) awaitConfig(r *clusterstate.RolloutState) (done bool) {
 	}
 	_, responds := f.In.Observed(name)
 	if phaseOf(r) == trying && !responds && !r.LockedOut {
-		r.Cause = noResponse
+		r.Cause = diag.New(noResponse)
 	}
 	return false
 }
@@ -145,8 +145,8 @@ func (f *roller) retryIsDue(r *clusterstate.RolloutState) bool {
 func again(in *core.Input, next *clusterstate.State, r *clusterstate.RolloutState, why string) {
 	r.Failures++
 	if r.Failures >= maxFailures {
-		r.SetStopped(diag.Newf("the change failed on %s %d times (last error: %s); the rollout is stopped until Git changes", r.Machine,
-			r.Failures, why))
+		r.Stopped = diag.Newf("the change failed on %s %d times (last error: %s); the rollout is stopped until Git changes", r.Machine,
+			r.Failures, why)
 	}
 	r.Phase = clusterstate.PhaseAgain
 	r.Since = in.Timestamp()
@@ -158,7 +158,7 @@ func again(in *core.Input, next *clusterstate.State, r *clusterstate.RolloutStat
 // unhealthy, and the rollout stops.
 func (f *roller) revertedTry(r *clusterstate.RolloutState, seen core.Seen) {
 	unwatched := r.Epoch != f.Next.Writer.Epoch
-	neverFailed := phaseOf(r) == trying && r.Cause == "" && seen.BootID == r.BootID
+	neverFailed := phaseOf(r) == trying && r.Cause == diag.None && seen.BootID == r.BootID
 	rebooted := r.BootID != "" && seen.BootID != "" && seen.BootID != r.BootID
 	switch {
 	case unwatched, neverFailed:
@@ -167,7 +167,7 @@ func (f *roller) revertedTry(r *clusterstate.RolloutState, seen core.Seen) {
 		again(f.In, f.Next, r, "the machine rebooted while it was trying the change")
 	default:
 		r.Since = f.In.Timestamp() // The time for its recovery starts now.
-		f.stop(r, rolledBack(r.Machine, cmp.Or(r.Cause, noResponse)))
+		f.stop(r, rolledBack(r.Machine, cmp.Or(r.Cause, diag.New(noResponse)).String()))
 		return
 	}
 	if phaseOf(r).stopped() {

@@ -56,7 +56,7 @@ func rolloutKeepsLock(s *clusterstate.State, _ clusterstate.Intent, _ steps.Outc
 }
 
 func reportRollout(d *steps.Decision, intent clusterstate.Intent, progress core.Verdict) core.Verdict {
-	if r := d.Next.FlightOf(intent.Machine).Rollout; rebootSent(r) && r.Stopped == "" {
+	if r := d.Next.FlightOf(intent.Machine).Rollout; rebootSent(r) && r.Stopped == diag.None {
 		d.Verdicts[intent.Machine] = core.Verdictf("RollingOut", "%s is rebooting for a config change", intent.Machine)
 	}
 	return progress
@@ -91,8 +91,8 @@ func resolveConfig(d *steps.Decision, r *clusterstate.RolloutState, intent clust
 		if d.In.AwaitCall(intent, d.In.Timing.ComeBack).Running() {
 			return steps.Waiting(diag.New("waiting for the machine to report the config"))
 		}
-		r.SetStopped(diag.Newf("%s has been unreachable for %s since its config changed (%s); the rollout is stopped",
-			intent.Machine, d.In.Timing.ComeBack, intent.Action).With(stoppedRemedies...))
+		r.Stopped = diag.Newf("%s has been unreachable for %s since its config changed (%s); the rollout is stopped",
+			intent.Machine, d.In.Timing.ComeBack, intent.Action).With(stoppedRemedies...)
 		return steps.TimedOut("no response")
 	}
 	active := view.Active == intent.Digest
@@ -150,8 +150,8 @@ func ineffectiveConfig(d *steps.Decision, r *clusterstate.RolloutState, intent c
 func refusedConfig(d *steps.Decision, r *clusterstate.RolloutState, intent clusterstate.Intent) steps.Outcome {
 	switch {
 	case !intent.Withdrawn:
-		again(d.In, d.Next, r, "the machine refused it: "+intent.Message)
-		return steps.Ineffective("the machine refused it: " + intent.Message)
+		again(d.In, d.Next, r, "the machine refused it: "+intent.Message.String())
+		return steps.Ineffective("the machine refused it: " + intent.Message.String())
 	case intent.Action == string(core.ActConfirm):
 		r.Phase = clusterstate.PhaseTried // The try reverts unless it is confirmed soon.
 	case r.Failures > 0:
@@ -160,7 +160,7 @@ func refusedConfig(d *steps.Decision, r *clusterstate.RolloutState, intent clust
 	default:
 		setRollout(d.Next, r.Machine, nil)
 	}
-	return steps.Ineffective(intent.Message)
+	return steps.Ineffective(intent.Message.String())
 }
 
 // resolveRolledReboot waits for a new boot ID.
@@ -171,12 +171,12 @@ func resolveRolledReboot(d *steps.Decision, r *clusterstate.RolloutState, intent
 			r.Failures++
 			r.Phase = clusterstate.PhaseUncordon
 			r.Since = d.In.Timestamp()
-			r.Cause = failure.Cause()
+			r.Cause = failure.Bare()
 			if r.Failures >= maxFailures {
-				r.SetStopped(diag.Newf("%s; the rollout is stopped until Git changes", failure))
+				r.Stopped = diag.Newf("%s; the rollout is stopped until Git changes", failure)
 			}
 		}
-		return steps.Ineffective(intent.Message)
+		return steps.Ineffective(intent.Message.String())
 	}
 	e := steps.ResolveReboot(d.In, intent)
 	if e.Failure != diag.None {
@@ -185,9 +185,9 @@ func resolveRolledReboot(d *steps.Decision, r *clusterstate.RolloutState, intent
 			console := remedy.Do("check its console, because the change may have made it unreachable")
 			remedies = append([]remedy.Remedy{console}, stoppedRemedies...)
 		}
-		r.SetStopped(diag.Newf("%s did not reboot for a config change within %s (%s%s); the request is not repeated",
+		r.Stopped = diag.Newf("%s did not reboot for a config change within %s (%s%s); the request is not repeated",
 			intent.Machine, d.In.Timing.Return, steps.DescribeBoot(d.In, intent), steps.ResponseNote(d.In, intent)).
-			With(remedies...))
+			With(remedies...)
 	}
 	return e
 }

@@ -32,7 +32,7 @@ func (f *roller) configIsSuspect(r *clusterstate.RolloutState) bool {
 	case sendingTry, confirming, settling, returning:
 		return !runsIt || !f.isBack(r)
 	case trying:
-		failedEarlier := !runsIt && r.Cause != "" // A try also ends if nobody confirms it.
+		failedEarlier := !runsIt && r.Cause != diag.None // A try also ends if nobody confirms it.
 		return failedEarlier || !f.isBack(r)
 	}
 	return false
@@ -49,14 +49,14 @@ func (f *roller) watchPaused(r *clusterstate.RolloutState) core.Verdict {
 		if !f.await(r, limit).Expired() || f.In.Stabilizing(name) {
 			return core.Verdictf("RollingOut", "%s is paused; the others wait until it is healthy with its new config", name)
 		}
-		cause := cmp.Or(core.Unhealthy(f.In, f.Next, name), r.Cause, "it no longer runs that config")
+		cause := cmp.Or(diag.New(core.Unhealthy(f.In, f.Next, name)), r.Cause, diag.New("it no longer runs that config")).String()
 		if phaseOf(r) != returning || !bootedConfig(r, seen) || !startRollback(f.Next, r, cause) {
-			r.SetStopped(diag.Newf("%s has not been healthy with its new config (%s); the rollout is stopped", name, cause).With(stoppedRemedies...))
+			r.Stopped = diag.Newf("%s has not been healthy with its new config (%s); the rollout is stopped", name, cause).With(stoppedRemedies...)
 			releaseLock(f.Next)
 		}
 	}
 	superseded := seen.Config.Wanted != "" && seen.Config.Wanted != r.Digest
-	return pausedFailure(f.Decision, name, superseded, r.Diagnose())
+	return pausedFailure(f.Decision, name, superseded, r.Stopped)
 }
 
 // pausedFailure is the status of a paused machine whose config has failed. superseded is set if Git has a newer one.

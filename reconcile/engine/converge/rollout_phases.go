@@ -3,6 +3,7 @@ package converge
 import (
 	"time"
 
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/statefile/clusterstate"
 )
@@ -52,7 +53,7 @@ var phaseOfStep = map[clusterstate.RolloutPhase]rolloutPhase{
 
 func phaseOf(r *clusterstate.RolloutState) rolloutPhase {
 	switch {
-	case r.Stopped == "":
+	case r.Stopped == diag.None:
 		return phaseOfStep[r.Phase]
 	case rebooting(r):
 		return stoppedAtReboot

@@ -59,7 +59,7 @@ func (f *roller) beginReboot(staged []*schema.TalosMachine) (calls []core.Action
 }
 
 func (f *roller) lockForReboot(name string) {
-	f.Next.Lock = &clusterstate.Lock{Holder: core.LockRollout, Reason: "the reboot of " + name + " for a config change", Since: f.In.Timestamp()}
+	f.Next.Lock = &clusterstate.Lock{Holder: core.LockRollout, Reason: diag.New("the reboot of " + name + " for a config change"), Since: f.In.Timestamp()}
 }
 
 // beginDrains creates the flights of machines that reboot for their staged configs.
@@ -178,7 +178,7 @@ func (f *roller) awaitNextDrain(m *schema.TalosMachine, r *clusterstate.RolloutS
 	}
 	if !core.DrainFailed(r) && f.timeInPhase(r) < f.In.Timing.ComeBack && !f.needsNoReboot(name) {
 		f.verdicts[name] = core.Verdictf("RebootRequired", "%s was not rebooted: %s; the next attempt is at %s",
-			name, cmp.Or(r.Cause, "it could not be drained"), r.Since.Add(f.In.Timing.ComeBack).Format("15:04:05Z")).
+			name, cmp.Or(r.Cause, diag.New("it could not be drained")), r.Since.Add(f.In.Timing.ComeBack).Format("15:04:05Z")).
 			With(core.Reboot(name).When("to reboot it now"))
 		return nil, false
 	}
@@ -201,7 +201,7 @@ func (f *roller) awaitNextDrain(m *schema.TalosMachine, r *clusterstate.RolloutS
 
 func (f *roller) drainAgain(m *schema.TalosMachine, r *clusterstate.RolloutState) (action *core.Action, done bool) {
 	r.Evacuation = nil
-	r.Cause = ""
+	r.Cause = diag.None
 	r.DrainFailed = false
 	f.lockForReboot(r.Machine)
 	f.phase(r, clusterstate.PhaseDrain)
@@ -275,7 +275,7 @@ func (f *roller) giveUp(m *schema.TalosMachine, r *clusterstate.RolloutState, wh
 	name := m.Metadata.Name
 	steps.RecordFailedDrain(f.Decision, name, r.Evacuation, why)
 	r.Failures++
-	r.Cause = why.Cause()
+	r.Cause = why.Bare()
 	r.DrainFailed = true
 	f.phase(r, clusterstate.PhaseUncordon)
 	f.verdicts[name] = core.Verdict{Reason: "RollingOut", Message: why}

@@ -31,7 +31,7 @@ func (f *roller) startRecovery(r *clusterstate.RolloutState) (done bool) {
 		r.Since = f.In.Timestamp()
 	}
 	r.Phase = clusterstate.PhaseRecover
-	r.SetStopped(diag.None)
+	r.Stopped = diag.None
 	releaseLock(f.Next)
 	return !f.awaitRecovery(r)
 }

@@ -30,7 +30,7 @@ func startRollback(next *clusterstate.State, r *clusterstate.RolloutState, cause
 	if rollsBack(next, r.Machine) || r.From == "" || r.From == r.Digest {
 		return false
 	}
-	setRollback(next, r.Machine, &clusterstate.Rollback{Machine: r.Machine, Digest: r.Digest, To: r.From, Cause: cause})
+	setRollback(next, r.Machine, &clusterstate.Rollback{Machine: r.Machine, Digest: r.Digest, To: r.From, Cause: diag.New(cause)})
 	return true
 }
 
@@ -122,7 +122,7 @@ func hasFinishedWaiting(b *clusterstate.Rollback, r *clusterstate.RolloutState) 
 func finishRollback(d *steps.Decision, b *clusterstate.Rollback, r *clusterstate.RolloutState) {
 	healthy := core.Unhealthy(d.In, d.Next, b.Machine) == ""
 	if healthy {
-		endRollback(d, b, r, rolledBack(b.Machine, b.Cause))
+		endRollback(d, b, r, rolledBack(b.Machine, b.Cause.String()))
 		return
 	}
 	endRollback(d, b, r, diag.Newf("the new config failed on %s and was rolled back: %s; the machine did not recover within %s",
@@ -137,7 +137,7 @@ func precedesNewerConfig(b *clusterstate.Rollback, r *clusterstate.RolloutState,
 	if seen.Previous == nil || seen.Previous.Unsafe != "" {
 		return false // The previous config cannot be sent.
 	}
-	if r != nil && r.Stopped != "" {
+	if r != nil && r.Stopped != diag.None {
 		return false // Only a newer config can still repair the machine.
 	}
 	if seen.Config.Firewall.OpensEtcd && core.EtcdFails(seen) {
@@ -159,7 +159,7 @@ func endRollback(d *steps.Decision, b *clusterstate.Rollback, r *clusterstate.Ro
 	if r == nil {
 		r = &clusterstate.RolloutState{Machine: b.Machine, Digest: b.Digest, From: b.To, Phase: clusterstate.PhaseAgain, Since: d.In.Timestamp(), WasReady: true}
 	}
-	r.SetStopped(message)
+	r.Stopped = message
 	d.Next.EditFlight(b.Machine, func(f *clusterstate.Flight) { f.Rollout, f.Rollback = r, nil })
 	releaseLock(d.Next)
 }

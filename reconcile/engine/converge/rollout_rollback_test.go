@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
@@ -24,7 +25,7 @@ func TestRollback_PrecedesNewerConfig(t *testing.T) {
 		"not started":  {"broken", rendered, nil, true},
 		"booting":      {"working", rendered, &clusterstate.RolloutState{Digest: "working"}, true},
 		"finished":     {"working", rendered, nil, false},
-		"stopped":      {"broken", rendered, &clusterstate.RolloutState{Digest: "working", Stopped: "refused"}, false},
+		"stopped":      {"broken", rendered, &clusterstate.RolloutState{Digest: "working", Stopped: diag.New("refused")}, false},
 		"not rendered": {"broken", nil, nil, false},
 		"unsafe":       {"broken", &core.ConfigView{Wanted: "working", Unsafe: "it changes the subnets"}, nil, false},
 	} {

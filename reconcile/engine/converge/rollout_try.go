@@ -38,14 +38,14 @@ func (f *roller) verifyTry(m *schema.TalosMachine, r *clusterstate.RolloutState,
 	switch {
 	case r.LockedOut:
 	case len(caused) > 0:
-		r.Cause = caused.String()
+		r.Cause = diag.New(caused.String())
 	case blame:
-		r.Cause = lost
+		r.Cause = diag.New(lost)
 	case lost != "" && otherwiseHealthy:
-		r.Cause = "" // The try is repeated, with the checks that pass then.
+		r.Cause = diag.None // The try is repeated, with the checks that pass then.
 	}
 	// If From was only staged, or was edited by hand, leave the rollback to Talos.
-	if apiServerCrashes(r, seen) && r.From == f.Next.Machines[name].ConfigDigest && startRollback(f.Next, r, r.Cause) {
+	if apiServerCrashes(r, seen) && r.From == f.Next.Machines[name].ConfigDigest && startRollback(f.Next, r, r.Cause.String()) {
 		return nil
 	}
 	f.verdicts[name] = core.Verdictf("RollingOut", "%s is trying a new config: %s; it rolls back unless it is healthy within %s", name, why, tried.Limit)
@@ -57,7 +57,7 @@ func (f *roller) verifyTry(m *schema.TalosMachine, r *clusterstate.RolloutState,
 func BlameTry(s *clusterstate.State, machine string) {
 	if r := s.FlightOf(machine).Rollout; r != nil && r.Phase == clusterstate.PhaseTried {
 		r.LockedOut = true
-		r.Cause = core.NoNewConnection
+		r.Cause = diag.New(core.NoNewConnection)
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile/engine/activity"
 	"ichor.maesh.dev/reconcile/engine/admit"
 	"ichor.maesh.dev/reconcile/engine/canary"
@@ -151,5 +152,5 @@ func uncordonBesideWave(d *steps.Decision) {
 
 // runningRollout returns the rollout on any machine where it has neither stopped nor failed to drain, or nil.
 func runningRollout(s *clusterstate.State) *clusterstate.RolloutState {
-	return core.FindRollout(s, func(r *clusterstate.RolloutState) bool { return r.Stopped == "" && !core.DrainFailed(r) })
+	return core.FindRollout(s, func(r *clusterstate.RolloutState) bool { return r.Stopped == diag.None && !core.DrainFailed(r) })
 }

@@ -123,7 +123,7 @@ func IsCheckConsole(r remedy.Remedy, name string) bool {
 // ConsoleAfterUpgrade returns CheckConsole for a silent machine that may have started a broken system, or no remedy.
 func ConsoleAfterUpgrade(s *clusterstate.State, name string) remedy.Remedy {
 	n := s.FlightOf(name).Node
-	stoppedInBoot := n != nil && n.Phase == clusterstate.UpgradeReboot && n.Stopped != ""
+	stoppedInBoot := n != nil && n.Phase == clusterstate.UpgradeReboot && n.Stopped != diag.None
 	suspect := s.Machines[name].FailedEntry != nil || FindCondition(s.Machines[name], ConditionBootEntryUnknown) != nil
 	if !stoppedInBoot && !suspect {
 		return remedy.Remedy{}

@@ -37,6 +37,13 @@ func RaiseCondition(in *Input, m *clusterstate.MachineState, condition string, m
 	SetCondition(m, Verdict{Reason: condition, Message: message}.Condition(condition, in.Timestamp()))
 }
 
+// RaiseConditionAbout is RaiseCondition for a message whose subject a report compares.
+func RaiseConditionAbout(in *Input, m *clusterstate.MachineState, condition, subject string, message diag.Message) {
+	c := Verdict{Reason: condition, Message: message}.Condition(condition, in.Timestamp())
+	c.Subject = diag.New(subject)
+	SetCondition(m, c)
+}
+
 func DropCondition(m *clusterstate.MachineState, condition string) {
 	for i := range m.Conditions {
 		if m.Conditions[i].Type == condition {
@@ -77,9 +84,7 @@ func (v Verdict) With(remedies ...remedy.Remedy) Verdict {
 
 // Condition returns the verdict as a condition that is true.
 func (v Verdict) Condition(kind string, since time.Time) clusterstate.Condition {
-	c := clusterstate.Condition{Type: kind, Status: true, Reason: v.Reason, Since: since}
-	c.SetMessage(v.Message)
-	return c
+	return clusterstate.Condition{Type: kind, Status: true, Reason: v.Reason, Message: v.Message, Since: since}
 }
 
 // NotInEffect are the conditions of a Ready machine that does not run all that Git declares.

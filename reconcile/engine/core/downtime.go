@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
@@ -135,7 +136,7 @@ func (d *Downtime) addRunningWork() {
 		if s.Observing {
 			break // The flights are only remembered.
 		}
-		if r := f.Rollout; r != nil && r.Stopped == "" {
+		if r := f.Rollout; r != nil && r.Stopped == diag.None {
 			switch r.Phase {
 			case clusterstate.PhaseDrain, clusterstate.PhaseStage, clusterstate.PhaseAgain, clusterstate.PhaseLater:
 			case clusterstate.PhaseReboot, clusterstate.PhaseUncordon:
@@ -146,11 +147,11 @@ func (d *Downtime) addRunningWork() {
 				add(r.Machine, answers(r.Machine))
 			}
 		}
-		if n := f.Node; n != nil && n.Stopped == "" && (n.Phase == clusterstate.UpgradeReboot || n.Phase == clusterstate.UpgradeUncordon) {
+		if n := f.Node; n != nil && n.Stopped == diag.None && (n.Phase == clusterstate.UpgradeReboot || n.Phase == clusterstate.UpgradeUncordon) {
 			d.addRecentReboot(n.Machine, n.BootID, n.Since)
 		}
 		if c := f.Component; c != nil {
-			add(c.Machine, c.Stopped == "" && answers(c.Machine))
+			add(c.Machine, c.Stopped == diag.None && answers(c.Machine))
 		}
 	}
 	for _, op := range s.Operations {
@@ -166,7 +167,7 @@ func (d *Downtime) addRunningWork() {
 			if r := s.Rotation; r != nil && s.Machines[r.Machine] != nil {
 				add(r.Machine, (responds(s.Machines[r.Machine]) || Trying(s, r.Machine)) && d.now.Sub(r.Since) < DefaultTiming().ComeBack)
 			}
-		case op.FailureReason != "": // It has stopped, and only uncordons its machine before it pauses.
+		case op.Failure != diag.None: // It has stopped, and only uncordons its machine before it pauses.
 		case slices.ContainsFunc(disruptive, func(k ActionKind) bool { return op.Sent[string(k)] > 0 }):
 			d.addRecentReboot(op.Target, op.BootID, op.StepSince)
 		case op.Sent[string(ActRestartService)] > 0 && answers(op.Target):

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/statefile/clusterstate"
 )
 
@@ -40,7 +41,7 @@ func RollingBack(s *clusterstate.State) bool {
 
 // Advances reports whether the rollout on a machine is not stopped, and awaits neither a retry nor a recovery.
 func Advances(r *clusterstate.RolloutState) bool {
-	return r != nil && r.Stopped == "" && r.Phase != clusterstate.PhaseAgain && r.Phase != clusterstate.PhaseLater && r.Phase != clusterstate.PhaseRecover
+	return r != nil && r.Stopped == diag.None && r.Phase != clusterstate.PhaseAgain && r.Phase != clusterstate.PhaseLater && r.Phase != clusterstate.PhaseRecover
 }
 
 // FindRollout returns the rollout on the first machine that matches, or nil.
@@ -66,12 +67,12 @@ func WaveWaits(s *clusterstate.State) bool {
 // Stopped returns the status of a flight that waits for an operator, or the zero Verdict.
 func Stopped(f clusterstate.Flight) Verdict {
 	switch {
-	case f.Node != nil && f.Node.Stopped != "":
-		return Verdict{Reason: string(f.Node.Failure), Message: f.Node.Diagnose()}
-	case f.Component != nil && f.Component.Stopped != "":
-		return Verdict{Reason: "UpgradeStopped", Message: f.Component.Diagnose()}
-	case f.Rollout != nil && f.Rollout.Stopped != "":
-		return Verdict{Reason: "RolloutStopped", Message: f.Rollout.Diagnose()}
+	case f.Node != nil && f.Node.Stopped != diag.None:
+		return Verdict{Reason: string(f.Node.Failure), Message: f.Node.Stopped}
+	case f.Component != nil && f.Component.Stopped != diag.None:
+		return Verdict{Reason: "UpgradeStopped", Message: f.Component.Stopped}
+	case f.Rollout != nil && f.Rollout.Stopped != diag.None:
+		return Verdict{Reason: "RolloutStopped", Message: f.Rollout.Stopped}
 	}
 	return Verdict{}
 }
@@ -92,7 +93,7 @@ func Failed(f clusterstate.Flight) bool {
 
 // DrainFailed reports whether a rollout, which may be nil, waits to repeat a drain that has failed.
 func DrainFailed(r *clusterstate.RolloutState) bool {
-	return r != nil && r.Stopped == "" && r.Phase == clusterstate.PhaseLater && r.DrainFailed
+	return r != nil && r.Stopped == diag.None && r.Phase == clusterstate.PhaseLater && r.DrainFailed
 }
 
 // ReasonDrainFailed is the status of a machine whose rollout or upgrade waits to repeat a drain.
@@ -100,7 +101,7 @@ const ReasonDrainFailed = "DrainFailed"
 
 // UpgradeDrainFailed is DrainFailed for a Talos upgrade, which may be nil.
 func UpgradeDrainFailed(n *clusterstate.NodeUpgrade) bool {
-	return n != nil && n.Stopped != "" && n.Failure == clusterstate.UpgradeDrainFailed
+	return n != nil && n.Stopped != diag.None && n.Failure == clusterstate.UpgradeDrainFailed
 }
 
 // DrainOf returns the drain of a machine in flight, or nil.

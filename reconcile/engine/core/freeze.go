@@ -36,7 +36,7 @@ func (in *Input) CurrentFreeze(s *clusterstate.State) *clusterstate.Freeze {
 	freezes := calendar{freezes: in.Cluster.Object.Spec.Rollout.Freezes}
 	for _, now := range []time.Time{in.Now, s.Time(in.Now)} {
 		if until, first := freezes.next(now); first != nil {
-			return &clusterstate.Freeze{Until: Stamp(until), Reason: first.Reason}
+			return &clusterstate.Freeze{Until: Stamp(until), Reason: diag.New(first.Reason)}
 		}
 	}
 	return nil

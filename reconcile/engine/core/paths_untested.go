@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/internal/helper/fact"
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/statefile/clusterstate"
 )
 
@@ -16,13 +17,13 @@ const ConditionPathUntested = "PathUntested"
 
 // UntestedPaths returns, by need, why a change that starts now cannot be tested. It keeps the
 // causes of an earlier change that has not ended, unless the need is among the working ones.
-func UntestedPaths(in *Input, name string, working []string, earlier map[string]string) (untested map[string]string) {
+func UntestedPaths(in *Input, name string, working []string, earlier map[string]diag.Message) (untested map[string]diag.Message) {
 	for _, n := range needs() {
 		if n.baseline != beforeChange || n.isWaived(in, name) {
 			continue
 		}
-		cause := n.prove(in, name).Doubt
-		if cause == "" && !slices.Contains(working, n.name) {
+		cause := diag.New(n.prove(in, name).Doubt)
+		if cause == diag.None && !slices.Contains(working, n.name) {
 			cause = earlier[n.name]
 		}
 		untested = withCause(untested, n.name, cause)
@@ -31,22 +32,22 @@ func UntestedPaths(in *Input, name string, working []string, earlier map[string]
 }
 
 // UntestedByBoot adds the needs that only Ichor's own reboot records, for a staged config that has booted without one.
-func UntestedByBoot(memory *clusterstate.MachineState) map[string]string {
+func UntestedByBoot(memory *clusterstate.MachineState) map[string]diag.Message {
 	untested := memory.UntestedPaths
 	for _, n := range needs() {
 		if n.external && !slices.Contains(memory.Paths.Working, n.name) {
-			untested = withCause(untested, n.name, "the config was not booted by Ichor")
+			untested = withCause(untested, n.name, diag.New("the config was not booted by Ichor"))
 		}
 	}
 	return untested
 }
 
-func withCause(causes map[string]string, need, cause string) map[string]string {
-	if cause == "" {
+func withCause(causes map[string]diag.Message, need string, cause diag.Message) map[string]diag.Message {
+	if cause == diag.None {
 		return causes
 	}
 	if causes == nil {
-		causes = map[string]string{}
+		causes = map[string]diag.Message{}
 	}
 	causes[need] = cause
 	return causes
@@ -55,7 +56,7 @@ func withCause(causes map[string]string, need, cause string) map[string]string {
 // InDoubt reports whether a machine runs a changed config, and a need could not be tested before that.
 func InDoubt(in *Input, name, need string) bool {
 	record, active := in.Record(name), in.Seen[name].Config.Active
-	return record.UntestedPaths[need] != "" && active != "" && active != record.Paths.Config
+	return record.UntestedPaths[need] != diag.None && active != "" && active != record.Paths.Config
 }
 
 // DescribeUntested names the needs that a machine's change may have broken unnoticed, or returns "".
@@ -67,12 +68,12 @@ func DescribeUntested(in *Input, s *clusterstate.State, name string) string {
 		cause := s.Machines[name].UntestedPaths[n.name]
 		switch {
 		case healthy && MustKeep(in, name, n.name):
-			cause = n.prove(in, name).Doubt
-		case cause != "" && in.outside != nil && n.prove(in, name).Works == fact.Yes:
-			cause = ""
+			cause = diag.New(n.prove(in, name).Doubt)
+		case cause != diag.None && in.outside != nil && n.prove(in, name).Works == fact.Yes:
+			cause = diag.None
 		}
-		if cause != "" {
-			paths = append(paths, "the path "+n.title+" ("+cause+")")
+		if cause != diag.None {
+			paths = append(paths, "the path "+n.title+" ("+cause.String()+")")
 		}
 	}
 	if len(paths) == 0 {

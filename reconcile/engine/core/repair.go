@@ -2,6 +2,7 @@ package core
 
 import (
 	"ichor.maesh.dev/internal/helper/fact"
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/statefile/clusterstate"
 )
 
@@ -52,7 +53,7 @@ func Trying(s *clusterstate.State, name string) bool {
 		return true
 	}
 	r := f.Rollout
-	if r == nil || r.Stopped != "" {
+	if r == nil || r.Stopped != diag.None {
 		return false
 	}
 	return r.Phase == clusterstate.PhaseTry || r.Phase == clusterstate.PhaseTried || r.Phase == clusterstate.PhaseConfirm

@@ -136,5 +136,5 @@ func UnreadVerdict(d *steps.Decision) core.Verdict {
 	if !Stopped(d, h.Machine) {
 		return core.Verdict{}
 	}
-	return core.Verdict{Reason: ReasonUnproved, Message: stopMessage(d, h, lease{state: unreadable, problem: t.Unread.Problem})}
+	return core.Verdict{Reason: ReasonUnproved, Message: stopMessage(d, h, lease{state: unreadable, problem: t.Unread.Problem.String()})}
 }

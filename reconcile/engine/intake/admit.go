@@ -251,14 +251,14 @@ func settleFile(d *steps.Decision, op *clusterstate.OperationState, f core.Submi
 		op.Phase = clusterstate.OperationRefused
 		op.Refusal = string(refusal.Reason)
 		why := ops.RefusalMessage(refusal.Reason, ops.WithRestoreAgain(op, refusal.Reason, diag.New(refusal.Message)))
-		op.SetMessage(diag.New(why.Text(remedy.Renderer{Cluster: d.In.Cluster.Name()})))
+		op.Message = diag.New(why.Text(remedy.Renderer{Cluster: d.In.Cluster.Name()}))
 		op.FinishedAt = now
 		return
 	}
 	spec := admitted.Operation.Spec
 	op.Phase = clusterstate.OperationPending
 	op.Refusal = ""
-	op.SetMessage(diag.New("accepted and queued"))
+	op.Message = diag.New("accepted and queued")
 	op.FinishedAt = time.Time{}
 	op.Source, op.File = f.Source, core.FileName(f)
 	op.Data, op.Signature = string(f.Data), string(f.Signature)
@@ -281,7 +281,7 @@ func endPending(d *steps.Decision) {
 			ops.RefuseAccepted(d, op, refusedObserveMode, diag.New(ops.ObserveMode))
 		case !now.Before(op.ExpiresAt):
 			ops.RefuseAccepted(d, op, operation.Expired, diag.Newf("it expired at %s before it started (%s)",
-				op.ExpiresAt.Format(time.RFC3339), cmp.Or(op.Diagnose(), diag.New("it was queued"))))
+				op.ExpiresAt.Format(time.RFC3339), cmp.Or(op.Message, diag.New("it was queued"))))
 		}
 	}
 }

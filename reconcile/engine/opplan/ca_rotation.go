@@ -82,7 +82,7 @@ func (d *description) rotationBlockers(signed secretbundle.Rotation) {
 	for _, name := range slices.Sorted(maps.Keys(d.state.Machines)) {
 		m := d.state.Machines[name]
 		if reason.Status.Of(m.Ready.Reason).Is(reason.BlocksRotation) || m.Ready.Reason == "Unmanaged" && m.Managed && !m.Removed {
-			d.block("every machine must take part, but %s", m.Ready.Diagnose())
+			d.block("every machine must take part, but %s", m.Ready.Message)
 		}
 	}
 }

@@ -26,8 +26,8 @@ func TestExpiredShutdown_OffersNoResume(t *testing.T) {
 	require.Len(t, blockers(expiry), 1)
 
 	ops.ReportReturn(&core.Input{Cluster: core.Cluster{Object: &schema.TalosCluster{}}, Now: expiry, State: state}, state)
-	require.Contains(t, op.Failure().Cause(), "before it had stopped a machine")
-	require.NotContains(t, op.Failure().String(), "resume")
+	require.Contains(t, op.Failure.Cause(), "before it had stopped a machine")
+	require.NotContains(t, op.Failure.String(), "resume")
 
 	op.Sent = map[string]int{string(core.ActShutdown): 1}
 	require.Empty(t, blockers(expiry), "one that has stopped a machine may finish")

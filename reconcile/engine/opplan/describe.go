@@ -85,7 +85,7 @@ func describe(cluster core.Cluster, state *clusterstate.State, op *schema.TalosO
 		d.refuse(diag.New(ops.ObserveMode).With(remedy.Edit("remove spec.mode from its TalosCluster to take control")))
 	}
 	if state != nil && state.Ready.Reason == "InContainer" && op.Spec.Cancel == nil {
-		d.refuse(state.Ready.Diagnose())
+		d.refuse(state.Ready.Message)
 	}
 	d.confirmed()
 	d.others()
@@ -199,7 +199,7 @@ func (d *description) others() {
 func (d *description) blockedBy(other *clusterstate.OperationState) {
 	switch other.Phase {
 	case clusterstate.OperationPaused:
-		d.refuse(diag.Newf("operation %s is paused (%s)", other.Name, cmp.Or(other.Failure().Cause(), "no reason given")).
+		d.refuse(diag.Newf("operation %s is paused (%s)", other.Name, cmp.Or(other.Failure.Cause(), "no reason given")).
 			With(core.Resume(other).As("resume it"), core.Cancel(other).As("cancel it")))
 	case clusterstate.OperationShutDown:
 		if other.Step == clusterstate.ShutdownReturning {

@@ -26,9 +26,9 @@ func (d *description) bootEntries() {
 		switch {
 		case doubt == nil:
 		case ops.NeedsWorkingDefault(d.spec.Node):
-			d.block("%s: %s", m.Metadata.Name, doubt.Diagnose())
+			d.block("%s: %s", m.Metadata.Name, doubt.Message)
 		default:
-			d.warn("%s: %s", m.Metadata.Name, doubt.Diagnose())
+			d.warn("%s: %s", m.Metadata.Name, doubt.Message)
 		}
 	}
 }
@@ -52,7 +52,7 @@ func (d *description) overwrittenEntry(name string, node schema.NodeOperation) {
 		d.warn("the install replaces the default boot entry of %s, and keeps the running system", name)
 		return
 	}
-	d.block("%s", doubt.Diagnose())
+	d.block("%s", doubt.Message)
 }
 
 func (d *description) endsBootOf(m *schema.TalosMachine) bool {

@@ -21,7 +21,7 @@ func (d *description) closedPorts() {
 			continue
 		}
 		if closed := core.FindCondition(memory, core.ConditionPortClosed); closed != nil {
-			d.warn("connections that work now may fail after the next boot; %s: %s", m.Metadata.Name, closed.Diagnose())
+			d.warn("connections that work now may fail after the next boot; %s: %s", m.Metadata.Name, closed.Message)
 			return // Control planes usually share their firewall, and the status lists the others.
 		}
 	}

@@ -59,7 +59,7 @@ func (d *description) resume(resume schema.ResumeOperation) {
 			With(remedy.Do("check why it paused").Then(core.Resume(op))))
 	default:
 		d.step("%s (%s) resumes at %s, after pause %d", op.Name, ops.About(op), ops.StepOf(op), op.Pause)
-		d.warn("reason for the pause: %s", cmp.Or(op.Failure(), diag.New("no reason given")))
+		d.warn("reason for the pause: %s", cmp.Or(op.Failure, diag.New("no reason given")))
 		if why, _ := ops.WaitsFor(d.state, op); why != diag.None && activity.Disruptive(op) {
 			d.warn("it is queued, and does not resume yet: %s", why)
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/opplan"
 	"ichor.maesh.dev/reconcile/engine/steps"
@@ -66,7 +67,7 @@ func nodeSpec(action, machine string, change ...func(*schema.NodeOperation)) sch
 // alarmed is a state of three members with an alarm, in which cp-2 has the conditions.
 func alarmed(reason string, conditions ...string) *clusterstate.State {
 	s := remembered("cp-1", "cp-2", "cp-3")
-	s.Ready = clusterstate.Condition{Reason: reason, Message: "the alarm and its remedy"}
+	s.Ready = clusterstate.Condition{Reason: reason, Message: diag.New("the alarm and its remedy")}
 	for _, kind := range conditions {
 		s.Machines["cp-2"].Conditions = append(s.Machines["cp-2"].Conditions, clusterstate.Condition{Type: kind})
 	}
@@ -96,7 +97,7 @@ func withOperation(op clusterstate.OperationState) func(*clusterstate.State) {
 		op.AcceptedAt = time.Date(2026, 11, 29, 10, 0, 0, 0, time.UTC)
 		s.Operations = append(s.Operations, &op)
 		if op.Phase == clusterstate.OperationRunning {
-			s.Lock = &clusterstate.Lock{Holder: core.OperationLock(op.Digest), Reason: op.Name}
+			s.Lock = &clusterstate.Lock{Holder: core.OperationLock(op.Digest), Reason: diag.New(op.Name)}
 		}
 	}
 }
@@ -105,7 +106,7 @@ func plans() []planned {
 	named := clusterstate.OperationState{Name: "20261129-remove-w-1", Digest: "d1", Kind: "node", Action: "remove", Target: "w-1", Override: true}
 	at := func(phase clusterstate.OperationPhase, pause int) clusterstate.OperationState {
 		op := named
-		op.Phase, op.Pause, op.Step, op.FailureReason = phase, pause, "evacuate", "shop/cart can't be evicted: the budget shop/cart allows 0 disruptions"
+		op.Phase, op.Pause, op.Step, op.Failure = phase, pause, "evacuate", diag.New("shop/cart can't be evicted: the budget shop/cart allows 0 disruptions")
 		return op
 	}
 	marked := func(phase clusterstate.OperationPhase, undo string) clusterstate.OperationState {
@@ -143,7 +144,7 @@ func plans() []planned {
 		planned{story: "a machine whose default boot entry is unknown is upgraded", controlPlanes: 3, workers: 2, state: remembered(three...),
 			spec: nodeSpec("upgrade", "w-1", func(n *schema.NodeOperation) { n.Image = "example.com/installer:v1.13.7" })}.
 			with(func(s *clusterstate.State) {
-				s.Machines["w-1"].Conditions = []clusterstate.Condition{{Type: "BootEntryUnknown", Message: "check the boot entry"}}
+				s.Machines["w-1"].Conditions = []clusterstate.Condition{{Type: "BootEntryUnknown", Message: diag.New("check the boot entry")}}
 			}),
 		{story: "the only control plane is rebooted", controlPlanes: 1, spec: nodeSpec("reboot", "cp-1"), state: remembered("cp-1")},
 		{story: "one of two members is rebooted while the cluster grows to three", controlPlanes: 3, spec: nodeSpec("reboot", "cp-1"), state: remembered("cp-1", "cp-2")},
@@ -202,7 +203,7 @@ func plans() []planned {
 			with(withOperation(at("Paused", 1))),
 		{story: "a snapshot is asked of a suspended backup", controlPlanes: 1, spec: backup, state: remembered("cp-1"), change: withBackup(true)},
 		planned{story: "a control plane is adopted, for which a paused operation waits", controlPlanes: 1, spec: adopt, state: &clusterstate.State{}}.
-			with(withOperation(clusterstate.OperationState{Name: "20261129-reboot-cp-1", Phase: "Paused", FailureReason: "cp-1 is not managed by this Ichor instance; adopt it first"})),
+			with(withOperation(clusterstate.OperationState{Name: "20261129-reboot-cp-1", Phase: "Paused", Failure: diag.New("cp-1 is not managed by this Ichor instance; adopt it first")})),
 		{story: "etcd begins anew where nothing is known of it", controlPlanes: 3, spec: bootstrap, state: &clusterstate.State{}},
 		planned{story: "etcd was bootstrapped", controlPlanes: 3, spec: bootstrap, state: &clusterstate.State{}}.
 			with(func(s *clusterstate.State) {

@@ -58,11 +58,11 @@ func describeDisarm(d *description, _ *schema.TalosMachine, node schema.NodeOper
 		return
 	}
 	if d.state.Ready.Reason == core.ReasonEtcdCorrupt && !node.AllowCorrupt {
-		d.block("Talos would also disarm the CORRUPT alarm, which needs --allow-corrupt; the status is: %s", d.state.Ready.Diagnose())
+		d.block("Talos would also disarm the CORRUPT alarm, which needs --allow-corrupt; the status is: %s", d.state.Ready.Message)
 	}
 	for _, name := range d.controlPlanes() {
 		if memory := d.state.Machines[name]; memory != nil && memory.Ready.Reason != "Unreachable" && core.FindCondition(memory, core.ConditionEtcdOverQuota) != nil {
-			d.block("the alarm would return at once, because %s is over its quota; the status is: %s", name, d.state.Ready.Diagnose())
+			d.block("the alarm would return at once, because %s is over its quota; the status is: %s", name, d.state.Ready.Message)
 			return
 		}
 	}

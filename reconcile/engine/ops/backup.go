@@ -62,8 +62,8 @@ func nextBackup(s Situation) move {
 	switch {
 	case mine && request.Started.IsZero() && request.Done.IsZero():
 		m.Wait = diag.Newf("waiting for backup %s to start the snapshot", name)
-		if !memory.Ready.Status && memory.Ready.Message != "" {
-			m.Wait = diag.Newf("%s: %s", m.Wait, memory.Ready.Diagnose())
+		if !memory.Ready.Status && memory.Ready.Message != diag.None {
+			m.Wait = diag.Newf("%s: %s", m.Wait, memory.Ready.Message)
 		}
 	case mine && request.Done.IsZero():
 		m.Wait = diag.Newf("taking and uploading a snapshot (backup %s)", name)
@@ -72,7 +72,7 @@ func nextBackup(s Situation) move {
 		}
 	case mine && asked && request.Stored:
 		m.Done = diag.Newf("backup %s %s", name, request.Outcome)
-		if request.Unread != "" {
+		if request.Unread != diag.None {
 			m.Done = diag.Newf("%s, which may not be the newest data: %s", m.Done, request.Unread)
 		}
 	case mine && asked:
@@ -113,7 +113,7 @@ func nextSignedBackup(s Situation) move {
 func lateBackup(s Situation) diag.Message {
 	name := s.Spec.EtcdBackup.BackupRef.Name
 	memory := s.In.State.Backups[name]
-	if memory == nil || memory.LastError != "" || memory.LastSuccess.Before(s.Op.StartedAt.Truncate(time.Second)) {
+	if memory == nil || memory.LastError != diag.None || memory.LastSuccess.Before(s.Op.StartedAt.Truncate(time.Second)) {
 		return diag.None
 	}
 	return diag.Newf("backup %s has since stored %s", name, backup.ObjectName(memory.LastSuccess))

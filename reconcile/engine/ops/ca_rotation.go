@@ -41,8 +41,8 @@ func nextRotation(s Situation) move {
 		return s.restartForRotation(r)
 	case switching(s.Decision):
 		return s.switchControlPlanes(r)
-	case s.Op.FailureReason != "":
-		return s.pauseRotation(s.Op.Failure())
+	case s.Op.Failure != diag.None:
+		return s.pauseRotation(s.Op.Failure)
 	case r.Phase == clusterstate.RotationDone:
 		return s.finishRotation(r)
 	}
@@ -127,7 +127,7 @@ func (s Situation) rotateMachines(r *clusterstate.CARotation) move {
 }
 
 func (s Situation) startTurn(r *clusterstate.CARotation, name string) {
-	r.Machine, r.Since, r.Kubelet, r.Failure = name, s.In.Timestamp(), "", ""
+	r.Machine, r.Since, r.Kubelet, r.Failure = name, s.In.Timestamp(), "", diag.None
 	// Appending to nil keeps an empty list in its decoded form.
 	r.Proved = append([]string(nil), slices.DeleteFunc(r.Proved, func(proved string) bool { return proved == name })...)
 }
@@ -178,7 +178,7 @@ func (s Situation) endPhase(r *clusterstate.CARotation) move {
 }
 
 func (s Situation) pauseRotation(why diag.Message) move {
-	if r := s.Next.Rotation; r.OlderPods != "" {
+	if r := s.Next.Rotation; r.OlderPods != diag.None {
 		why = diag.Newf("%s; %s", why, r.OlderPods)
 	}
 	return move{Pause: diag.Newf("%s; the rotation is safe to leave paused", why).With(remedy.Do("repair or remove the machine"))}
@@ -206,7 +206,7 @@ func (s Situation) finishRotation(r *clusterstate.CARotation) move {
 	done := diag.Newf("rotated the %s CA on %s, and certificates from the old CA are refused",
 		bundles.RotationOf(r).Authority.Title(), plural.Of(len(rotationOrder(s.Decision, r)), "machine", "machines")).
 		With(FinishInGit)
-	if r.OlderPods != "" {
+	if r.OlderPods != diag.None {
 		done = diag.Newf("%s; %s", done, r.OlderPods)
 	}
 	if p.Stuck != diag.None {

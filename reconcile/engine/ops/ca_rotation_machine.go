@@ -174,5 +174,5 @@ func resolveCAs(s Situation, intent clusterstate.Intent) steps.Outcome {
 	case steps.Elapsed(s.In, s.Next, intent, s.In.Timing.Call):
 		return steps.TimedOut("its config does not show the CAs")
 	}
-	return steps.Waiting(s.Op.Diagnose())
+	return steps.Waiting(s.Op.Message)
 }

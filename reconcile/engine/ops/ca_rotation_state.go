@@ -17,7 +17,7 @@ import (
 // setRotationPhase starts a phase, and records the CA that issues certificates in it.
 func setRotationPhase(d *steps.Decision, phase clusterstate.RotationPhase) {
 	r := d.Next.Rotation
-	r.Phase, r.Since, r.Proved, r.Machine, r.Kubelet, r.Failure = phase, d.In.Timestamp(), nil, "", "", ""
+	r.Phase, r.Since, r.Proved, r.Machine, r.Kubelet, r.Failure = phase, d.In.Timestamp(), nil, "", "", diag.None
 	if bundles.StageOf(phase) >= secretbundle.CAIssue {
 		issuers := map[string]string{} // A plan without a state knows no CAs.
 		maps.Copy(issuers, d.Next.Cluster.CAs)
@@ -105,10 +105,10 @@ func RotationVerdict(d *steps.Decision) core.Verdict {
 	}
 	switch {
 	case op != nil && op.Phase == clusterstate.OperationPaused:
-		return core.Verdictf("OperationPaused", "the rotation of the %s CA is paused in phase %s, and %s: %s", ca, r.Phase, waiting, op.Failure()).
+		return core.Verdictf("OperationPaused", "the rotation of the %s CA is paused in phase %s, and %s: %s", ca, r.Phase, waiting, op.Failure).
 			With(core.Resume(op).When("to continue"))
 	case op != nil:
-		return core.Verdictf("RotatingCA", "operation %s: %s", op.Name, op.Diagnose())
+		return core.Verdictf("RotatingCA", "operation %s: %s", op.Name, op.Message)
 	}
 	return core.Verdictf("RotationUnfinished", "a rotation of the %s CA stopped in phase %s, and %s", ca, r.Phase, waiting).
 		With(remedy.Run("ichor cluster rotate-ca %s --confirm %s", name, name).When("to continue"))

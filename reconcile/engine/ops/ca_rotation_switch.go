@@ -54,10 +54,10 @@ func servesNewCA(d *steps.Decision, name string) bool {
 
 // switchControlPlanes finishes the phase issue. The workers have completed it already.
 func (s Situation) switchControlPlanes(r *clusterstate.CARotation) move {
-	if s.Op.FailureReason != "" {
-		r.Failure = s.Op.FailureReason
+	if s.Op.Failure != diag.None {
+		r.Failure = s.Op.Failure
 		r.Since = s.In.Timestamp()
-		s.Op.SetFailure(diag.None)
+		s.Op.Failure = diag.None
 	}
 	pending := slices.DeleteFunc(rotatingControlPlanes(s.Decision), func(name string) bool {
 		at, known := observedStage(s.Decision, name)
@@ -69,13 +69,13 @@ func (s Situation) switchControlPlanes(r *clusterstate.CARotation) move {
 	if name := s.nextToSwitch(r, pending); name != "" {
 		s.startTurn(r, name)
 	}
-	p := steps.Progress{Wait: diag.New(r.Failure)}
-	if r.Failure == "" {
+	p := steps.Progress{Wait: r.Failure}
+	if r.Failure == diag.None {
 		p = s.rotateMachine(r, r.Machine)
 	}
 	if p.Act != nil && s.rotationTimedOut(r, s.In.Timing.ComeBack) {
-		r.Failure, r.Since = "the config of "+r.Machine+" does not keep the change", s.In.Timestamp()
-		p = steps.Progress{Wait: diag.New(r.Failure)}
+		r.Failure, r.Since = diag.New("the config of "+r.Machine+" does not keep the change"), s.In.Timestamp()
+		p = steps.Progress{Wait: r.Failure}
 	}
 	if p.Wait == diag.None || !s.turnStalled(r) {
 		return s.turnMove(r, p)
@@ -101,7 +101,7 @@ func (s Situation) turnStalled(r *clusterstate.CARotation) bool {
 	if _, _, why := s.rotatable(bundles.RotationOf(r), r.Machine); why != diag.None {
 		limit = s.In.Timing.Patience
 	}
-	return r.Failure != "" || s.rotationTimedOut(r, limit)
+	return r.Failure != diag.None || s.rotationTimedOut(r, limit)
 }
 
 // nextToSwitch returns the control plane that starts a new turn, or "" if the current turn goes on.
@@ -111,7 +111,7 @@ func (s Situation) nextToSwitch(r *clusterstate.CARotation, pending []string) st
 		return ""
 	}
 	// After a failed call, leave the lock free for a while.
-	if current >= 0 && r.Failure != "" && s.rotationAge(r) < s.In.Timing.Patience {
+	if current >= 0 && r.Failure != diag.None && s.rotationAge(r) < s.In.Timing.Patience {
 		return ""
 	}
 	for _, name := range slices.Concat(pending[current+1:], pending[:current+1]) {
@@ -123,7 +123,7 @@ func (s Situation) nextToSwitch(r *clusterstate.CARotation, pending []string) st
 	switch {
 	case current < 0:
 		return pending[0]
-	case r.Failure != "":
+	case r.Failure != diag.None:
 		return r.Machine
 	}
 	return ""
@@ -146,7 +146,7 @@ func (s Situation) restartForRotation(r *clusterstate.CARotation) move {
 	if !result.Done {
 		return move{Step: stepRestartPods, Wait: diag.New(restartingPods)}
 	}
-	r.OlderPods = result.Output
+	r.OlderPods = diag.New(result.Output)
 	if why := leftBehind(s.Decision); why != diag.None {
 		return s.pauseRotation(why)
 	}

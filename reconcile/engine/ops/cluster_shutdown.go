@@ -121,15 +121,15 @@ func shutdownStatus(in *core.Input, op *clusterstate.OperationState) (core.Verdi
 	}
 	switch op.Phase {
 	case clusterstate.OperationShutDown:
-		return core.Verdictf("ShutDown", "%s: %s", op.Name, op.Diagnose()), verdicts
+		return core.Verdictf("ShutDown", "%s: %s", op.Name, op.Message), verdicts
 	case clusterstate.OperationPaused:
-		return core.Verdictf("OperationPaused", "the shutdown %s is paused, and only backups run until it is resumed or cancelled: %s", op.Name, op.Failure()), verdicts
+		return core.Verdictf("OperationPaused", "the shutdown %s is paused, and only backups run until it is resumed or cancelled: %s", op.Name, op.Failure), verdicts
 	}
-	return core.Verdictf("ShuttingDown", "%s: %s", op.Name, op.Diagnose()), verdicts
+	return core.Verdictf("ShuttingDown", "%s: %s", op.Name, op.Message), verdicts
 }
 
 func nextClusterShutdown(s Situation) move {
-	if s.Op.FailureReason != "" {
+	if s.Op.Failure != diag.None {
 		return s.failing("")
 	}
 	if s.sent(core.ActShutdown) == 0 && s.Op.Phase == clusterstate.OperationRunning {
@@ -210,5 +210,5 @@ func (c clusterShutdown) skipPaused() {
 
 // note adds a sentence to the operation's result.
 func (c clusterShutdown) note(m diag.Message) {
-	c.Note = diag.Join(diag.New(c.Note), m).String()
+	c.Note = diag.New(diag.Join(c.Note, m).String())
 }

@@ -111,10 +111,10 @@ func reportObsoleteShutdowns(in *core.Input, s *clusterstate.State) {
 			continue
 		}
 		why = why.With(remedy.Apply.As("end the operation"))
-		op.SetFailure(why)
-		op.SetMessage(why)
+		op.Failure = why
+		op.Message = why
 		if s.Ready.Reason == "OperationPaused" {
-			s.Ready.SetMessage(diag.Newf("%s: %s", op.Name, why))
+			s.Ready.Message = diag.Newf("%s: %s", op.Name, why)
 		}
 	}
 }

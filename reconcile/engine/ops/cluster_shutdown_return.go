@@ -28,7 +28,7 @@ func offMessage(c *clusterstate.ClusterShutdown) string {
 			unwitnessed = append(unwitnessed, m.Name)
 		}
 	}
-	parts := []string{"the cluster is shut down; power the machines on in any order", c.Note}
+	parts := []string{"the cluster is shut down; power the machines on in any order", c.Note.String()}
 	add := func(format string, names []string) {
 		if len(names) > 0 {
 			parts = append(parts, fmt.Sprintf(format, SomeOf(names)))
@@ -129,8 +129,8 @@ func ReportReturn(in *core.Input, s *clusterstate.State) {
 		remedies = []remedy.Remedy{complete.When("once all are on"), core.Cancel(op).When("to stop waiting")}
 	}
 	op.Step = clusterstate.ShutdownReturning
-	op.SetMessage(diag.Newf("%d of %s restarted", back, plural.Count(stopped, "machine")).With(remedies...))
-	s.Ready.SetMessage(diag.Newf("%s: %s", op.Name, op.Diagnose()))
+	op.Message = diag.Newf("%d of %s restarted", back, plural.Count(stopped, "machine")).With(remedies...)
+	s.Ready.Message = diag.Newf("%s: %s", op.Name, op.Message)
 }
 
 // stillRuns returns why a machine in its old boot contradicts the phase ShutDown, or diag.None. The

@@ -239,7 +239,7 @@ func resolveClusterShutdown(in *core.Input, next *clusterstate.State, intent clu
 		return steps.Waiting(diag.Newf("%s has not acknowledged the shutdown request", intent.Machine))
 	}
 	ShutdownSent(next, intent)
-	return steps.Done(diag.New(cmp.Or(intent.Message, "it counts as sent, and is not repeated")))
+	return steps.Done(cmp.Or(intent.Message, diag.New("it counts as sent, and is not repeated")))
 }
 
 // ShutdownSent records a cluster shutdown's call. Once the agent's own machine has accepted it, the
@@ -253,9 +253,9 @@ func ShutdownSent(s *clusterstate.State, intent clusterstate.Intent) {
 	m.Sent, op.StepSince = true, intent.At // Timeouts count from the latest call.
 	if intent.Facts.StopsAgent && intent.Outcome == clusterstate.OutcomeOK {
 		op.Phase = clusterstate.OperationShutDown
-		op.SetMessage(diag.New(offMessage(op.Shutdown)))
+		op.Message = diag.New(offMessage(op.Shutdown))
 		recordStep(op, clusterstate.ShutdownOff, intent.At)
 		core.ReleaseLock(s, core.OperationLock(op.Digest))
-		s.Ready = clusterstate.Condition{Type: "Ready", Reason: "ShutDown", Message: op.Name + ": " + op.Message, Since: intent.At}
+		s.Ready = clusterstate.Condition{Type: "Ready", Reason: "ShutDown", Message: diag.Newf("%s: %s", op.Name, op.Message), Since: intent.At}
 	}
 }

@@ -136,7 +136,7 @@ func Control(d *steps.Decision, op *clusterstate.OperationState, spec schema.Ope
 		if other.Phase == clusterstate.OperationPaused {
 			GoesOn(other, OperationTime(d))
 		}
-		other.SetMessage(diag.Newf("being cancelled by %s", op.Name))
+		other.Message = diag.Newf("being cancelled by %s", op.Name)
 		Finish(d, op, clusterstate.OperationCompleted, diag.Newf("%s is being cancelled; its status shows the progress", other.Name))
 		return
 	}
@@ -150,7 +150,7 @@ func Control(d *steps.Decision, op *clusterstate.OperationState, spec schema.Ope
 		return
 	}
 	if why := cmp.Or(cannotVerify(d), controlWaits(d, spec)); why != diag.None {
-		op.SetMessage(why)
+		op.Message = why
 		return
 	}
 	if _, refusal := verify(d, other, OperationTime(d)); refusal != nil {
@@ -162,17 +162,17 @@ func Control(d *steps.Decision, op *clusterstate.OperationState, spec schema.Ope
 		return
 	}
 	GoesOn(other, OperationTime(d))
-	other.SetMessage(diag.Newf("resumed by %s after pause %d", op.Name, other.Pause))
+	other.Message = diag.Newf("resumed by %s after pause %d", op.Name, other.Pause)
 	Finish(d, op, clusterstate.OperationCompleted, diag.Newf("resumed %s after pause %d", other.Name, other.Pause))
 }
 
 // GoesOn resumes a paused operation. Its drain and drain timeout restart, as pods may be back.
 func GoesOn(op *clusterstate.OperationState, now time.Time) {
 	op.Phase = clusterstate.OperationRunning
-	op.SetFailure(diag.None)
+	op.Failure = diag.None
 	op.StepSince = now
 	op.Unchanged = false
 	if e := op.Evacuation; e != nil && !endedBoot(op) {
-		e.Since, e.Drained, e.Undrained, e.Skipped = now, false, "", ""
+		e.Since, e.Drained, e.Undrained, e.Skipped = now, false, diag.None, diag.None
 	}
 }

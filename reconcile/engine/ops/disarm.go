@@ -75,7 +75,7 @@ func resolveDisarm(s Situation, intent clusterstate.Intent) steps.Outcome {
 		return steps.Outcome{Result: steps.ResolveTimedOut, Message: diag.New("an alarm is active"), Failure: alarmRemains(s)}
 	case s.In.IntentAge(intent) >= s.In.Timing.Patience && s.In.WatchedFor(0):
 		return steps.Outcome{Result: steps.ResolveTimedOut, Message: diag.New("etcd does not respond"),
-			Failure: diag.Newf("etcd on %s has not responded since the request to disarm its alarms (%s)", intent.Machine, cmp.Or(intent.Message, "no error")).
+			Failure: diag.Newf("etcd on %s has not responded since the request to disarm its alarms (%s)", intent.Machine, cmp.Or(intent.Message, diag.New("no error"))).
 				With(remedy.Resume.When("once it does"))}
 	}
 	return steps.Waiting(diag.New("disarming the etcd alarms through " + intent.Machine))

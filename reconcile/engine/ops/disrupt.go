@@ -47,7 +47,7 @@ func (s Situation) disruption(check func(Situation) (refuse, wait diag.Message))
 // skipsDrain reports whether the machine goes down with its pods. A drain that its failure
 // prevented stays skipped, even if the restart of its kubelet has repaired it since.
 func (s Situation) skipsDrain() bool {
-	return s.Spec.Node.SkipDrain || s.Op.Evacuation != nil && s.Op.Evacuation.Undrained != ""
+	return s.Spec.Node.SkipDrain || s.Op.Evacuation != nil && s.Op.Evacuation.Undrained != diag.None
 }
 
 // awaitWrites returns the wait of an operation whose drain cannot start while etcd refuses writes.

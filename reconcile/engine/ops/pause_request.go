@@ -64,11 +64,11 @@ func (s Situation) nextUnlessPaused(proc Procedure) move {
 	request := pauseRequest(s.Decision, s.Op)
 	shutdown := core.QueuedShutdown(s.Next)
 	switch {
-	case s.Op.FailureReason != "" && s.Spec.Node != nil:
+	case s.Op.Failure != diag.None && s.Spec.Node != nil:
 		return s.failing(s.Spec.Node.MachineRef.Name)
-	case shutdown != nil && s.Op.FailureReason == "" && s.Spec.Kind == schema.OperationCARotation && betweenMachines(s):
+	case shutdown != nil && s.Op.Failure == diag.None && s.Spec.Kind == schema.OperationCARotation && betweenMachines(s):
 		return s.fail(s.Op.Target, diag.Newf("it gave way to the cluster shutdown %s", shutdown.Name).With(remedy.Resume))
-	case request == nil || s.Op.FailureReason != "":
+	case request == nil || s.Op.Failure != diag.None:
 		return proc.next(s)
 	case proc.pausable != nil && !proc.pausable(s):
 		return proc.next(s)
@@ -91,6 +91,6 @@ func awaitPause(d *steps.Decision, op *clusterstate.OperationState, spec schema.
 	} else if refusal := CheckControl(d, spec); refusal != nil {
 		RefuseAccepted(d, op, refusal.Reason, diag.New(refusal.Message))
 	} else {
-		op.SetMessage(diag.Newf("waiting for %s to reach a safe step (%s)", other.Name, cmp.Or(clusterstate.StepName(other.Step), "starting")))
+		op.Message = diag.Newf("waiting for %s to reach a safe step (%s)", other.Name, cmp.Or(clusterstate.StepName(other.Step), "starting"))
 	}
 }

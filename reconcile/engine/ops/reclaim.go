@@ -184,8 +184,8 @@ func (s Situation) afterDiskWipe(name string, r schema.Reclaim) move {
 	if why == "" {
 		return move{Step: stepWipe, Done: lateReclaim(s)}
 	}
-	if s.Op.Answer != "" {
-		why += " (response: " + s.Op.Answer + ")"
+	if s.Op.Answer != diag.None {
+		why += " (response: " + s.Op.Answer.String() + ")"
 	}
 	return s.fail(name, diag.Newf("the wipe of %s is not confirmed and is not repeated: %s", name, why).With(s.reclaimAgain()))
 }

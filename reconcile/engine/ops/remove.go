@@ -340,12 +340,12 @@ func (s Situation) leave(r removed) (move, bool) {
 	switch due, over := Repeated(asked, s.Since(), s.In.Timing.Return); {
 	case over:
 		return s.fail(r.name, diag.Newf("etcd did not remove member %s (%s) after %s and %d requests: %s",
-			core.HexID(r.member.ID), r.name, s.In.Timing.Return, asked, cmp.Or(s.Op.Answer, "no response")).
+			core.HexID(r.member.ID), r.name, s.In.Timing.Return, asked, cmp.Or(s.Op.Answer, diag.New("no response"))).
 			With(remedy.Do("check etcd").Then(remedy.Resume))), false
 	case s.Since() < due:
 		return move{Step: stepLeave, Wait: diag.Newf("etcd did not remove member %s (%s) after %d requests: %s; retrying at %s",
 			core.HexID(r.member.ID), r.name, asked,
-			cmp.Or(s.Op.Answer, "no response"), s.Op.StepSince.Add(due).Format("15:04:05Z"))}, false
+			cmp.Or(s.Op.Answer, diag.New("no response")), s.Op.StepSince.Add(due).Format("15:04:05Z"))}, false
 	}
 	act := steps.RemoveMemberAction(s.In, s.Etcd, s.Eligible, r.name, r.member,
 		fmt.Sprintf("removing %s from etcd (member %s) for operation %s", r.name, core.HexID(r.member.ID), s.Op.Name))
@@ -489,11 +489,11 @@ func (s Situation) deleteNode(r removed) move {
 		switch due, over := Repeated(asked, s.Since(), s.In.Timing.ComeBack); {
 		case over:
 			return s.fail(r.name, diag.Newf("could not delete the Node of %s after %s and %d requests: %s",
-				r.name, s.In.Timing.ComeBack, asked, cmp.Or(s.Op.Answer, "no response")).
+				r.name, s.In.Timing.ComeBack, asked, cmp.Or(s.Op.Answer, diag.New("no response"))).
 				With(remedy.Do("check the Node").Then(remedy.Resume)))
 		case s.Since() < due:
 			return move{Step: StepDelete, Wait: diag.Newf("the Node of %s still exists after %d requests: %s; retrying at %s", r.name, asked,
-				cmp.Or(s.Op.Answer, "no response"), s.Op.StepSince.Add(due).Format("15:04:05Z"))}
+				cmp.Or(s.Op.Answer, diag.New("no response")), s.Op.StepSince.Add(due).Format("15:04:05Z"))}
 		}
 		return move{Step: StepDelete, act: &core.Action{Kind: core.ActDeleteNode, Machine: r.name, UUID: s.In.UUID(r.name), Boot: cmp.Or(s.Op.BootID, "gone"), Node: node.Name, NodeUID: node.UID,
 			Facts: map[string]string{"node": node.UID}, Attempt: asked + 1, Why: fmt.Sprintf("deleting the Node of %s", r.name)}}

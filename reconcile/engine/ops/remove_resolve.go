@@ -23,7 +23,7 @@ func resolveLeave(s Situation, intent clusterstate.Intent) steps.Outcome {
 		return steps.Done(diag.Newf("member %s is no longer in etcd", intent.Member))
 	case s.Etcd.Known && steps.NoEffect(s.In, s.Next, intent, s.In.Timing.WriterQuiet):
 		s.Op.Answer = intent.Message
-		return steps.TimedOut(fmt.Sprintf("member %s is still in etcd: %s", intent.Member, cmp.Or(intent.Message, "no response")))
+		return steps.TimedOut(fmt.Sprintf("member %s is still in etcd: %s", intent.Member, cmp.Or(intent.Message, diag.New("no response")).String()))
 	}
 	if !s.Etcd.Known {
 		return steps.Waiting(diag.Newf("removing %s from etcd (member %s); etcd has not returned a member list since the request", intent.Machine, intent.Member).
@@ -78,7 +78,7 @@ func resolveDeleteNode(s Situation, intent clusterstate.Intent) steps.Outcome {
 		return steps.Done(diag.New("the Node is deleted"))
 	case steps.NoEffect(s.In, s.Next, intent, s.In.Timing.WriterQuiet):
 		s.Op.Answer = intent.Message
-		return steps.TimedOut("the Node still exists: " + cmp.Or(intent.Message, "no response"))
+		return steps.TimedOut("the Node still exists: " + cmp.Or(intent.Message, diag.New("no response")).String())
 	}
 	return steps.Waiting(diag.New("waiting for the Node of " + intent.Machine + " to be deleted"))
 }

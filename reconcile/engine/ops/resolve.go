@@ -28,12 +28,12 @@ func ResolveOperation(d *steps.Decision, intent clusterstate.Intent) steps.Outco
 	}
 	switch {
 	case e.Result == steps.ResolveWait:
-		op.SetMessage(e.Message)
+		op.Message = e.Message
 	case e.Result == steps.ResolveNoEffect && intent.Outcome == clusterstate.OutcomeRefused && op.Sent[intent.Action] > 0:
 		op.Sent[intent.Action]-- // The call never started.
 	}
 	if e.Failure != diag.None {
-		op.SetFailure(e.Failure)
+		op.Failure = e.Failure
 	}
 	if e.Result != steps.ResolveWait {
 		restartStep(d, op, intent)

@@ -87,12 +87,12 @@ func resolveRestartService(s Situation, intent clusterstate.Intent) steps.Outcom
 		return steps.Done(diag.New(id + " restarted"))
 	case slices.Contains([]string{"Stopping", "Starting", "Waiting", "Preparing"}, service.State) && age < s.In.Timing.ComeBack:
 		// The restart can outlast its call.
-	case !again && intent.Outcome == clusterstate.OutcomeUnknown && intent.Message != "" && age >= s.In.Timing.ServiceQuiet:
+	case !again && intent.Outcome == clusterstate.OutcomeUnknown && intent.Message != diag.None && age >= s.In.Timing.ServiceQuiet:
 		return steps.Outcome{Result: steps.ResolveTimedOut, Message: diag.New("it did not restart"), Failure: diag.Newf("%s did not restart %s: %s", name, id, intent.Message)}
 	case age >= s.In.Timing.Patience && !again:
 		return steps.Outcome{Result: steps.ResolveTimedOut, Message: diag.New("no restart was observed"),
 			Failure: diag.Newf("%s did not restart on %s within %s (state: %s; response: %s)",
-				id, name, s.In.Timing.Patience, cmp.Or(service.State, "not listed"), cmp.Or(intent.Message, string(intent.Outcome), "none"))}
+				id, name, s.In.Timing.Patience, cmp.Or(service.State, "not listed"), cmp.Or(intent.Message, diag.New(string(intent.Outcome)), diag.New("none")))}
 	case age >= s.In.Timing.ComeBack:
 		return steps.Outcome{Result: steps.ResolveTimedOut, Message: diag.New("it is not healthy"), Failure: diag.Newf("%s restarted on %s but is not healthy: %s", id, name, service.Message)}
 	}

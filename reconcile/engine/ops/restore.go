@@ -56,9 +56,9 @@ func runRestore(d *steps.Decision, op *clusterstate.OperationState) {
 		d.Results[activity.Manifests] = upgrade.SyncManifests(d)
 		return
 	}
-	d.Cluster = core.Verdictf("Restoring", "%s is restoring etcd (%s): %s; all other changes are suspended", op.Name, cmp.Or(op.Step, "starting"), op.Diagnose())
+	d.Cluster = core.Verdictf("Restoring", "%s is restoring etcd (%s): %s; all other changes are suspended", op.Name, cmp.Or(op.Step, "starting"), op.Message)
 	if op.Phase == clusterstate.OperationPaused {
-		d.Cluster = core.Verdictf("OperationPaused", "restore %s is paused and holds the cluster lock: %s", op.Name, op.Failure())
+		d.Cluster = core.Verdictf("OperationPaused", "restore %s is paused and holds the cluster lock: %s", op.Name, op.Failure)
 	}
 }
 

@@ -74,7 +74,7 @@ func (s Situation) snapshotAfter(view *core.RestoreView) (note diag.Message, pen
 	why := steps.BackupHold(s.Next, *s.In).Message
 	switch b, memory := s.backup(), s.In.State.Backups[ref.Name]; {
 	case memory != nil && memory.AfterRestore.Equal(view.Restored.At) && memory.Attempt == nil:
-		if why = memory.LastError; why == "" {
+		if why = memory.LastError.String(); why == "" {
 			return diag.New("; a snapshot of the restored etcd is stored"), false
 		}
 	case b == nil || b.Spec.Suspend:

@@ -54,7 +54,7 @@ func (s Situation) copySurvivor() move {
 		return move{Step: StepPreparing, Wait: diag.New("etcd stopped before it provided a snapshot; requesting a copy of its database")}
 	}
 	m := s.storePreRestore()
-	if m.Done != diag.None && request.Unread != "" {
+	if m.Done != diag.None && request.Unread != diag.None {
 		m = move{Step: StepPreparing, Pause: unchanged(m.Done)}
 	}
 	if m.Pause == diag.None {
@@ -149,7 +149,7 @@ func (s Situation) copyNote() string {
 	}
 	why := "its backup did not start in time"
 	if !r.Done.IsZero() && !r.Stored {
-		why = r.Outcome
+		why = r.Outcome.String()
 	}
 	return fmt.Sprintf("; the replaced database was not kept (%s)", why)
 }

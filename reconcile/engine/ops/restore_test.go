@@ -531,11 +531,11 @@ func TestWhenARestoreCanBeCancelled(t *testing.T) {
 			require.Equal(t, core.OperationLock("d1"), s.Next.Lock.Holder, "the lock stays with the restore")
 			if !test.turns {
 				require.Equal(t, clusterstate.OperationRefused, control.Phase)
-				require.Contains(t, control.Message, test.says)
+				require.Contains(t, control.Message.String(), test.says)
 				require.Equal(t, test.op.Cancelling, op.Cancelling)
 				return
 			}
-			require.Equal(t, clusterstate.OperationCompleted, control.Phase, control.Message)
+			require.Equal(t, clusterstate.OperationCompleted, control.Phase, control.Message.String())
 			require.True(t, op.Cancelling)
 			require.Equal(t, clusterstate.OperationRunning, op.Phase)
 

@@ -26,7 +26,7 @@ func awaitsDrainPermit(s *clusterstate.State, name string) bool {
 // NothingToRetry returns why the state has no work on a machine that a retry could continue, or diag.None.
 func NothingToRetry(s *clusterstate.State, name string) diag.Message {
 	flight := s.FlightOf(name)
-	if flight.Rollback != nil || flight.Rollout != nil && flight.Rollout.Stopped != "" {
+	if flight.Rollback != nil || flight.Rollout != nil && flight.Rollout.Stopped != diag.None {
 		return diag.None
 	}
 	if op := steps.PausedDisruption(s, name); op != nil {

@@ -89,7 +89,7 @@ func completeLate(d *steps.Decision, op *clusterstate.OperationState) {
 // start begins an operation if its turn has come.
 func start(d *steps.Decision, op *clusterstate.OperationState) {
 	if why := cannotVerify(d); why != diag.None {
-		op.SetMessage(named(d.Next, op, why))
+		op.Message = named(d.Next, op, why)
 		return
 	}
 	spec, refusal := verifyToStart(d, op)
@@ -113,7 +113,7 @@ func start(d *steps.Decision, op *clusterstate.OperationState) {
 	if why := MayNotStart(d, op, spec); why != diag.None {
 		// Leave JudgedAt alone, or every pass would write the state while the operation waits.
 		markVerified(d, op)
-		op.SetMessage(named(d.Next, op, why))
+		op.Message = named(d.Next, op, why)
 		return
 	}
 	MarkAuthorized(d, op)
@@ -148,7 +148,7 @@ func cannotVerify(d *steps.Decision) diag.Message {
 func begin(d *steps.Decision, op *clusterstate.OperationState) {
 	op.Phase = clusterstate.OperationRunning
 	op.StartedAt = OperationTime(d)
-	op.SetMessage(diag.New("starting"))
+	op.Message = diag.New("starting")
 	if op.OnceNonce == "" {
 		op.OnceNonce = d.In.Operations.Nonce + "-" + core.Short(op.Digest)
 	}
@@ -226,7 +226,7 @@ func advance(d *steps.Decision, op *clusterstate.OperationState) {
 		return
 	}
 	if AwaitsCancel(d.Next, op) {
-		op.SetMessage(diag.New(beingCancelled(d.Next, op)))
+		op.Message = diag.New(beingCancelled(d.Next, op))
 		return
 	}
 	if refusal := CheckTarget(d, op, spec); refusal != nil {
@@ -262,14 +262,14 @@ func verifyAgain(d *steps.Decision, op *clusterstate.OperationState) (schema.Ope
 		return spec, true
 	}
 	if d.In.Operations.Signers == nil {
-		op.SetMessage(diag.New("another agent started it, and this agent cannot verify it: " + d.In.Operations.Problem))
+		op.Message = diag.New("another agent started it, and this agent cannot verify it: " + d.In.Operations.Problem)
 		return schema.OperationSpec{}, false
 	}
 	// Verify as of the start or last resume, so that later expiry does not stop it halfway.
 	spec, refusal := verify(d, op, op.JudgedAt)
 	switch {
 	case refusal == nil && !Supported(spec):
-		op.SetMessage(diag.Newf("another version of Ichor started it, and this version does not support %s operations", KindName(spec)))
+		op.Message = diag.Newf("another version of Ichor started it, and this version does not support %s operations", KindName(spec))
 		return spec, false
 	case refusal == nil:
 		markVerified(d, op)
@@ -312,7 +312,7 @@ func beginOnce(d *steps.Decision, op *clusterstate.OperationState, spec schema.O
 		why, wait := proc.Check(NewSituation(d, op, spec))
 		switch {
 		case why != diag.None && readsAgain(d, op):
-			op.SetMessage(diag.Newf("checking again: %s", why.Cause()))
+			op.Message = diag.Newf("checking again: %s", why.Cause())
 			return false
 		case why != diag.None:
 			Pause(d, op, why)
@@ -350,10 +350,10 @@ func takeLock(d *steps.Decision, op *clusterstate.OperationState) bool {
 		return true
 	}
 	if why, _ := WaitsFor(d.Next, op); why != diag.None {
-		op.SetMessage(named(d.Next, op, why))
+		op.Message = named(d.Next, op, why)
 		return false
 	}
-	d.Next.Lock = &clusterstate.Lock{Holder: holder, Reason: fmt.Sprintf("%s: %s of %s", op.Name, cmp.Or(op.Action, op.Kind), cmp.Or(op.Target, d.In.Cluster.Name())), Since: d.In.Timestamp()}
+	d.Next.Lock = &clusterstate.Lock{Holder: holder, Reason: diag.Newf("%s: %s of %s", op.Name, cmp.Or(op.Action, op.Kind), cmp.Or(op.Target, d.In.Cluster.Name())), Since: d.In.Timestamp()}
 	return true
 }
 
@@ -392,7 +392,7 @@ func ApplyMove(d *steps.Decision, op *clusterstate.OperationState, proc Procedur
 		if op.Shutdown == nil { // Its calls go to different machines.
 			act.Attempt = max(act.Attempt, op.Sent[string(act.Kind)]+1)
 		}
-		op.SetMessage(diag.New(act.Why + steps.AgentNodeNote(d.Next, act)))
+		op.Message = diag.New(act.Why + steps.AgentNodeNote(d.Next, act))
 		if d.Signed.Action == nil {
 			d.Signed = steps.Result{Action: &act, More: m.more}
 		}
@@ -406,12 +406,12 @@ func ApplyMove(d *steps.Decision, op *clusterstate.OperationState, proc Procedur
 		Pause(d, op, m.Pause)
 	case m.rest != diag.None:
 		op.Phase = clusterstate.OperationShutDown
-		op.SetMessage(named(d.Next, op, m.rest))
+		op.Message = named(d.Next, op, m.rest)
 		core.ReleaseLock(d.Next, core.OperationLock(op.Digest))
 	case m.later != diag.None:
 		requeue(d, op, m.later)
 	case m.Wait != diag.None:
-		op.SetMessage(named(d.Next, op, m.Wait))
+		op.Message = named(d.Next, op, m.Wait)
 	}
 }
 
@@ -419,7 +419,7 @@ func ApplyMove(d *steps.Decision, op *clusterstate.OperationState, proc Procedur
 // others can run and it can be cancelled.
 func requeue(d *steps.Decision, op *clusterstate.OperationState, why diag.Message) {
 	op.Phase = clusterstate.OperationPending
-	op.SetMessage(named(d.Next, op, why))
+	op.Message = named(d.Next, op, why)
 	op.Step, op.StepSince, op.Steps = "", time.Time{}, nil
 	core.ReleaseLock(d.Next, core.OperationLock(op.Digest))
 }
@@ -445,8 +445,8 @@ func Pause(d *steps.Decision, op *clusterstate.OperationState, why diag.Message)
 	op.Pause++
 	op.Unchanged = changedNothing(op)
 	why = withControls(d.Next, op, why)
-	op.SetFailure(why)
-	op.SetMessage(why)
+	op.Failure = why
+	op.Message = why
 	if !op.Marked {
 		core.ReleaseLock(d.Next, core.OperationLock(op.Digest))
 	}
@@ -455,12 +455,12 @@ func Pause(d *steps.Decision, op *clusterstate.OperationState, why diag.Message)
 // Finish ends an operation and drops its signed data.
 func Finish(d *steps.Decision, op *clusterstate.OperationState, phase clusterstate.OperationPhase, say diag.Message) {
 	op.Phase = phase
-	op.SetMessage(named(d.Next, op, WithoutControls(say)))
+	op.Message = named(d.Next, op, WithoutControls(say))
 	op.FinishedAt = OperationTime(d)
 	op.Data = ""
 	op.Signature = ""
-	op.SetFailure(diag.None)
-	op.Answer = ""
+	op.Failure = diag.None
+	op.Answer = diag.None
 	op.Unchanged = false
 	op.Shutdown = nil
 	op.QueuedBoots = nil
@@ -477,7 +477,7 @@ func RefuseAccepted(d *steps.Decision, op *clusterstate.OperationState, reason o
 func PausedOperations(s *clusterstate.State) (paused diag.Message) {
 	for _, op := range s.Operations {
 		if op.Phase == clusterstate.OperationPaused {
-			paused = diag.Join(paused, diag.Newf("operation %s is paused (%s)", op.Name, op.Failure()))
+			paused = diag.Join(paused, diag.Newf("operation %s is paused (%s)", op.Name, op.Failure))
 		}
 	}
 	return paused

@@ -159,7 +159,7 @@ func resolveShutdown(s Situation, intent clusterstate.Intent) steps.Outcome {
 		s.Op.SilentSince = time.Time{} // Any reboot is silent for a while.
 		return steps.Outcome{Result: steps.ResolveTimedOut, Message: diag.New("it rebooted and was never observed to be off"),
 			Failure: diag.Newf("%s rebooted and was never observed to be off, and the shutdown request may not have reached it (%s)",
-				name, cmp.Or(intent.Message, "Ichor stopped before it recorded a response")).
+				name, cmp.Or(intent.Message, diag.New("Ichor stopped before it recorded a response"))).
 				With(remedy.Cancel.Then(remedy.Run("ichor node shutdown %s", name).As("sign a new one")))}
 	case rebooted:
 		return steps.Done(diag.New("it has a new boot ID"))

@@ -86,7 +86,7 @@ const stepUncordon = "lift the cordon"
 
 // fail pauses the operation, after undoing its cordon of the machine.
 func (s Situation) fail(machine string, why diag.Message) move {
-	s.Op.SetFailure(why)
+	s.Op.Failure = why
 	return s.failing(machine)
 }
 
@@ -107,17 +107,17 @@ func (s Situation) failing(machine string) move {
 	case back.Wait != diag.None && !late:
 		return move{Step: step, Wait: back.Wait}
 	case !back.Done():
-		return move{Step: step, Pause: diag.Newf("%s; it could not be uncordoned", s.Op.Failure()).
+		return move{Step: step, Pause: diag.Newf("%s; it could not be uncordoned", s.Op.Failure).
 			With(remedy.Run("kubectl uncordon %s", e.Node).When("in any case"))}
 	}
 	for _, kind := range []core.ActionKind{core.ActRestartService, core.ActDefragment, core.ActForfeit, core.ActDisarm, core.ActRemoveMember, core.ActDeleteNode} {
 		delete(s.Op.Sent, string(kind)) // A resume may repeat these calls.
 	}
-	s.Op.Answer = ""
+	s.Op.Answer = diag.None
 	if e != nil && !endedBoot(s.Op) {
 		s.Op.Evacuation = nil // A resume starts a new drain.
 	}
-	return move{Step: step, Pause: s.Op.Failure()}
+	return move{Step: step, Pause: s.Op.Failure}
 }
 
 // cordonOwner returns the annotation value that marks an operation's cordon.

@@ -35,7 +35,7 @@ func targetPaused(d *steps.Decision, spec schema.OperationSpec) diag.Message {
 func awaitPausedTarget(d *steps.Decision, op *clusterstate.OperationState, why diag.Message) {
 	shutdown := core.QueuedShutdown(d.Next)
 	if shutdown == nil || core.LockOwner(d.Next) != op {
-		op.SetMessage(named(d.Next, op, why))
+		op.Message = named(d.Next, op, why)
 		return
 	}
 	Pause(d, op, diag.Newf("it gave way to the cluster shutdown %s, because %s", shutdown.Name, why.Cause()).With(core.Unpause.Then(remedy.Resume)))

@@ -7,6 +7,7 @@ import (
 
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/kube/workload"
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/statefile/clusterstate"
 )
 
@@ -73,7 +74,7 @@ func (s Scene) CompareNode(place Place, m *clusterstate.TrialMachine) (found []c
 			message = s.killedPod(place, m, w)
 		}
 		if message != "" {
-			found = append(found, clusterstate.Finding{Machine: place.Machine, Kind: w.Kind, Name: w.Name, Symptom: clusterstate.SymptomFails, Message: message})
+			found = append(found, clusterstate.Finding{Machine: place.Machine, Kind: w.Kind, Name: w.Name, Symptom: clusterstate.SymptomFails, Message: diag.New(message)})
 		}
 	}
 	return found

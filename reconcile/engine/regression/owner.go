@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/kube/workload"
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/statefile/clusterstate"
 )
 
@@ -130,7 +131,7 @@ func (s Scene) CompareOwner(b clusterstate.OwnerBaseline) (Result, []clusterstat
 func (s Scene) onChanged(b clusterstate.OwnerBaseline, pods []workload.Pod) []clusterstate.Finding {
 	var failing, starting []clusterstate.Finding
 	for _, pod := range pods {
-		f := clusterstate.Finding{Machine: s.Places[pod.Node].Machine, Kind: b.Kind, Name: b.Name, Symptom: clusterstate.SymptomFails, Message: describe(pod)}
+		f := clusterstate.Finding{Machine: s.Places[pod.Node].Machine, Kind: b.Kind, Name: b.Name, Symptom: clusterstate.SymptomFails, Message: diag.New(describe(pod))}
 		f.Pods = namesOn(pods, pod.Node)
 		if !pod.Started {
 			f.Symptom = clusterstate.SymptomNotStarted
@@ -182,7 +183,7 @@ func (s Scene) rejections(ref workload.Ref) (found []clusterstate.Finding) {
 		})
 		if !accepts {
 			message := fmt.Sprintf("the kubelet of %s rejects the pods of %s %s: %s", place.Machine, ref.Kind, ref.Name, pods[1].Cause)
-			found = append(found, clusterstate.Finding{Machine: place.Machine, Kind: ref.Kind, Name: ref.Name, Symptom: clusterstate.SymptomNotStarted, Message: message})
+			found = append(found, clusterstate.Finding{Machine: place.Machine, Kind: ref.Kind, Name: ref.Name, Symptom: clusterstate.SymptomNotStarted, Message: diag.New(message)})
 		}
 	}
 	return found
@@ -195,7 +196,7 @@ func (s Scene) elsewhere(b clusterstate.OwnerBaseline, f failures) (found []clus
 	}
 	finding := clusterstate.Finding{Kind: b.Kind, Name: b.Name, Symptom: clusterstate.SymptomElsewhere}
 	for _, pod := range slices.Concat(f.replacements, f.bystanders) {
-		finding.Message = describe(pod)
+		finding.Message = diag.New(describe(pod))
 		finding.On = nil
 		if machine := s.Places[pod.Node].Machine; machine != "" {
 			finding.On = []string{machine}
@@ -203,7 +204,7 @@ func (s Scene) elsewhere(b clusterstate.OwnerBaseline, f failures) (found []clus
 		found = append(found, finding)
 	}
 	if f.uncreated > 0 {
-		finding.Message = withRefusal(fmt.Sprintf("%s %s lacks %d of its replicas", b.Kind, b.Name, f.uncreated), s.Owners[RefOf(b)])
+		finding.Message = diag.New(withRefusal(fmt.Sprintf("%s %s lacks %d of its replicas", b.Kind, b.Name, f.uncreated), s.Owners[RefOf(b)]))
 		finding.On = nil
 		finding.Refused = s.Owners[RefOf(b)].Refusal != ""
 		found = append(found, finding)

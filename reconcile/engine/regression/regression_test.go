@@ -105,7 +105,7 @@ func TestCompareNode(t *testing.T) {
 			test.events.happen(w)
 			got := ""
 			for _, f := range w.scene().CompareNode(w.place, machine) {
-				got += f.Message
+				got += f.Message.String()
 			}
 			require.Equal(t, test.want, got)
 		})

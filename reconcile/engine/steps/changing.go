@@ -1,6 +1,7 @@
 package steps
 
 import (
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
@@ -13,10 +14,10 @@ func BeingChanged(s *clusterstate.State, name string) bool {
 		return true
 	}
 	f := s.FlightOf(name)
-	if f.Node != nil && f.Node.Stopped == "" {
+	if f.Node != nil && f.Node.Stopped == diag.None {
 		return true
 	}
-	if f.Component != nil && f.Component.Stopped == "" {
+	if f.Component != nil && f.Component.Stopped == diag.None {
 		return true
 	}
 	return f.Intent != nil || f.Rollback != nil || core.Advances(f.Rollout)

@@ -20,7 +20,7 @@ func (d *Decision) Excluded(m *schema.TalosMachine) core.Verdict {
 		return d.removedVerdict(name)
 	}
 	if op := core.Removing(d.Next, name); op != nil {
-		return core.Verdictf("Removing", "%s is being removed (%s): %s", name, op.Name, op.Diagnose())
+		return core.Verdictf("Removing", "%s is being removed (%s): %s", name, op.Name, op.Message)
 	}
 	if !m.Spec.Approved {
 		return core.Verdictf("NotApproved", "%s is not approved, so it is only observed", name).

@@ -46,7 +46,7 @@ func DrainIfPossible(m *schema.TalosMachine, seen core.Seen) DrainFunc {
 			if *record == nil {
 				*record = &clusterstate.Evacuation{Owner: owner, Since: in.Timestamp()}
 			}
-			(*record).Undrained = why
+			(*record).Undrained = diag.New(why)
 		}
 		return Drain(in, machine, owner, record)
 	}
@@ -172,7 +172,7 @@ func (x Disruption) drain(d *Decision) Progress {
 	begins := p.Act != nil && !reachedNode(before)
 	if begins && x.Gates.Operation == "" && !seekDrainPermit(d, x.Machine) {
 		*x.Record = before
-		return Progress{Stuck: memory.FailedDrain.Diagnose()}
+		return Progress{Stuck: memory.FailedDrain.Cause}
 	}
 	if e := *x.Record; e != nil && e.Drained {
 		memory.FailedDrain = nil
@@ -187,7 +187,7 @@ func (x Disruption) drain(d *Decision) Progress {
 func (x Disruption) awaitReturn(d *Decision) Progress {
 	missing := awaitMachine(d, x.Machine, x.Boot)
 	switch e := *x.Record; {
-	case missing != "", x.IgnoreNode, e != nil && e.Undrained != "", core.AwaitsEtcd(d.Next), d.Etcd.ReadOnly(): // During an alarm, no Node is updated.
+	case missing != "", x.IgnoreNode, e != nil && e.Undrained != diag.None, core.AwaitsEtcd(d.Next), d.Etcd.ReadOnly(): // During an alarm, no Node is updated.
 		return Progress{Wait: diag.New(missing)}
 	case d.In.Kubernetes == nil:
 		return Progress{NeedKubernetes: true}

@@ -32,7 +32,7 @@ func (e Progress) Done() bool { return e == Progress{} }
 func Drain(in *core.Input, machine, owner string, kept **clusterstate.Evacuation) Progress {
 	if m := in.Cluster.Machine(machine); m != nil && core.IsControlPlane(m) && owner != core.LockUpgrade && !drain.Over(*kept) && core.ViewEtcd(in).ReadOnly() {
 		*kept = cmp.Or(*kept, &clusterstate.Evacuation{Owner: owner, Since: in.Timestamp(), Lifted: true})
-		(*kept).Undrained = machine + " was not drained, because Kubernetes accepts no writes while etcd has an alarm"
+		(*kept).Undrained = diag.New(machine + " was not drained, because Kubernetes accepts no writes while etcd has an alarm")
 	}
 	if e := *kept; (e == nil || e.NodeUID == "") && in.Kubernetes != nil && keepsPodsIfAlone(in, machine) && !podsCanMove(in, machine) {
 		return SkipDrain(in, machine, owner, kept, "no other node could take its pods")
@@ -57,9 +57,9 @@ func SkipDrain(in *core.Input, machine, owner string, kept **clusterstate.Evacua
 	e := &clusterstate.Evacuation{Owner: owner, Since: in.Timestamp(), Lifted: true}
 	message := fmt.Sprintf("%s was not drained: %s", machine, why)
 	if _, known := in.Kubernetes.Nodes[machine]; known {
-		e.Skipped = message
+		e.Skipped = diag.New(message)
 	} else {
-		e.Undrained = message
+		e.Undrained = diag.New(message)
 	}
 	*kept = e
 	return Progress{}
@@ -67,10 +67,10 @@ func SkipDrain(in *core.Input, machine, owner string, kept **clusterstate.Evacua
 
 // DrainNote returns the suffix for a result message if the machine was not drained.
 func DrainNote(e *clusterstate.Evacuation) string {
-	if e == nil || e.Undrained == "" && e.Skipped == "" {
+	if e == nil || e.Undrained == diag.None && e.Skipped == diag.None {
 		return ""
 	}
-	return "; " + cmp.Or(e.Undrained, e.Skipped)
+	return "; " + cmp.Or(e.Undrained, e.Skipped).String()
 }
 
 // DrainNode cordons a machine for owner and evicts its pods until none is left and its volumes are
@@ -106,7 +106,7 @@ func DrainNode(in *core.Input, machine, owner string, kept **clusterstate.Evacua
 		return Progress{Stuck: diag.Newf("cannot drain %s: %s", machine, doubt)}
 	}
 	if !known {
-		e.Undrained = machine + " has no Node in Kubernetes, so there is nothing to drain"
+		e.Undrained = diag.New(machine + " has no Node in Kubernetes, so there is nothing to drain")
 		return Progress{}
 	}
 	if e.NodeUID != node.UID {

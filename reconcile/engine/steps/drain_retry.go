@@ -39,7 +39,7 @@ func RecordFailedDrain(d *Decision, machine string, e *clusterstate.Evacuation, 
 	failed.Permitted = false
 	failed.Settings = DrainSettings(d.In)
 	failed.Epoch = d.Next.Writer.Epoch
-	failed.SetCause(why)
+	failed.Cause = why
 }
 
 // RecordInterruptedDrain counts a drain that a commit ends before it has finished. Frequent
@@ -103,7 +103,7 @@ func AwaitDrainRetry(d *Decision, machine string, operation remedy.Remedy) diag.
 // DescribeFailedDrain returns why a machine's drain has failed, when it is repeated, and the remedies.
 func DescribeFailedDrain(d *Decision, machine string, operation remedy.Remedy) diag.Message {
 	failed := d.Next.Machines[machine].FailedDrain
-	why := failed.Diagnose()
+	why := failed.Cause
 	if result := d.In.LastJobResult(dryRun(d, machine)); result.Failure != "" {
 		advice := strings.FieldsFunc(result.Output, func(r rune) bool { return r == '\n' })
 		why = diag.Newf("cannot drain %s: %s", machine, result.Failure).With(adviceRemedies(advice)...)

@@ -56,7 +56,7 @@ func (w gateWait) keep() bool {
 		return len(w.Gates) > 0
 	case slices.Contains(w.awaited, w.GateWait):
 		return true
-	case worstGate(w.Gates).Message == "", disrupting(w.Next, w.Machine):
+	case worstGate(w.Gates).Message == diag.None, disrupting(w.Next, w.Machine):
 		return false
 	}
 	for n := range w.Gates {
@@ -89,7 +89,7 @@ func disrupting(s *clusterstate.State, machine string) bool {
 func GatesDelayed(d *Decision) bool {
 	return len(d.awaited) == 0 || slices.ContainsFunc(d.awaited, func(w *clusterstate.GateWait) bool {
 		return slices.ContainsFunc(w.Gates, func(g clusterstate.GateStatus) bool {
-			return g.Message != "" && (gateWait{d, w}).age(g.Since) >= d.In.Timing.Patience
+			return g.Message != diag.None && (gateWait{d, w}).age(g.Since) >= d.In.Timing.Patience
 		})
 	})
 }
@@ -100,7 +100,7 @@ func GateVerdict(d *Decision) (v core.Verdict) {
 	for _, w := range s.GateWaits {
 		switch g, op := worstGate(w.Gates), core.AcceptedOperation(s, w.Owner); {
 		case g.Blocked && op != nil:
-			return core.Verdictf("GateBlocked", "operation %s is paused: %s", op.Name, cmp.Or(op.Failure(), diag.New(g.Message)))
+			return core.Verdictf("GateBlocked", "operation %s is paused: %s", op.Name, cmp.Or(op.Failure, g.Message))
 		case g.Blocked:
 			return core.Verdictf("GateBlocked", "the %s waits at %s: %s", w.Owner, w.Machine, g.Message).
 				With(d.Plan.Waits.Of(w.Machine).Remedies()...).With(d.openGate(g.Name)...)

@@ -2,7 +2,6 @@ package steps
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -92,12 +91,12 @@ func AwaitGates(d *Decision, machine, owner string, r GateRequest) Progress {
 	case worst.Blocked && repair:
 		return Progress{}
 	case worst.Blocked && r.Operation != "":
-		return Progress{Stuck: diag.New(worst.Message).With(d.diskRepairs(worst, remedy.Resume)...).
+		return Progress{Stuck: worst.Message.With(d.diskRepairs(worst, remedy.Resume)...).
 			With(remedy.Do("fix the cause").Then(remedy.Resume), remedy.Cancel.Then(remedy.Do("sign another with --skip-gates")))}
-	case worst.Message == "" && d.In.Kubernetes.Problem != "":
+	case worst.Message == diag.None && d.In.Kubernetes.Problem != "":
 		return Progress{Wait: diag.New(d.In.Kubernetes.Problem)} // The machine's Node is not known.
 	default:
-		return Progress{Wait: diag.New(worst.Message)}
+		return Progress{Wait: worst.Message}
 	}
 }
 
@@ -168,7 +167,7 @@ func (w gateWait) track(gate healthgate.Gate, result healthgate.Result, exits []
 	case result.Open:
 		g.OpenSince = cmp.Or(g.OpenSince, now)
 		if w.In.ElapsedAtLeast(g.OpenSince) >= gate.Hold {
-			g.Message = ""
+			g.Message = diag.None
 			g.Since = time.Time{}
 			g.Blocked = false
 			return g
@@ -191,7 +190,7 @@ func (w gateWait) track(gate healthgate.Gate, result healthgate.Result, exits []
 		state = "has not passed within " + duration.Format(gate.Timeout)
 	}
 	w.Plan.Busy = w.Plan.Busy || result.Open || !g.Blocked
-	g.Message = fmt.Sprintf("gate %s %s: %s", gate.Name, state, result.Message)
+	g.Message = diag.Newf("gate %s %s: %s", gate.Name, state, result.Message)
 	return g
 }
 
@@ -215,8 +214,8 @@ func worstGate(gates []clusterstate.GateStatus) clusterstate.GateStatus {
 	for _, matches := range []func(clusterstate.GateStatus) bool{
 		func(g clusterstate.GateStatus) bool { return g.Blocked },
 		func(g clusterstate.GateStatus) bool { return g.Error },
-		func(g clusterstate.GateStatus) bool { return g.Message != "" && g.OpenSince.IsZero() },
-		func(g clusterstate.GateStatus) bool { return g.Message != "" },
+		func(g clusterstate.GateStatus) bool { return g.Message != diag.None && g.OpenSince.IsZero() },
+		func(g clusterstate.GateStatus) bool { return g.Message != diag.None },
 	} {
 		if n := slices.IndexFunc(gates, matches); n >= 0 {
 			return gates[n]

@@ -130,8 +130,8 @@ func ResponseNote(in *core.Input, intent clusterstate.Intent) string {
 		return "; it accepted the request"
 	case intent.Outcome == clusterstate.OutcomeOK:
 		return "; it accepted the request, but Talos drops requests while another sequence is running"
-	case intent.Message != "":
-		return "; its response was: " + intent.Message
+	case intent.Message != diag.None:
+		return "; its response was: " + intent.Message.String()
 	}
 	return "; the request may not have reached it"
 }

@@ -39,7 +39,7 @@ func (w gateWait) eviction(spec schema.RolloutSpec, purpose Purpose) (needed boo
 // passed, and stops if one times out. It only records the need; SyncEvictions makes the calls.
 func (w gateWait) evict(spec schema.StorageSpec, done func(healthgate.LonghornNode) healthgate.Result, others []clusterstate.GateStatus) []clusterstate.GateStatus {
 	last, worst := w.status(healthgate.Eviction), worstGate(others)
-	if started := w.Evicting || last.Blocked; worst.Blocked || worst.Message != "" && !started {
+	if started := w.Evicting || last.Blocked; worst.Blocked || worst.Message != diag.None && !started {
 		w.Evicting = false
 		return others
 	}

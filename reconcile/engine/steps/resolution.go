@@ -77,8 +77,8 @@ func TimedOut(message string) Outcome {
 // RefusedByMachine returns the outcome of a call that was rejected or never sent.
 func RefusedByMachine(intent clusterstate.Intent) Outcome {
 	if intent.Withdrawn {
-		return Ineffective(intent.Message)
+		return Ineffective(intent.Message.String())
 	}
-	return Outcome{Result: ResolveNoEffect, Message: diag.New("the machine refused it: " + intent.Message),
-		Failure: diag.Newf("%s refused the %s call: %s", intent.Machine, intent.Action, cmp.Or(intent.Message, "no reason given"))}
+	return Outcome{Result: ResolveNoEffect, Message: diag.New("the machine refused it: " + intent.Message.String()),
+		Failure: diag.Newf("%s refused the %s call: %s", intent.Machine, intent.Action, cmp.Or(intent.Message, diag.New("no reason given")))}
 }

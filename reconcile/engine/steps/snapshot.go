@@ -25,11 +25,11 @@ func AwaitSnapshot(d *Decision, order core.BackupOrder) Progress {
 	}
 	switch snapshotPhaseOf(d.In, memory.Request, order.Digest) {
 	case snapshotOverdue:
-		return failed(memory.Ready.Diagnose())
+		return failed(memory.Ready.Message)
 	case snapshotStored:
 		return Progress{}
 	case snapshotFailed:
-		return failed(diag.New(memory.Request.Outcome))
+		return failed(memory.Request.Outcome)
 	case snapshotDue:
 		if len(d.Plan.Backups) == 0 {
 			order.At = d.In.Timestamp()

@@ -16,9 +16,9 @@ func StagedConfigWait(s *clusterstate.State, name string) diag.Message {
 		withDrain.Awaits = "you have let its pods be evicted"
 		return diag.Newf("%s: %s", cause, r.Cause).With(withDrain, SkipDrainRemedy(core.Reboot(name)))
 	}
-	if r != nil && r.Stopped != "" {
+	if r != nil && r.Stopped != diag.None {
 		// A plain reboot may fail as the rollout did, so the remedies of the stop apply.
-		return diag.Newf("%s: %s", cause, r.Diagnose())
+		return diag.Newf("%s: %s", cause, r.Stopped)
 	}
 	return cause.With(remedy.Run("ichor node reboot %s", name).When("if it is staged"))
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
@@ -19,7 +20,7 @@ func TestRemedies_OmitRemovalDuringTry(t *testing.T) {
 	}{
 		"no try":           {clusterstate.State{}, true},
 		"another's try":    {clusterstate.State{Flights: statetest.RollingOut(&clusterstate.RolloutState{Machine: "b", Phase: clusterstate.PhaseTried})}, true},
-		"a stopped try":    {clusterstate.State{Flights: statetest.RollingOut(&clusterstate.RolloutState{Machine: "a", Phase: clusterstate.PhaseTried, Stopped: "late"})}, true},
+		"a stopped try":    {clusterstate.State{Flights: statetest.RollingOut(&clusterstate.RolloutState{Machine: "a", Phase: clusterstate.PhaseTried, Stopped: diag.New("late")})}, true},
 		"a try being sent": {clusterstate.State{Flights: statetest.RollingOut(&clusterstate.RolloutState{Machine: "a", Phase: clusterstate.PhaseTry})}, false},
 		"an active try":    {clusterstate.State{Flights: statetest.RollingOut(&clusterstate.RolloutState{Machine: "a", Phase: clusterstate.PhaseTried})}, false},
 		"a try of CAs":     {clusterstate.State{Flights: statetest.Calling(&clusterstate.Intent{Machine: "a", Action: string(core.ActTryCAs)})}, false},

@@ -1,6 +1,7 @@
 package trial
 
 import (
+	"fmt"
 	"slices"
 
 	"ichor.maesh.dev/internal/helper/xslices"
@@ -57,8 +58,9 @@ func acceptLosses(d *steps.Decision, t *clusterstate.Trial) {
 	for name := range t.Machines {
 		findings := findingsOf(t, name)
 		if len(findings) > 0 {
-			message := diag.Newf("accepted after commit %.12s: %s", commitHeldBy(t, findings[0]), Describe(findings))
-			core.RaiseCondition(d.In, d.Next.Machines[name], core.WorkloadLossAccepted, message)
+			commit := fmt.Sprintf("%.12s", commitHeldBy(t, findings[0]))
+			message := diag.Newf("accepted after commit %s: %s", commit, Describe(findings))
+			core.RaiseConditionAbout(d.In, d.Next.Machines[name], core.WorkloadLossAccepted, commit, message)
 		}
 	}
 	d.Next.Trial = nil

@@ -8,6 +8,7 @@ import (
 
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/kube/workload"
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/regression"
 	"ichor.maesh.dev/reconcile/engine/steps"
@@ -44,7 +45,7 @@ func Compare(d *steps.Decision) {
 	case requested:
 		return
 	case unreadable:
-		t.Unread = cmp.Or(t.Unread, &clusterstate.Unread{Since: d.In.Timestamp(), Problem: readProblem(d), Commit: t.Commit})
+		t.Unread = cmp.Or(t.Unread, &clusterstate.Unread{Since: d.In.Timestamp(), Problem: diag.New(readProblem(d)), Commit: t.Commit})
 	case read:
 		t.Unread = nil
 		scene := sceneOf(d, t)
@@ -213,7 +214,7 @@ func checkHealth(d *steps.Decision, t *clusterstate.Trial, name string) []cluste
 		message = name + " went down before it had passed the check"
 	}
 	return []clusterstate.Finding{{
-		Machine: name, Kind: workload.Machine, Name: name, Symptom: clusterstate.SymptomFails, Message: message,
+		Machine: name, Kind: workload.Machine, Name: name, Symptom: clusterstate.SymptomFails, Message: diag.New(message),
 		Unobserved: offOnRequest(d, name), // It then holds the change, but fails no commit.
 	}}
 }

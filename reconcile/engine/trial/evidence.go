@@ -1,7 +1,6 @@
 package trial
 
 import (
-	"fmt"
 	"slices"
 
 	"ichor.maesh.dev/internal/helper/xslices"
@@ -23,7 +22,7 @@ func unobserved(d *steps.Decision, t *clusterstate.Trial, scene regression.Scene
 		place := scene.Places[node.Name]
 		switch {
 		case f.Phase.Reported() && onlyScaledDown(t, scene, f):
-			f.Message = fmt.Sprintf("%s %s lacked pods, and no further one has started since it was scaled down", f.Kind, f.Name)
+			f.Message = diag.Newf("%s %s lacked pods, and no further one has started since it was scaled down", f.Kind, f.Name)
 		case f.Symptom == clusterstate.SymptomElsewhere:
 			// Until it is reported, pods that cannot be judged hold a change only while Ichor's own work hides them.
 			if !f.Phase.Reported() && t.Phase != clusterstate.TrialWorking {
@@ -34,7 +33,7 @@ func unobserved(d *steps.Decision, t *clusterstate.Trial, scene regression.Scene
 			}
 		case place.Standing != regression.Changed:
 		case podsHaveLeft(d, t, scene, place, f):
-			f.Message = fmt.Sprintf("%s %s failed on %s, and none of its pods has run there for %s since", f.Kind, f.Name, f.Machine, duration.Format(settlingTime(d)))
+			f.Message = diag.Newf("%s %s failed on %s, and none of its pods has run there for %s since", f.Kind, f.Name, f.Machine, duration.Format(settlingTime(d)))
 		default:
 			continue
 		}

@@ -1,12 +1,12 @@
 package trial
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/kube/workload"
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/statefile/clusterstate"
@@ -132,7 +132,7 @@ func recordOverwrite(t *clusterstate.Trial, failure clusterstate.Finding, settin
 		Phase: failure.Phase, Since: failure.Since, Commit: failure.Commit, Parts: slices.Clone(failure.Parts), Edits: failure.Edits,
 		Kernel: map[string]string{setting: failure.Kernel[setting]},
 	}
-	f.Message = fmt.Sprintf("%s %s failed while %s was in effect on %s, and another program has overwritten that setting since",
+	f.Message = diag.Newf("%s %s failed while %s was in effect on %s, and another program has overwritten that setting since",
 		failure.Kind, failure.Name, setting, f.Machine)
 	if xslices.Find(t.Findings, func(other clusterstate.Finding) bool { return keyOf(other) == keyOf(f) }) == nil {
 		t.Findings = append(t.Findings, f)

@@ -1,7 +1,6 @@
 package trial
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 
@@ -256,11 +255,11 @@ func awaitProbe(d *steps.Decision, job core.Action, result core.JobResult, earli
 	f := clusterstate.Finding{Machine: job.Machine, Kind: probeSubject.Kind, Name: probeSubject.Name, Symptom: clusterstate.SymptomFails}
 	switch {
 	case result.Failure != "":
-		f.Message = fmt.Sprintf("a new pod does not start on %s: %s", job.Machine, result.Failure)
+		f.Message = diag.Newf("a new pod does not start on %s: %s", job.Machine, result.Failure)
 	case probeHasFailed(earlier):
 		f.Message = earlier.Message // The failure lasts until a probe passes.
 	default:
-		f.Message = "a probe pod has yet to start on " + job.Machine
+		f.Message = diag.New("a probe pod has yet to start on " + job.Machine)
 		f.Symptom = clusterstate.SymptomNotStarted
 		f.Starting = true
 	}

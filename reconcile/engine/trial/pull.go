@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/kube/workload"
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile/engine/canary"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
@@ -56,7 +57,7 @@ func checkPulls(d *steps.Decision, t *clusterstate.Trial, name string) (found []
 		if result.Failure != "" {
 			message += ": " + result.Failure
 		}
-		found = append(found, clusterstate.Finding{Machine: name, Kind: workload.Registry, Name: p.Registry, Symptom: clusterstate.SymptomFails, Message: message})
+		found = append(found, clusterstate.Finding{Machine: name, Kind: workload.Registry, Name: p.Registry, Symptom: clusterstate.SymptomFails, Message: diag.New(message)})
 	}
 	m.Pulls = remaining
 	return found

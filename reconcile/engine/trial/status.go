@@ -48,7 +48,7 @@ func reportRegression(d *steps.Decision, name string, memory *clusterstate.Machi
 		since = had.Since
 	}
 	condition := clusterstate.Condition{Type: core.WorkloadsRegressed, Status: true, Reason: v.Reason, Since: since}
-	condition.SetMessage(v.Message)
+	condition.Message = v.Message
 	core.SetCondition(memory, condition)
 }
 
@@ -114,7 +114,7 @@ func hasFailed(f clusterstate.Finding) bool {
 
 // Describe names the first few findings.
 func Describe(findings []clusterstate.Finding) string {
-	texts := xslices.Map(findings[:min(len(findings), maxNamed)], func(f clusterstate.Finding) string { return f.Message })
+	texts := xslices.Map(findings[:min(len(findings), maxNamed)], func(f clusterstate.Finding) string { return f.Message.String() })
 	if more := len(findings) - maxNamed; more > 0 {
 		texts = append(texts, fmt.Sprintf("%d more are worse", more))
 	}
@@ -139,7 +139,7 @@ func MachineVerdict(d *steps.Decision, name string) core.Verdict {
 	}
 	detail := cmp.Or(Describe(findingsOf(t, name)), "they are being compared")
 	if t.Unread != nil {
-		detail = t.Unread.Problem
+		detail = t.Unread.Problem.String()
 	}
 	return core.Verdictf(core.ReasonCheckingWorkloads, "waiting for the workloads of %s to recover from its change: %s", name, detail)
 }

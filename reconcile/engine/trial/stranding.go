@@ -7,6 +7,7 @@ import (
 
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/kube/workload"
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/regression"
@@ -161,13 +162,13 @@ func describeMoves(d *steps.Decision, moves []move) *clusterstate.Stranding {
 		for _, name := range m.to {
 			if canGoFirst(d, name, held) {
 				message := fmt.Sprintf("%s must first be able to take the pods of %s", name, m.owner)
-				return &clusterstate.Stranding{Phase: clusterstate.StrandingAwaitsNode, Machines: held, Message: message}
+				return &clusterstate.Stranding{Phase: clusterstate.StrandingAwaitsNode, Machines: held, Message: diag.New(message)}
 			}
 		}
 		stranded = append(stranded, m.owner)
 	}
 	message := fmt.Sprintf("the new labels or taints of %s would leave no available Node for %s", plural.List(held, maxNamed), plural.List(stranded, maxNamed))
-	return &clusterstate.Stranding{Phase: clusterstate.StrandingNoNode, Machines: held, Message: message}
+	return &clusterstate.Stranding{Phase: clusterstate.StrandingNoNode, Machines: held, Message: diag.New(message)}
 }
 
 // predictStranding returns the next value of Trial.Stranding.
@@ -198,7 +199,7 @@ func PreviewStranding(d *steps.Decision) string {
 	if !Compared(d) || !Strands(d.Next.Trial) {
 		return ""
 	}
-	return d.Next.Trial.Stranding.Message
+	return d.Next.Trial.Stranding.Message.String()
 }
 
 // Strands reports whether no machine can take the pods that a change would evict. t may be nil.

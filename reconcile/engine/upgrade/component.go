@@ -74,7 +74,7 @@ func stepPhaseOf(d *steps.Decision, c *clusterstate.ComponentUpgrade, seen core.
 	if takesImages && !backsOff && len(dueChanges(c, seen)) > 0 {
 		return settingImages
 	}
-	if c.Stopped != "" {
+	if c.Stopped != diag.None {
 		return stepFailed
 	}
 	return restarting
@@ -116,8 +116,8 @@ func advanceComponent(d *steps.Decision, c *clusterstate.ComponentUpgrade) steps
 	switch {
 	case phase == stepFailed:
 	case stepIsLate(d, c) && !d.In.Stabilizing(c.Machine):
-		c.SetStopped(diag.Newf("%s did not finish within %s: %s", describeStep(c), d.In.Timing.ComeBack, missing).
-			With(remedy.Revert, core.RepairMachine))
+		c.Stopped = diag.Newf("%s did not finish within %s: %s", describeStep(c), d.In.Timing.ComeBack, missing).
+			With(remedy.Revert, core.RepairMachine)
 	case needsConfig && !d.IsPaused(c.Machine):
 		return waiting(diag.Newf("%s first gets the config in Git, which may repair it (%s)", c.Machine, missing))
 	case steps.YieldsToReturn(d, c.Machine, d.In.Elapsed(c.Since)):
@@ -125,7 +125,7 @@ func advanceComponent(d *steps.Decision, c *clusterstate.ComponentUpgrade) steps
 	default:
 		return working("%s (%s)", describeStep(c), missing)
 	}
-	return steps.Result{Verdict: core.Verdict{Reason: "UpgradeStopped", Message: d.PastPause(c.Machine, c.Diagnose())}}
+	return steps.Result{Verdict: core.Verdict{Reason: "UpgradeStopped", Message: d.PastPause(c.Machine, c.Stopped)}}
 }
 
 // leavesMachine reports whether a step ends because Git excludes its machine. An upgrade never continues without
@@ -139,7 +139,7 @@ func leavesMachine(d *steps.Decision, c *clusterstate.ComponentUpgrade) bool {
 	if d.IsPaused(c.Machine) && core.IsControlPlane(m) {
 		return healthy
 	}
-	return d.Leaves(c.Machine, !healthy || c.Stopped != "")
+	return d.Leaves(c.Machine, !healthy || c.Stopped != diag.None)
 }
 
 // wasRefused reports whether a step has used up its attempts, and its machine has none of its images.
@@ -151,7 +151,7 @@ func wasRefused(c *clusterstate.ComponentUpgrade, seen core.Seen) bool {
 }
 
 func setImages(d *steps.Decision, c *clusterstate.ComponentUpgrade, seen core.Seen) steps.Result {
-	if stepIsLate(d, c) && c.Stopped == "" && c.Failures < maxFailures {
+	if stepIsLate(d, c) && c.Stopped == diag.None && c.Failures < maxFailures {
 		c.Since = d.In.Timestamp() // The component has not had its time yet, as after an agent's absence.
 	}
 	due := dueChanges(c, seen)
@@ -188,7 +188,7 @@ func revertIfSuperseded(d *steps.Decision, c *clusterstate.ComponentUpgrade, see
 		if target == "" || target == i.To || i.To == i.From {
 			return false
 		}
-		return lowered || c.Stopped != ""
+		return lowered || c.Stopped != diag.None
 	}
 	if !slices.ContainsFunc(core.ImageChanges(c), superseded) {
 		return

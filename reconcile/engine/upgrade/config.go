@@ -85,7 +85,7 @@ func configToStage(d *steps.Decision, m *schema.TalosMachine, signed bool) (dige
 		return "", diag.None
 	}
 	own := d.Next.FlightOf(name)
-	failedHere := own.Rollback != nil || own.Rollout != nil && own.Rollout.Stopped != "" && own.Rollout.Digest == seen.Config.Wanted
+	failedHere := own.Rollback != nil || own.Rollout != nil && own.Rollout.Stopped != diag.None && own.Rollout.Digest == seen.Config.Wanted
 	paired := core.ChangesContents(d.Next.Machines[name], seen)
 	objection = cmp.Or(admit.Send(d, *stageCall(d, m)).Message, admit.SharedWait(d, name))
 	switch {

@@ -132,7 +132,7 @@ func awaitsImage(d *steps.Decision, name string, seen core.Seen) diag.Message {
 // failedUpgrades returns the machines whose upgrade has stopped or has damaged their workloads.
 func failedUpgrades(s *clusterstate.State) (names []string) {
 	for _, f := range core.Upgrades(s) {
-		if f.Node != nil && f.Node.Stopped != "" {
+		if f.Node != nil && f.Node.Stopped != diag.None {
 			names = append(names, f.Node.Machine)
 		}
 	}
@@ -152,7 +152,7 @@ func stoppedWithConfig(s *clusterstate.State, name string) string {
 		if n == nil || n.Machine == name || n.Config == "" {
 			continue
 		}
-		if n.Phase == clusterstate.UpgradeReboot && n.Stopped != "" && canary.Is(s, n.Machine) {
+		if n.Phase == clusterstate.UpgradeReboot && n.Stopped != diag.None && canary.Is(s, n.Machine) {
 			return n.Machine
 		}
 	}
@@ -197,7 +197,7 @@ func underWay(d *steps.Decision) bool {
 
 // interrupted reports whether the upgrade may be waiting for something that usually ends within minutes.
 func interrupted(d *steps.Decision) bool {
-	if d.Next.Revision.Problem != "" {
+	if d.Next.Revision.Problem != diag.None {
 		return true
 	}
 	return slices.ContainsFunc(d.Wanted, func(name string) bool { return core.RecentlyUnhealthy(d.In, d.Next, name) })
@@ -216,11 +216,11 @@ func stepNeedsConfig(d *steps.Decision, c *clusterstate.ComponentUpgrade, seen c
 	}
 	failsForLong := core.NeedsRepair(d.In, d.Next, c.Machine)
 	return slices.ContainsFunc(core.Problems(seen), func(p health.Problem) bool {
-		if p.Component == health.APIServer && c.Stopped == "" {
+		if p.Component == health.APIServer && c.Stopped == diag.None {
 			return p.CrashLoop // It can take two minutes to restart.
 		}
 		// The other components exit whenever their API server restarts.
-		return failsForLong && (c.Stopped != "" || !core.Problems(seen).Has(health.APIServer))
+		return failsForLong && (c.Stopped != diag.None || !core.Problems(seen).Has(health.APIServer))
 	})
 }
 

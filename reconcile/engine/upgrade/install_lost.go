@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/statefile/clusterstate"
@@ -31,7 +32,7 @@ func (n node) readLostInstall(intent clusterstate.Intent) (_ clusterstate.Intent
 	case result.Output == core.InstallNeverStarted:
 		if core.Repeats(n.Next, n.Machine, core.ActInstall, intent.BootID) {
 			n.stopForRetry(core.Verdictf(reasonInstallFailed, "two installs on %s never started (%s)", n.Machine,
-				cmp.Or(intent.Message, "Ichor stopped before it recorded a response")))
+				cmp.Or(intent.Message, diag.New("Ichor stopped before it recorded a response"))))
 		}
 		return steps.NeverStarted(n.Decision, intent), ""
 	case result.Output == core.InstallerExited(0):
@@ -39,7 +40,7 @@ func (n node) readLostInstall(intent clusterstate.Intent) (_ clusterstate.Intent
 	default:
 		intent.Outcome = clusterstate.OutcomeFailed
 		intent.FailedEarly = false
-		intent.Message = result.Output + ", and its output was lost"
+		intent.Message = diag.New(result.Output + ", and its output was lost")
 	}
 	return intent, ""
 }

@@ -104,7 +104,7 @@ func resolveRefusal(d *steps.Decision, intent clusterstate.Intent) steps.Outcome
 			c.Failures++
 			if c.Failures >= maxFailures {
 				c.Since = d.In.Timestamp()
-				c.SetStopped(outcome.Failure.With(remedy.Revert, remedy.Correct))
+				c.Stopped = outcome.Failure.With(remedy.Revert, remedy.Correct)
 			}
 		}
 		return outcome
@@ -120,7 +120,7 @@ func resolveRefusal(d *steps.Decision, intent clusterstate.Intent) steps.Outcome
 		n.setPhase(clusterstate.UpgradeInstalled)
 	case core.ActStage:
 		if refused {
-			n.stageFailed(intent.Message)
+			n.stageFailed(intent.Message.String())
 		}
 		return outcome
 	default:
@@ -164,7 +164,7 @@ func resolveInstall(d *steps.Decision, intent clusterstate.Intent) steps.Outcome
 		return n.installFailed(intent)
 	}
 	if n.ReplacesDefault && !n.booted() { // The reboot would start the old default entry if the installer has not run.
-		intent.Message = "its result is unknown"
+		intent.Message = diag.New("its result is unknown")
 		return n.installFailed(intent)
 	}
 	return steps.TimedOut("its result is unknown; it is not repeated before the next boot")
@@ -181,7 +181,7 @@ func (n node) installFailed(intent clusterstate.Intent) steps.Outcome {
 		memory.DefaultEntry.Incomplete = true
 	}
 	n.stopForRetry(v)
-	return steps.Done(diag.New(intent.Message))
+	return steps.Done(intent.Message)
 }
 
 // resolveLegacyUpgrade waits for the reboot, which follows even a failed install.
@@ -220,7 +220,7 @@ func resolveSetImage(d *steps.Decision, intent clusterstate.Intent) steps.Outcom
 		}
 		if c != nil && c.Failures > 0 {
 			c.Failures = 0
-			c.SetStopped(diag.None)
+			c.Stopped = diag.None
 			c.Since = d.In.Timestamp()
 		}
 		return steps.Done(diag.New("its config has the image"))
@@ -229,9 +229,9 @@ func resolveSetImage(d *steps.Decision, intent clusterstate.Intent) steps.Outcom
 			c.Failures++
 			if c.Failures >= maxFailures {
 				c.Since = d.In.Timestamp()
-				c.SetStopped(diag.Newf("%s did not accept the %s image in %d attempts (%s); Ichor retries every %s",
-					intent.Machine, component, maxFailures, cmp.Or(intent.Message, "no response"), duration.Format(d.In.Timing.ComeBack)).
-					With(remedy.Revert, core.RepairMachine))
+				c.Stopped = diag.Newf("%s did not accept the %s image in %d attempts (%s); Ichor retries every %s",
+					intent.Machine, component, maxFailures, cmp.Or(intent.Message, diag.New("no response")), duration.Format(d.In.Timing.ComeBack)).
+					With(remedy.Revert, core.RepairMachine)
 			}
 		}
 		return steps.TimedOut("its config does not show the image")

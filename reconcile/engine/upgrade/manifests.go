@@ -77,7 +77,7 @@ func SyncManifests(d *steps.Decision) steps.Result {
 	if result.Done {
 		d.Next.Manifests = nil
 		if result.Output != "" {
-			d.Next.Manifests = &clusterstate.ManifestSync{Unsynced: result.Output, Acknowledged: acknowledged}
+			d.Next.Manifests = &clusterstate.ManifestSync{Unsynced: diag.New(result.Output), Acknowledged: acknowledged}
 		}
 		for _, name := range d.Wanted {
 			if markHandled(d, name, userManifests); !checkOnly {
@@ -120,7 +120,7 @@ func syncJob(d *steps.Decision, policy string, checkOnly bool) core.JobResult {
 // Unsynced lists the objects that the last sync left alone, until they are acknowledged.
 func Unsynced(d *steps.Decision) string {
 	if m := d.Next.Manifests; m != nil && m.Acknowledged == d.In.Cluster.Object.Metadata.Annotations[schema.AnnotationAcknowledged] {
-		return m.Unsynced
+		return m.Unsynced.String()
 	}
 	return ""
 }

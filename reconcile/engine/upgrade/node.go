@@ -222,7 +222,7 @@ func (n node) secondDrainWaits() diag.Message {
 		return v.Message
 	}
 	for _, mate := range core.Upgrades(n.Next) {
-		if mate.Node != nil && mate.Node.Stopped == "" && mate.Node.Evacuation != nil {
+		if mate.Node != nil && mate.Node.Stopped == diag.None && mate.Node.Evacuation != nil {
 			return diag.New("it follows " + mate.Node.Machine)
 		}
 	}

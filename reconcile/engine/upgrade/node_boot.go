@@ -192,7 +192,7 @@ func (n node) acceptBoot() steps.Result {
 		return n.resumeAt(clusterstate.UpgradeUncordon)
 	}
 	if n.Failure == clusterstate.UpgradeStopped {
-		n.SetStopped(why)
+		n.Stopped = why
 		return n.failure()
 	}
 	return n.stop(core.Verdict{Reason: "UpgradeStopped", Message: why})

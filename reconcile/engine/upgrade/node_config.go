@@ -103,7 +103,7 @@ func resolveStage(d *steps.Decision, intent clusterstate.Intent) steps.Outcome {
 		return steps.Done(diag.New("the config is staged for the next boot"))
 	case steps.Elapsed(d.In, d.Next, intent, d.In.Timing.Call):
 		if intent.Outcome != "" { // Without one, the agent died and the machine is not at fault.
-			n.stageFailed(cmp.Or(intent.Message, "no response"))
+			n.stageFailed(cmp.Or(intent.Message, diag.New("no response")).String())
 		}
 		return steps.TimedOut("the machine does not show the config")
 	}
@@ -141,7 +141,7 @@ func (n node) configFailed() bool {
 func (n node) rollBackConfig() {
 	seen := n.seen()
 	cause := fmt.Sprintf("%s, after it booted with Talos %s", core.Unhealthy(n.In, n.Next, n.Machine), seen.TalosVersion)
-	rollback := &clusterstate.Rollback{Machine: n.Machine, Digest: seen.Config.Wanted, To: n.ConfigFrom, Cause: cause}
+	rollback := &clusterstate.Rollback{Machine: n.Machine, Digest: seen.Config.Wanted, To: n.ConfigFrom, Cause: diag.New(cause)}
 	// After the install, Git renders the same config with the new installer.
 	if seen.Config.Wanted != seen.Config.Active && !seen.Config.OnlyInstaller {
 		rollback.Digest = seen.Config.Active

@@ -29,7 +29,7 @@ func (n node) watchDrain() steps.Result {
 		}
 	}
 	if why := steps.AwaitDrainRetry(n.Decision, n.Machine, n.undrainedExit()); why != diag.None {
-		n.SetStopped(why)
+		n.Stopped = why
 		return n.stayStopped()
 	}
 	if n.phase() == secondDrainFailed {

@@ -13,7 +13,7 @@ import (
 // failure reports a stopped upgrade. The record has the cause. What the machine runs and which entry
 // it boots next can change afterwards, so they come from the latest observation.
 func (n node) failure() steps.Result {
-	message := n.Diagnose()
+	message := n.Stopped
 	if n.Installs == 0 {
 		return steps.Result{Verdict: core.Verdict{Reason: string(n.Failure), Message: message}}
 	}

@@ -1,6 +1,7 @@
 package upgrade
 
 import (
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/statefile/clusterstate"
 )
@@ -39,7 +40,7 @@ const (
 )
 
 func phaseOf(n *clusterstate.NodeUpgrade) nodePhase {
-	if n.Stopped != "" {
+	if n.Stopped != diag.None {
 		return failureOf(n)
 	}
 	switch n.Phase {

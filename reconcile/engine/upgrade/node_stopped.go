@@ -14,7 +14,7 @@ import (
 // stop ends the rollout at this machine.
 func (n node) stop(v core.Verdict) steps.Result {
 	n.Failure = clusterstate.UpgradeFailure(v.Reason)
-	n.SetStopped(v.Message)
+	n.Stopped = v.Message
 	n.Since = n.In.Timestamp()
 	return n.failure()
 }
@@ -96,7 +96,7 @@ func (n node) stayStopped() steps.Result {
 
 func (n node) resumeAt(step clusterstate.UpgradePhase) steps.Result {
 	n.Failure = ""
-	n.SetStopped(diag.None)
+	n.Stopped = diag.None
 	return n.enter(step)
 }
 

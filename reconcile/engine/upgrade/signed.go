@@ -127,7 +127,7 @@ func startSigned(d *steps.Decision, m *schema.TalosMachine, op *clusterstate.Ope
 	if why := cmp.Or(CheckSigned(d, m, spec)); why != diag.None {
 		return waiting(why)
 	}
-	if n := d.Next.FlightOf(name).Node; n != nil && n.Stopped == "" {
+	if n := d.Next.FlightOf(name).Node; n != nil && n.Stopped == diag.None {
 		if n.Image != spec.Image {
 			return waiting(diag.Newf("%s is still being upgraded to %s", name, n.Image))
 		}

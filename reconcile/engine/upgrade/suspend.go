@@ -3,6 +3,7 @@ package upgrade
 import (
 	"golang.org/x/mod/semver"
 
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/statefile/clusterstate"
@@ -41,7 +42,7 @@ func Suspend(d *steps.Decision) {
 // settled reports whether nothing was installed, or the machine is healthy and needs no more of it.
 func (n node) settled() bool {
 	if n.Phase == clusterstate.UpgradeDrain || n.Phase == clusterstate.UpgradeInstall {
-		return n.Stopped == "" || n.retargeted()
+		return n.Stopped == diag.None || n.retargeted()
 	}
 	if !n.healthy() {
 		return false
@@ -65,7 +66,7 @@ func componentSettled(d *steps.Decision, c *clusterstate.ComponentUpgrade) bool 
 	case step.To:
 		return awaitComponent(d, c, seen) == ""
 	case step.From:
-		return c.Stopped == "" || seen.Config.Targets.Of(step.Component) != step.To
+		return c.Stopped == diag.None || seen.Config.Targets.Of(step.Component) != step.To
 	}
 	return core.Unhealthy(d.In, d.Next, c.Machine) == ""
 }

@@ -82,7 +82,7 @@ func advanceRequests(d *steps.Decision) steps.Result {
 func takeLock(d *steps.Decision, r steps.Result) {
 	if r.Active && r.Action != nil {
 		r.Action.Lock = core.LockUpgrade
-		d.Next.Lock = cmp.Or(d.Next.Lock, &clusterstate.Lock{Holder: core.LockUpgrade, Reason: "the upgrade of " + r.Action.Machine, Since: d.In.Timestamp()})
+		d.Next.Lock = cmp.Or(d.Next.Lock, &clusterstate.Lock{Holder: core.LockUpgrade, Reason: diag.New("the upgrade of " + r.Action.Machine), Since: d.In.Timestamp()})
 	}
 }
 
@@ -162,7 +162,7 @@ func Interrupt(d *steps.Decision, name, why string) {
 	_, responds := d.In.Observed(name)
 	switch n := (node{Decision: d, NodeUpgrade: f.Node}); {
 	case f.Node == nil:
-		f.Component.SetStopped(cmp.Or(f.Component.Diagnose(), diag.New(why).With(remedy.Revert, core.RepairMachine)))
+		f.Component.Stopped = cmp.Or(f.Component.Stopped, diag.New(why).With(remedy.Revert, core.RepairMachine))
 	case n.phase().stopped():
 	case n.phase() == preparing:
 		n.end()

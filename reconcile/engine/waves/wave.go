@@ -12,6 +12,7 @@ import (
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/kube/drain"
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile/engine/canary"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
@@ -210,7 +211,7 @@ func Together(d *steps.Decision, holder string, wave []clusterstate.Flight, call
 		calls[n].InWave = calls[n].InWave || len(calls) > 1 || core.InWave(d.Next, calls[n].Machine) || core.InWave(d.In.State, calls[n].Machine)
 	}
 	if l := d.Next.Lock; len(wave) > 1 && l != nil && l.Holder == holder {
-		l.Reason = "a wave of " + plural.Of(len(wave), "worker", "workers")
+		l.Reason = diag.New("a wave of " + plural.Of(len(wave), "worker", "workers"))
 	}
 	return steps.Calls(calls)
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/clusterstate"
@@ -41,7 +42,7 @@ func newBench(t *testing.T) *bench {
 }
 
 func (b *bench) condition(reason string) clusterstate.Condition {
-	return clusterstate.Condition{Status: reason == "Ready" || reason == "Succeeded", Reason: reason, Message: "why", Since: b.now}
+	return clusterstate.Condition{Status: reason == "Ready" || reason == "Succeeded", Reason: reason, Message: diag.New("why"), Since: b.now}
 }
 
 func (b *bench) cluster(reason string) { b.state.Ready = b.condition(reason) }
@@ -61,7 +62,7 @@ func (b *bench) machine(name, reason string) {
 func (b *bench) commit(hash string) { b.state.Revision = clusterstate.RevisionState{Applied: hash} }
 
 func (b *bench) refuse(hash, finding string) {
-	b.state.Revision.Refused = &clusterstate.RefusedRevision{Commit: hash, Findings: []string{finding}}
+	b.state.Revision.Refused = &clusterstate.RefusedRevision{Commit: hash, Findings: []diag.Message{diag.New(finding)}}
 }
 
 // expect observes for a while, and checks the priorities and titles of the messages. Every

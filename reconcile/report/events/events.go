@@ -9,6 +9,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 )
 
 // Actions of the events that are logged. Only Resolved is also audited.
@@ -27,7 +28,7 @@ type Event struct {
 	// Audited means that the embedded event belongs in the audit log, whose format is fixed.
 	Audited bool
 	// From and To are the Ready conditions of ClusterChanged and MachineChanged.
-	From, To clusterstate.Condition
+	From, To readout.Shown
 	// Op is the new state of the operation of OperationChanged.
 	Op *clusterstate.OperationState
 	// Revision is set for RevisionRefused and DocumentsIgnored.
@@ -55,13 +56,13 @@ func Between(prev, next *clusterstate.State, resolved ...*core.ResolvedIntent) [
 	if prev.InitialManifests != nil && next.InitialManifests == nil {
 		events = append(events, audited(statefile.Event{Action: "InitialManifestsEnded", Message: "no more objects of the initial manifests will be created"}))
 	}
-	events = appendStatus(events, ClusterChanged, "", prev.Ready, next.Ready)
+	events = appendStatus(events, ClusterChanged, "", next.Cluster.Name, prev.Ready, next.Ready)
 	for _, name := range slices.Sorted(maps.Keys(next.Machines)) {
 		var from clusterstate.Condition
 		if m := prev.Machines[name]; m != nil {
 			from = m.Ready
 		}
-		events = appendStatus(events, MachineChanged, name, from, next.Machines[name].Ready)
+		events = appendStatus(events, MachineChanged, name, next.Cluster.Name, from, next.Machines[name].Ready)
 	}
 	events = append(events, operationEvents(prev, next)...)
 	if old, r := prev.Revision.Refused, next.Revision.Refused; r != nil && (old == nil || old.Commit != r.Commit || !slices.Equal(old.Findings, r.Findings)) {
@@ -73,11 +74,12 @@ func Between(prev, next *clusterstate.State, resolved ...*core.ResolvedIntent) [
 	return events
 }
 
-func appendStatus(events []Event, action, machine string, from, to clusterstate.Condition) []Event {
+func appendStatus(events []Event, action, machine, cluster string, from, to clusterstate.Condition) []Event {
 	if from.Reason == to.Reason && from.Message == to.Message {
 		return events
 	}
-	return append(events, Event{Event: statefile.Event{Action: action, Machine: machine, Message: to.Message}, From: from, To: to})
+	shown := readout.Show(to, cluster)
+	return append(events, Event{Event: statefile.Event{Action: action, Machine: machine, Message: shown.Message}, From: readout.Show(from, cluster), To: shown})
 }
 
 func audited(e statefile.Event) Event { return Event{Event: e, Audited: true} }

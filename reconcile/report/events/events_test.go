@@ -10,24 +10,26 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 )
 
 func busyState() *clusterstate.State {
 	return &clusterstate.State{
 		Origin:    clusterstate.OriginLost,
 		Bootstrap: &clusterstate.BootstrapRecord{Machine: "cp-1", Adopted: true},
-		Ready:     clusterstate.Condition{Reason: "MachinesNotReady", Message: "1 of 3"},
+		Ready:     clusterstate.Condition{Reason: "MachinesNotReady", Message: diag.New("1 of 3")},
 		Machines: map[string]*clusterstate.MachineState{
-			"w-2":  {Ready: clusterstate.Condition{Reason: "NeedsApproval", Message: "wiped"}},
-			"w-1":  {Ready: clusterstate.Condition{Reason: "Unreachable", Message: "timeout"}},
-			"cp-1": {Ready: clusterstate.Condition{Status: true, Reason: "Ready", Message: "fine"}},
+			"w-2":  {Ready: clusterstate.Condition{Reason: "NeedsApproval", Message: diag.New("wiped")}},
+			"w-1":  {Ready: clusterstate.Condition{Reason: "Unreachable", Message: diag.New("timeout")}},
+			"cp-1": {Ready: clusterstate.Condition{Status: true, Reason: "Ready", Message: diag.New("fine")}},
 		},
 		Operations: []*clusterstate.OperationState{{Name: "reboot", Digest: "d1", File: "reboot.yaml", Source: "git", Kind: "node", Action: "reboot",
-			Target: "w-1", Signer: "alice", AcceptedAt: time.Unix(1, 0), Phase: clusterstate.OperationRunning, Step: "drain", Message: "draining"}},
-		Revision: clusterstate.RevisionState{Applied: "c1", NotYet: []string{"a", "b"}, Refused: &clusterstate.RefusedRevision{Commit: "c2", Findings: []string{"bad"}}},
+			Target: "w-1", Signer: "alice", AcceptedAt: time.Unix(1, 0), Phase: clusterstate.OperationRunning, Step: "drain", Message: diag.New("draining")}},
+		Revision: clusterstate.RevisionState{Applied: "c1", NotYet: []string{"a", "b"}, Refused: &clusterstate.RefusedRevision{Commit: "c2", Findings: []diag.Message{diag.New("bad")}}},
 	}
 }
 
@@ -77,12 +79,12 @@ func TestBetween_OperationPhases(t *testing.T) {
 
 func TestBetween_ReportsOnlyChanges(t *testing.T) {
 	prev, next := busyState(), busyState()
-	next.Ready.Since, next.Operations[0].Message = time.Unix(2, 0), "still draining"
+	next.Ready.Since, next.Operations[0].Message = time.Unix(2, 0), diag.New("still draining")
 	require.Empty(t, Between(prev, next, nil))
 
 	next.Machines["w-1"].Ready = clusterstate.Condition{Status: true, Reason: "Ready"}
 	require.Equal(t, []Event{{Event: statefile.Event{Action: MachineChanged, Machine: "w-1"},
-		From: prev.Machines["w-1"].Ready, To: next.Machines["w-1"].Ready}}, Between(prev, next, nil))
+		From: readout.Show(prev.Machines["w-1"].Ready, ""), To: readout.Show(next.Machines["w-1"].Ready, "")}}, Between(prev, next, nil))
 }
 
 func TestLog(t *testing.T) {

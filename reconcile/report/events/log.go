@@ -12,6 +12,7 @@ import (
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 )
 
 // Log writes the events of a cluster to the agent's log.
@@ -28,7 +29,7 @@ func Log(log *slog.Logger, cluster string, events []Event) {
 			logOperation(log, e.Op)
 		case RevisionRefused:
 			log.Error("revision refused; the cluster stays on the last good revision", "commit", e.Revision.Refused.Commit,
-				"applied", e.Revision.Applied, "findings", strings.Join(e.Revision.Refused.Findings, "; "))
+				"applied", e.Revision.Applied, "findings", diag.Join(e.Revision.Refused.Findings...).String())
 		case DocumentsIgnored:
 			log.Warn("ignoring unsupported documents", "documents", strings.Join(e.Revision.NotYet, "; "))
 		}
@@ -54,7 +55,7 @@ func WithRevertText(events []Event, cluster string, text func() string) []Event 
 }
 
 // LogStatus logs a Ready condition at the level of its reason, with the remedy if it needs a person.
-func LogStatus(log *slog.Logger, msg, cluster, machine string, c clusterstate.Condition, args ...any) {
+func LogStatus(log *slog.Logger, msg, cluster, machine string, c readout.Shown, args ...any) {
 	info := reason.Status.Of(c.Reason)
 	args = append(args, "reason", c.Reason, "message", c.Message)
 	hasRemedy := c.Diagnosis != diag.None
@@ -66,13 +67,13 @@ func LogStatus(log *slog.Logger, msg, cluster, machine string, c clusterstate.Co
 
 func logOperation(log *slog.Logger, op *clusterstate.OperationState) {
 	args := []any{"operation", op.Name, "digest", core.Short(op.Digest), "phase", op.Phase, "what", strings.TrimSpace(op.Kind + " " + op.Action),
-		"target", op.Target, "message", op.Message}
+		"target", op.Target, "message", op.Message.String()}
 	if op.Step != "" {
 		args = append(args, "step", op.Step)
 	}
 	switch op.Phase {
 	case clusterstate.OperationRefused, clusterstate.OperationPaused, clusterstate.OperationSkipped:
-		log.Warn("operation", append(args, "reason", cmp.Or(op.Refusal, op.FailureReason))...)
+		log.Warn("operation", append(args, "reason", cmp.Or(diag.New(op.Refusal), op.Failure).String())...)
 	default:
 		log.Info("operation", args...)
 	}

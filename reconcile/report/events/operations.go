@@ -28,7 +28,7 @@ func operationEvents(prev, next *clusterstate.State) []Event {
 		old := cmp.Or(known[op.Digest+" "+op.File], &clusterstate.OperationState{})
 		phaseChanged := old.Phase != op.Phase || old.Pause != op.Pause || old.Refusal != op.Refusal
 		if phaseChanged || old.Step != op.Step {
-			events = append(events, Event{Event: statefile.Event{Action: OperationChanged, Operation: op.Digest, Message: op.Message}, Op: op})
+			events = append(events, Event{Event: statefile.Event{Action: OperationChanged, Operation: op.Digest, Message: op.Message.String()}, Op: op})
 		}
 		if op.Phase == clusterstate.OperationSkipped && old.Phase != op.Phase {
 			skipped = append(skipped, op.Name)
@@ -38,10 +38,10 @@ func operationEvents(prev, next *clusterstate.State) []Event {
 			events = append(events, operationEvent(op, "OperationAccepted", op.Source+" "+op.File))
 		}
 		if action := phaseAction(old, op); phaseChanged && action != "" {
-			events = append(events, operationEvent(op, action, op.Message))
+			events = append(events, operationEvent(op, action, op.Message.String()))
 		}
 		if old.Step != op.Step && op.Step != "" {
-			events = append(events, operationEvent(op, "OperationStep", op.Message))
+			events = append(events, operationEvent(op, "OperationStep", op.Message.String()))
 		}
 	}
 	if len(skipped) > 0 {

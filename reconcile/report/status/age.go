@@ -10,6 +10,7 @@ import (
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 )
 
 // DefaultMaxAge is how long a status stays valid without confirmation by an agent.
@@ -141,7 +142,7 @@ func (c ClusterStatus) Expire(maxAge time.Duration) ClusterStatus {
 		unknown(&m.Ready, &m.Reason, &m.Message)
 		m.Healthy, m.Volumes = false, nil
 		m.HealthUnknown = true
-		m.Conditions = append([]clusterstate.Condition{{Type: "Ready", Reason: m.Reason, Message: m.Message}}, m.otherConditions()...)
+		m.Conditions = append([]readout.Shown{{Type: "Ready", Reason: m.Reason, Message: m.Message}}, m.otherConditions()...)
 	}
 	for n := range c.Backups {
 		b := &c.Backups[n]

@@ -11,6 +11,7 @@ import (
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 )
 
 // Health is whether a cluster works, regardless of whether it matches Git.
@@ -180,7 +181,7 @@ func (c *ClusterStatus) countMachines() string {
 			down = append(down, fmt.Sprintf("%s (%s)", m.Name, condition.Reason))
 		case m.Healthy:
 			healthy++
-		case m.excluded():
+		case m.Excluded():
 			down = append(down, fmt.Sprintf("%s (%s)", m.Name, m.Reason))
 		case m.Managed || m.starting:
 			planned = append(planned, fmt.Sprintf("%s (%s)", m.Name, m.Reason))
@@ -209,7 +210,7 @@ func isMember(removed bool, why string) bool {
 
 // down returns why the machine is down although Ichor did not take it down, or nil. A status that
 // is observed without the state lacks that condition, so it is then derived from the machine's reason.
-func (m MachineStatus) down() *clusterstate.Condition {
+func (m MachineStatus) down() *readout.Shown {
 	if recorded := m.condition(core.ConditionDown); recorded != nil {
 		return recorded
 	}
@@ -217,7 +218,7 @@ func (m MachineStatus) down() *clusterstate.Condition {
 	if m.Healthy || m.excused || !m.member() || !info.Is(reason.Down) && (!m.Managed || info.Is(reason.Degrades)) {
 		return nil
 	}
-	derived := &clusterstate.Condition{Reason: "NotReady"}
+	derived := &readout.Shown{Reason: "NotReady"}
 	derived.SetMessage(m.Diagnose())
 	if info.Is(reason.Down) {
 		derived.Reason, derived.Since = m.Reason, m.since()
@@ -225,9 +226,9 @@ func (m MachineStatus) down() *clusterstate.Condition {
 	return derived
 }
 
-func (m MachineStatus) condition(kind string) *clusterstate.Condition {
+func (m MachineStatus) condition(kind string) *readout.Shown {
 	conditions := m.otherConditions()
-	if n := slices.IndexFunc(conditions, func(c clusterstate.Condition) bool { return c.Type == kind && c.Status }); n >= 0 {
+	if n := slices.IndexFunc(conditions, func(c readout.Shown) bool { return c.Type == kind && c.Status }); n >= 0 {
 		return &conditions[n]
 	}
 	return nil

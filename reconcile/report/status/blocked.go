@@ -7,10 +7,11 @@ import (
 	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 )
 
 // WithoutRecord returns the status of a cluster in Git that has no state, with the reason for that.
-func WithoutRecord(name string, why clusterstate.Condition) ClusterStatus {
+func WithoutRecord(name string, why readout.Shown) ClusterStatus {
 	c := ClusterStatus{
 		Name: name, Seal: "not checked: the state has not been read",
 		Machines: []MachineStatus{}, Backups: []BackupStatus{}, Operations: []OperationStatus{},
@@ -21,7 +22,7 @@ func WithoutRecord(name string, why clusterstate.Condition) ClusterStatus {
 
 // Unreadable returns the status of a cluster whose state has never been read.
 func Unreadable(name string, err error) ClusterStatus {
-	why := clusterstate.Condition{Reason: "StateUnavailable"}
+	why := readout.Shown{Reason: "StateUnavailable"}
 	why.SetMessage(diag.New(err.Error()))
 	c := WithoutRecord(name, why)
 	c.Freshness = &Freshness{}
@@ -29,7 +30,7 @@ func Unreadable(name string, err error) ClusterStatus {
 }
 
 // Block records why the agent's last pass has ended before a decision, which the state cannot show.
-func (c *ClusterStatus) Block(why clusterstate.Condition) {
+func (c *ClusterStatus) Block(why readout.Shown) {
 	c.Ready = false
 	c.Reason = why.Reason
 	c.Message = why.Message
@@ -55,7 +56,7 @@ func (c *ClusterStatus) forgetHealth() {
 
 // BlockedBy returns what an agent publishes after a failed pass at a commit, or nil. A failure that may pass is left
 // out if an earlier pass has worked, because that status still holds until it expires.
-func BlockedBy(why clusterstate.Condition, commit string, hasWorked bool) *statefile.Blocked {
+func BlockedBy(why readout.Shown, commit string, hasWorked bool) *statefile.Blocked {
 	info := reason.Status.Of(why.Reason)
 	if !info.Is(reason.StopsAgent) || hasWorked && !info.Is(reason.NeedsOperator) {
 		return nil
@@ -66,7 +67,7 @@ func BlockedBy(why clusterstate.Condition, commit string, hasWorked bool) *state
 // addBlock adds what a running agent has published about a cluster that it cannot manage.
 func (c *ClusterStatus) addBlock(b *statefile.Blocked) {
 	c.blockedAt = b.Commit
-	c.Block(clusterstate.Condition{Reason: b.Reason, Message: b.Message, Diagnosis: b.Diagnosis})
+	c.Block(readout.Shown{Reason: b.Reason, Message: b.Message, Diagnosis: b.Diagnosis})
 }
 
 // HasReached reports whether the verdict is about a commit or a later one.
@@ -78,7 +79,7 @@ func (c *ClusterStatus) HasReached(commit string) bool {
 }
 
 // notStarted is the reason of a cluster that only the reader's checkout knows.
-func notStarted() (why clusterstate.Condition) {
+func notStarted() (why readout.Shown) {
 	why.Reason = "Starting"
 	why.SetMessage(diag.New("it has no state yet, so no agent or run has read it; if it uses another state, name the clusters of this one"))
 	return why

@@ -214,7 +214,7 @@ func rolloutStatus(s *clusterstate.State) *RolloutStatus {
 	if r == nil {
 		return nil
 	}
-	return &RolloutStatus{Machine: r.Machine, Phase: converge.DescribePhase(r.Phase), Since: OptionalTime(r.Since), Stopped: r.Stopped}
+	return &RolloutStatus{Machine: r.Machine, Phase: converge.DescribePhase(r.Phase), Since: OptionalTime(r.Since), Stopped: r.Stopped.String()}
 }
 
 func upgradeStatus(s *clusterstate.State) *UpgradeStatus {
@@ -227,9 +227,9 @@ func upgradeStatus(s *clusterstate.State) *UpgradeStatus {
 		return clusterstate.Flight{Node: f.Node, Component: f.Component}
 	})
 	if n := f.Node; n != nil {
-		status.Machine, status.Target, status.Stopped = n.Machine, n.Version, n.Stopped
+		status.Machine, status.Target, status.Stopped = n.Machine, n.Version, n.Stopped.String()
 	} else if c := f.Component; c != nil {
-		status.Machine, status.Target, status.Stopped = c.Machine, c.Lead().To, c.Stopped
+		status.Machine, status.Target, status.Stopped = c.Machine, c.Lead().To, c.Stopped.String()
 	}
 	return status
 }
@@ -248,7 +248,7 @@ func backupRequests(operations []*clusterstate.OperationState, name string) (las
 			continue
 		}
 		request := &BackupRequestStatus{Operation: op.Name, Digest: op.Digest, Phase: string(op.Phase), Signer: op.Signer,
-			Message: cmp.Or(op.FailureReason, op.Message), RequestedAt: OptionalTime(op.FirstSeen)}
+			Message: cmp.Or(op.Failure, op.Message).String(), RequestedAt: OptionalTime(op.FirstSeen)}
 		if op.Phase.Over() {
 			last = request
 		} else if pending == nil {

@@ -9,7 +9,7 @@ import (
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/reconcile/engine/core"
-	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 )
 
 // MessageGroup is one message that applies to one or more machines.
@@ -104,7 +104,7 @@ func (c ClusterStatus) Remarks() []MessageGroup {
 }
 
 // otherConditions returns the conditions after Ready, which is the first.
-func (m MachineStatus) otherConditions() []clusterstate.Condition {
+func (m MachineStatus) otherConditions() []readout.Shown {
 	return m.Conditions[min(1, len(m.Conditions)):]
 }
 

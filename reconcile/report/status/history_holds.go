@@ -3,7 +3,6 @@ package status
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/text/printable"
@@ -46,7 +45,7 @@ func (h *recorder) startHolds(c *ClusterStatus, commits []HeldCommit) {
 		}
 		cause := c.describeLoss("")
 		if len(c.findings) > 0 {
-			cause += "; " + c.findings[0].Message
+			cause += "; " + c.findings[0].Message.String()
 		}
 		e.Hold = &clusterstate.Hold{Commit: held.Hash, Cause: printable.Truncate(cause, maxCause), StartedAt: c.worseSince()}
 	}
@@ -81,7 +80,7 @@ func (h *recorder) acceptEndedHolds(c *ClusterStatus, spec *schema.WorkloadsSpec
 				continue
 			}
 			// The setting may name a later commit, which stands for this one too.
-			named := strings.Contains(accepted.Message, fmt.Sprintf("commit %.12s", e.Hold.Commit))
+			named := accepted.Subject == fmt.Sprintf("%.12s", e.Hold.Commit)
 			if named || spec.Accepts(e.Hold.Commit) {
 				later := *e.Hold
 				later.Accepted = true

@@ -6,6 +6,7 @@ import (
 
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 )
 
 // A result is that of all that a commit declares, so only the newest commit can succeed. A commit lands
@@ -105,7 +106,7 @@ func (c *ClusterStatus) hasLanded(changes *clusterstate.Changes, outcome cluster
 
 // awaitsOnlyUpgrade reports whether the machines are healthy, and have all that Git declares but its versions.
 func (c *ClusterStatus) awaitsOnlyUpgrade() bool {
-	defersConfig := func(condition clusterstate.Condition) bool {
+	defersConfig := func(condition readout.Shown) bool {
 		return condition.Status && condition.Type != core.ConditionUpgradePending && slices.Contains(core.NotInEffect, condition.Type)
 	}
 	lacksConfig := c.anyMember(func(m MachineStatus) bool {

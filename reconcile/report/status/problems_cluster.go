@@ -49,7 +49,7 @@ func (c *ClusterStatus) refusedCommit() []Problem {
 		return nil
 	}
 	findings := strings.Join(r.Findings, "; ")
-	message := diag.Load(findings, r.diagnosis)
+	message := cmp.Or(r.message, diag.New(findings))
 	// Every later commit is refused for the same findings, until the mistake is fixed.
 	return []Problem{{ID: RefusedID, Kind: KindChange, Severity: reason.Fault, Reason: "RevisionRefused", Occurrence: findings,
 		Title: fmt.Sprintf("commit %.12s is refused", r.Commit), Cause: message.Cause(),
@@ -121,7 +121,7 @@ func (c *ClusterStatus) backupProblems() (list []Problem) {
 		}
 		if d, info := b.Drill, reason.Backup.Of("DrillFailed"); d != nil && !d.Passed {
 			list = append(list, Problem{ID: "drill/" + b.Name, Kind: KindBackup, Severity: info.Severity, Reason: info.Name, Since: OptionalTime(d.At),
-				Title: fmt.Sprintf("the drill of backup %s failed", b.Name), Cause: d.Snapshot + ": " + d.Problem,
+				Title: fmt.Sprintf("the drill of backup %s failed", b.Name), Cause: d.Snapshot + ": " + d.Problem.String(),
 				Subject: Subject{SubjectBackup, b.Name}, Remedies: info.Remedies})
 		}
 	}

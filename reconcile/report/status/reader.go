@@ -152,7 +152,7 @@ func (r StatusReader) cluster(ctx context.Context, name string, sealer *statefil
 				details.Revision = stored.Revision
 			}
 			if observed.Ready.Reason == core.ReasonCheckingWorkloads {
-				observed.Ready.SetMessage(diag.New("the workload check of the last change has not finished, and nothing is running it"))
+				observed.Ready.Message = diag.New("the workload check of the last change has not finished, and nothing is running it")
 			}
 			state, heartbeat.Details, freshness.Observed = observed, details, true
 			freshness.AgentDown = !freshness.Agentless && freshness.tooOld(r.MaxAge)

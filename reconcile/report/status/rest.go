@@ -3,6 +3,7 @@ package status
 import (
 	"slices"
 
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile/engine/activity"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/trial"
@@ -125,11 +126,11 @@ func (c *ClusterStatus) anyMember(match func(MachineStatus) bool) bool {
 func (m MachineStatus) unreachable() bool { return m.Reason == "Unreachable" }
 
 // excluded reports whether a restore has left the machine out. Only a person can bring it back.
-func (m MachineStatus) excluded() bool { return slices.ContainsFunc(m.Conditions, exclusion.Is) }
+func (m MachineStatus) Excluded() bool { return m.condition(exclusion.Condition) != nil }
 
 // onlyLacksExcluded reports whether the cluster is Ready except for excluded machines.
 func (c *ClusterStatus) onlyLacksExcluded() bool {
-	awaited := c.anyMember(func(m MachineStatus) bool { return !m.Ready && !m.excluded() })
+	awaited := c.anyMember(func(m MachineStatus) bool { return !m.Ready && !m.Excluded() })
 	return c.Reason == "MachinesNotReady" && !awaited
 }
 
@@ -207,17 +208,17 @@ func awaitsGates(wait *clusterstate.GateWait) bool {
 	if slices.ContainsFunc(wait.Gates, func(g clusterstate.GateStatus) bool { return g.Blocked }) {
 		return false
 	}
-	return len(wait.Gates) == 0 || slices.ContainsFunc(wait.Gates, func(g clusterstate.GateStatus) bool { return g.Message != "" })
+	return len(wait.Gates) == 0 || slices.ContainsFunc(wait.Gates, func(g clusterstate.GateStatus) bool { return g.Message != diag.None })
 }
 
 // unfinished reports whether a flight has a rollback, or a change that has not stopped.
 func unfinished(f clusterstate.Flight) bool {
 	switch {
-	case f.Rollout != nil && f.Rollout.Stopped == "":
+	case f.Rollout != nil && f.Rollout.Stopped == diag.None:
 		return true
-	case f.Node != nil && f.Node.Stopped == "":
+	case f.Node != nil && f.Node.Stopped == diag.None:
 		return true
-	case f.Component != nil && f.Component.Stopped == "":
+	case f.Component != nil && f.Component.Stopped == diag.None:
 		return true
 	}
 	return f.Rollback != nil

@@ -25,7 +25,7 @@ func AdvanceReverts(reverts []clusterstate.HistoryEntry, c *ClusterStatus, now t
 			continue
 		}
 		drifted = append(drifted, m.Name)
-		changed := splitList(core.DriftFields(condition.Message))
+		changed := splitList(condition.Subject)
 		n := slices.IndexFunc(reverts, func(e clusterstate.HistoryEntry) bool {
 			return e.Result == clusterstate.ResultPending && containsAll(splitList(e.Fields), changed)
 		})

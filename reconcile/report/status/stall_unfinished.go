@@ -51,7 +51,7 @@ func unfinishedChanges(s *clusterstate.State, waits core.Waits, working bool) ma
 	found := map[string]core.Verdict{}
 	if replacing {
 		for _, name := range orControlPlanes(s, nil) {
-			found[name] = withExit(reason.Status.Of(s.Ready.Reason), s.Ready.Diagnose())
+			found[name] = withExit(reason.Status.Of(s.Ready.Reason), s.Ready.Message)
 		}
 		return found
 	}
@@ -60,7 +60,7 @@ func unfinishedChanges(s *clusterstate.State, waits core.Waits, working bool) ma
 			c := core.FindCondition(m, kind)
 			postponed := waits.Declared && kind != core.ConditionAhead // A manifest sync follows the upgrade.
 			if c != nil && !postponed && isMember(m.Removed, m.Ready.Reason) {
-				found[name] = withExit(reason.Condition.Of(kind), c.Diagnose())
+				found[name] = withExit(reason.Condition.Of(kind), c.Message)
 			}
 		}
 	}

@@ -27,10 +27,10 @@ func limitedWaits(s *clusterstate.State, waits core.Waits) map[string]core.Verdi
 	}
 	// MachinesNotReady only counts the machines, which have their own reasons.
 	if why := s.Ready.Reason; reason.WaitOf(why) != nil && why != "MachinesNotReady" {
-		return sharedWait(awaitedMachines(s, waits), why, s.Ready.Diagnose(), waits)
+		return sharedWait(awaitedMachines(s, waits), why, s.Ready.Message, waits)
 	}
 	if op := core.FindOperation(s, isOpen); op != nil {
-		message := diag.Newf("operation %s: %s", op.Name, op.Diagnose())
+		message := diag.Newf("operation %s: %s", op.Name, op.Message)
 		if op.Phase == clusterstate.OperationPending {
 			message = message.With(core.Cancel(op).When("if you no longer need it"))
 		}
@@ -82,7 +82,7 @@ func machineWaits(s *clusterstate.State, waits core.Waits, selects func(machine 
 	for name, m := range s.Machines {
 		wait := reason.WaitOf(m.Ready.Reason)
 		if wait != nil && selects(name, wait) && core.FindCondition(m, core.ConditionDown) == nil {
-			maps.Copy(found, sharedWait([]string{name}, m.Ready.Reason, m.Ready.Diagnose(), waits))
+			maps.Copy(found, sharedWait([]string{name}, m.Ready.Reason, m.Ready.Message, waits))
 		}
 	}
 	return found

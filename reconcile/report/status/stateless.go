@@ -9,6 +9,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/render"
 )
@@ -52,12 +53,12 @@ func observedMachine(d *steps.Decision, m *schema.TalosMachine, redact func(stri
 	name := m.Metadata.Name
 	seen, _ := d.In.Observed(name)
 	v, healthy := observedVerdict(d, m)
-	ready := clusterstate.Condition{Type: "Ready", Reason: v.Reason}
+	ready := readout.Shown{Type: "Ready", Reason: v.Reason}
 	ready.SetMessage(v.Message.Redact(redact))
 	versions := render.VersionsOf(seen.Active)
 	kubernetes, _, _ := strings.Cut(cmp.Or(versions.APIServer, versions.Kubelet), "@")
 	return MachineStatus{Name: name, Role: string(m.Spec.Role), Address: m.Spec.Endpoint, Reason: v.Reason, Message: ready.Message,
-		Conditions: []clusterstate.Condition{ready}, Healthy: healthy, TalosVersion: seen.TalosVersion, KubernetesVersion: kubernetes,
+		Conditions: []readout.Shown{ready}, Healthy: healthy, TalosVersion: seen.TalosVersion, KubernetesVersion: kubernetes,
 		BootID: seen.BootID, UUID: m.Spec.UUID, Hostname: seen.Hostname}
 }
 

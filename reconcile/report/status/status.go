@@ -18,6 +18,7 @@ import (
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 )
 
 // Status is what `ichor status -o json` prints. Its form is stable.
@@ -149,8 +150,9 @@ type RefusedRevision struct {
 	Commit   string   `json:"commit"`
 	Findings []string `json:"findings"`
 
-	origins   []string
-	diagnosis diag.Message
+	origins []string
+	// message has the findings with their remedies.
+	message diag.Message
 }
 
 // LeaseStatus identifies the agent that manages the cluster.
@@ -169,18 +171,18 @@ type IntentStatus struct {
 
 // MachineStatus is one machine in a ClusterStatus.
 type MachineStatus struct {
-	Name              string                   `json:"name"`
-	Role              string                   `json:"role"`
-	Address           string                   `json:"address"`
-	Ready             bool                     `json:"ready"`
-	Reason            string                   `json:"reason"`
-	Message           string                   `json:"message"`
-	Conditions        []clusterstate.Condition `json:"conditions"`
-	TalosVersion      string                   `json:"talosVersion"`
-	BootID            string                   `json:"bootID"`
-	UUID              string                   `json:"uuid,omitempty"`
-	Hostname          string                   `json:"hostname,omitempty"`
-	KubernetesVersion string                   `json:"kubernetesVersion,omitempty"`
+	Name              string          `json:"name"`
+	Role              string          `json:"role"`
+	Address           string          `json:"address"`
+	Ready             bool            `json:"ready"`
+	Reason            string          `json:"reason"`
+	Message           string          `json:"message"`
+	Conditions        []readout.Shown `json:"conditions"`
+	TalosVersion      string          `json:"talosVersion"`
+	BootID            string          `json:"bootID"`
+	UUID              string          `json:"uuid,omitempty"`
+	Hostname          string          `json:"hostname,omitempty"`
+	KubernetesVersion string          `json:"kubernetesVersion,omitempty"`
 	// PendingTalosVersion and PendingKubernetesVersion are those in Git. They are empty if the machine runs them, or does not respond.
 	PendingTalosVersion      string `json:"pendingTalosVersion,omitempty"`
 	PendingKubernetesVersion string `json:"pendingKubernetesVersion,omitempty"`
@@ -308,14 +310,16 @@ type OperationStepStatus struct {
 
 // StatusOf returns a cluster's status from its state and its shard's lease, which may be nil.
 func StatusOf(s *clusterstate.State, lease *statefile.LeaseStatus) ClusterStatus {
+	ready := readout.Show(s.Ready, s.Cluster.Name)
 	status := ClusterStatus{
-		Name: s.Cluster.Name, ID: s.Cluster.ID, Ready: s.Ready.Status, Reason: s.Ready.Reason, Message: s.Ready.Message, Observing: s.Observing,
-		Revision: RevisionStatus{Observed: s.Revision.Observed, Applied: s.Revision.Applied, Problem: s.Revision.Problem, NotYet: s.Revision.NotYet},
+		Name: s.Cluster.Name, ID: s.Cluster.ID, Ready: ready.Status, Reason: ready.Reason, Message: ready.Message, Observing: s.Observing,
+		Revision: RevisionStatus{Observed: s.Revision.Observed, Applied: s.Revision.Applied, Problem: s.Revision.Problem.String(), NotYet: s.Revision.NotYet},
 		Lock:     s.Lock, Machines: []MachineStatus{}, Backups: []BackupStatus{}, Operations: []OperationStatus{},
-		Rollout: rolloutStatus(s), Upgrade: upgradeStatus(s), InFlight: xslices.Map(s.Wave(), clusterstate.Flight.Machine), Rotation: rotationStatus(s.Rotation), since: s.Ready.Since,
+		Rollout: rolloutStatus(s), Upgrade: upgradeStatus(s), InFlight: xslices.Map(s.Wave(), clusterstate.Flight.Machine), Rotation: rotationStatus(s.Rotation), since: ready.Since,
 	}
 	if s.Revision.Refused != nil {
-		status.Revision.Refused = &RefusedRevision{Commit: s.Revision.Refused.Commit, Findings: s.Revision.Refused.Findings, diagnosis: s.Revision.Refused.Diagnosis}
+		status.Revision.Refused = &RefusedRevision{Commit: s.Revision.Refused.Commit, Findings: xslices.Map(s.Revision.Refused.Findings, diag.Message.String)}
+		status.Revision.Refused.message = diag.Join(s.Revision.Refused.Findings...)
 		status.Revision.Refused.origins = s.Revision.Refused.Origins
 	}
 	if lease != nil {
@@ -325,7 +329,7 @@ func StatusOf(s *clusterstate.State, lease *statefile.LeaseStatus) ClusterStatus
 		i := intents[0]
 		status.Waiting = &IntentStatus{Action: i.Action, Machine: i.Machine, Outcome: string(i.Outcome), Since: i.At.Format("2006-01-02T15:04:05Z07:00")}
 	}
-	planned := core.PlannedDowntime(s, time.Time{}, s.Ready.Reason == "Paused") // The agent applies the time limits.
+	planned := core.PlannedDowntime(s, time.Time{}, ready.Reason == "Paused") // The agent applies the time limits.
 	for name := range s.Machines {
 		status.Machines = append(status.Machines, machineStatus(s, name, planned))
 	}
@@ -349,7 +353,7 @@ func StatusOf(s *clusterstate.State, lease *statefile.LeaseStatus) ClusterStatus
 	sortMachines(status.Machines)
 	status.Freeze = s.Freeze
 	status.uncordonPending = len(s.Cordons) > 0
-	status.diagnosis = s.Ready.Diagnosis
+	status.diagnosis = ready.Diagnosis
 	status.held = trial.HeldCommits(s)
 	status.upgradeWaits = UpgradeWaits(s)
 	status.findings = trial.ShownFindings(s)
@@ -372,15 +376,20 @@ func sortMachines(machines []MachineStatus) {
 
 func machineStatus(s *clusterstate.State, name string, planned core.Downtime) MachineStatus {
 	m := s.Machines[name]
-	status := MachineStatus{Name: name, Role: m.Role, Address: m.Address, Ready: m.Ready.Status, Reason: m.Ready.Reason, Message: m.Ready.Message,
-		Conditions: append([]clusterstate.Condition{m.Ready}, m.Conditions...), TalosVersion: m.TalosVersion, BootID: m.BootID, UUID: m.UUID, Hostname: m.Hostname,
+	ready := readout.Show(m.Ready, s.Cluster.Name)
+	conditions := []readout.Shown{ready}
+	for _, c := range m.Conditions {
+		conditions = append(conditions, readout.Show(c, s.Cluster.Name))
+	}
+	status := MachineStatus{Name: name, Role: m.Role, Address: m.Address, Ready: ready.Status, Reason: ready.Reason, Message: ready.Message,
+		Conditions: conditions, TalosVersion: m.TalosVersion, BootID: m.BootID, UUID: m.UUID, Hostname: m.Hostname,
 		KubernetesVersion: m.Kubernetes, EtcdMember: m.MemberID, Managed: m.Managed, Removed: m.Removed, starting: planned.Starting(name)}
 	status.Cordoned, status.Work = cordoned(s, name), workOf(s.FlightOf(name))
 	flight := s.FlightOf(name)
 	status.rolledBack = flight.Rollback != nil || flight.Rollout != nil && flight.Rollout.Digest != m.ConfigDigest
 	status.excused = status.starting || planned.Explains(name)
 	status.Healthy = isHealthy(s, name)
-	status.HealthUnknown = m.Ready.Reason == "Unmanaged"
+	status.HealthUnknown = ready.Reason == "Unmanaged"
 	return status
 }
 
@@ -395,8 +404,8 @@ func isHealthy(s *clusterstate.State, name string) bool {
 }
 
 func backupStatus(name string, b *clusterstate.BackupState) BackupStatus {
-	status := BackupStatus{Name: name, Ready: b.Ready.Status, Reason: b.Ready.Reason, Message: b.Ready.Message, LastAttempt: OptionalTime(b.LastAttempt),
-		LastSuccess: OptionalTime(b.LastSuccess), LastError: b.LastError, Failures: b.Failures, Drill: b.Drill, Snapshots: []SnapshotStatus{},
+	status := BackupStatus{Name: name, Ready: b.Ready.Status, Reason: b.Ready.Reason, Message: b.Ready.Message.String(), LastAttempt: OptionalTime(b.LastAttempt),
+		LastSuccess: OptionalTime(b.LastSuccess), LastError: b.LastError.String(), Failures: b.Failures, Drill: b.Drill, Snapshots: []SnapshotStatus{},
 		Destination: backup.DisplayLocation(b.Destination), Suspended: b.Ready.Reason == "Suspended", since: b.Ready.Since}
 	for _, one := range b.Snapshots {
 		status.Snapshots = append(status.Snapshots, SnapshotStatus{Name: one.Name, Time: OptionalTime(one.Time), Size: one.Size, Revision: one.Revision, Drill: string(one.Drill),
@@ -407,11 +416,11 @@ func backupStatus(name string, b *clusterstate.BackupState) BackupStatus {
 
 func operationStatus(op *clusterstate.OperationState) OperationStatus {
 	status := OperationStatus{Name: op.Name, Digest: op.Digest, Kind: op.Kind, Action: op.Action, Target: op.Target, Phase: string(op.Phase),
-		Pause: op.Pause, Step: op.Step, Signer: op.Signer, Message: op.Message, FailureReason: cmp.Or(op.FailureReason, op.Refusal),
+		Pause: op.Pause, Step: op.Step, Signer: op.Signer, Message: op.Message.String(), FailureReason: cmp.Or(op.Failure, diag.New(op.Refusal)).String(),
 		StartedAt: OptionalTime(op.StartedAt), FinishedAt: OptionalTime(op.FinishedAt), FirstSeen: OptionalTime(op.FirstSeen), ExpiresAt: OptionalTime(op.ExpiresAt),
 		Source: op.Source, File: op.File, Steps: []OperationStepStatus{},
 		Snapshot: op.Snapshot, SnapshotTime: snapshotTime(op.Snapshot)}
-	status.diagnosis = op.Diagnosis
+	_, status.diagnosis = diag.Store(op.Message)
 	if !op.Phase.Over() {
 		status.WayOut = op.WayOut
 	}

@@ -56,6 +56,7 @@ func Migrate(content []byte) ([]byte, error) {
 	for _, machine := range state.children("machines") {
 		convertMachine(machine)
 	}
+	convertMessages(state)
 
 	// The hashes of the audit's chain cover the bytes of the pending events, including the order of their keys.
 	state["audit"] = raw.Audit

@@ -13,11 +13,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/test/model"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 // Story is a transcript being run.
@@ -95,7 +97,7 @@ func (s *Story) Do(line string) {
 	case "outcome": // outcome refused <message>: what the call is answered with
 		s.Drive.State = core.CloneState(s.Drive.State)
 		s.Drive.State.LoneIntent().Outcome = clusterstate.Outcome(arguments[0])
-		s.Drive.State.LoneIntent().Message = strings.Join(arguments[1:], " ")
+		s.Drive.State.LoneIntent().Message = diag.New(strings.Join(arguments[1:], " "))
 	case "forget-outcome": // the writer died before it wrote the outcome
 		s.Drive.State = core.CloneState(s.Drive.State)
 		s.Drive.State.LoneIntent().Outcome = ""
@@ -403,7 +405,7 @@ func (s *Story) operating() bool {
 func (s *Story) show(names []string) {
 	state := s.Drive.State
 	if len(names) == 0 {
-		fmt.Fprintf(&s.Out, "cluster %s: %s\n", state.Ready.Reason, state.Ready.Message)
+		fmt.Fprintf(&s.Out, "cluster %s: %s\n", state.Ready.Reason, statetest.Text(state.Ready.Message))
 		for name := range state.Machines {
 			names = append(names, name)
 		}
@@ -411,18 +413,18 @@ func (s *Story) show(names []string) {
 	}
 	for _, name := range names {
 		if name == "cluster" {
-			fmt.Fprintf(&s.Out, "cluster %s: %s\n", state.Ready.Reason, state.Ready.Message)
+			fmt.Fprintf(&s.Out, "cluster %s: %s\n", state.Ready.Reason, statetest.Text(state.Ready.Message))
 			continue
 		}
 		if machine, is := strings.CutPrefix(name, "conditions/"); is {
 			fmt.Fprintf(&s.Out, "%s has %d conditions\n", machine, len(state.Machines[machine].Conditions))
 			for _, c := range state.Machines[machine].Conditions {
-				fmt.Fprintf(&s.Out, "  %s: %s\n", c.Type, c.Message)
+				fmt.Fprintf(&s.Out, "  %s: %s\n", c.Type, statetest.Text(c.Message))
 			}
 			continue
 		}
 		if op := OperationNamed(state, name); op != nil {
-			fmt.Fprintf(&s.Out, "%s %s (%s): %s\n", name, op.Phase, cmp.Or(op.Step, "no step"), op.Message)
+			fmt.Fprintf(&s.Out, "%s %s (%s): %s\n", name, op.Phase, cmp.Or(op.Step, "no step"), op.Message.String())
 			continue
 		}
 		if k := s.node(name); k != "" {
@@ -430,7 +432,7 @@ func (s *Story) show(names []string) {
 			continue
 		}
 		if m := state.Machines[name]; m != nil {
-			fmt.Fprintf(&s.Out, "%s %s: %s\n", name, m.Ready.Reason, m.Ready.Message)
+			fmt.Fprintf(&s.Out, "%s %s: %s\n", name, m.Ready.Reason, statetest.Text(m.Ready.Message))
 		}
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"ichor.maesh.dev/operation"
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
@@ -178,7 +179,7 @@ func (s *Story) DoOperation(command string, arguments []string, options map[stri
 		s.Drive.Model.Now = s.Drive.Model.Now.Add(length(s.T, arguments[0]))
 	case "backup": // backup hourly stored etcd-... | failed because: what the keeper of the backups says
 		request := s.Drive.State.Backups[arguments[0]].Request
-		request.Started, request.Done, request.Outcome = s.Drive.Model.Now, s.Drive.Model.Now, strings.Join(arguments[1:], " ")
+		request.Started, request.Done, request.Outcome = s.Drive.Model.Now, s.Drive.Model.Now, diag.New(strings.Join(arguments[1:], " "))
 	case "operations":
 		s.showOperations()
 	default:
@@ -272,7 +273,7 @@ func (s *Story) Forge(name string, options map[string]string) {
 	if options["digest"] == "new" {
 		op.Digest = operation.Digest([]byte(op.Data))
 	}
-	s.Drive.State.Lock = &clusterstate.Lock{Holder: core.OperationLock(op.Digest), Reason: "forged", Since: core.Stamp(s.Drive.Model.Now)}
+	s.Drive.State.Lock = &clusterstate.Lock{Holder: core.OperationLock(op.Digest), Reason: diag.New("forged"), Since: core.Stamp(s.Drive.Model.Now)}
 }
 
 // showOperations prints the operations of which there is news, and who has the lock.
@@ -289,14 +290,14 @@ func (s *Story) showOperations() {
 		if op.Refusal != "" {
 			line += fmt.Sprintf(" (%s)", op.Refusal)
 		}
-		line += ": " + op.Message
+		line += ": " + op.Message.String()
 		if said[line] = true; !s.ops().said[line] {
 			fmt.Fprintln(&s.Out, line)
 		}
 	}
 	s.ops().said = said
 	if l := s.Drive.State.Lock; l != nil {
-		fmt.Fprintf(&s.Out, "locked by %s: %s\n", s.holderOf(l), l.Reason)
+		fmt.Fprintf(&s.Out, "locked by %s: %s\n", s.holderOf(l), l.Reason.String())
 	}
 	if n := s.Drive.State.RefusedMore; n > 0 {
 		fmt.Fprintf(&s.Out, "%d more are refused\n", n)

@@ -25,13 +25,13 @@ func State(now time.Time) *clusterstate.State {
 	s := &clusterstate.State{
 		Cluster:  clusterstate.ClusterIdentity{Name: "prod", ID: "1f3a9c0d2b4e6f78"},
 		Revision: clusterstate.RevisionState{Observed: Held.Hash, Applied: Held.Hash},
-		Ready:    clusterstate.Condition{Reason: "MachinesNotReady", Message: "2 of 5 machines are waiting or unhealthy", Since: since},
+		Ready:    clusterstate.Condition{Reason: "MachinesNotReady", Message: diag.New("2 of 5 machines are waiting or unhealthy"), Since: since},
 		Machines: map[string]*clusterstate.MachineState{},
 		Backups: map[string]*clusterstate.BackupState{
 			"hourly": {Ready: clusterstate.Condition{Status: true, Reason: "Succeeded"}, LastSuccess: since},
 		},
 		Trial: &clusterstate.Trial{Phase: clusterstate.TrialWatching, Since: since, Commit: Held.Hash, Findings: []clusterstate.Finding{{
-			Machine: "w-1", Kind: "StatefulSet", Name: "shop/db", Symptom: clusterstate.SymptomFails, Message: failure,
+			Machine: "w-1", Kind: "StatefulSet", Name: "shop/db", Symptom: clusterstate.SymptomFails, Message: diag.New(failure),
 			Phase: clusterstate.FindingOpen, Since: since, Commit: Held.Hash,
 		}}},
 	}
@@ -46,14 +46,14 @@ func State(now time.Time) *clusterstate.State {
 		}
 		s.Machines[name] = m
 	}
-	s.Machines["w-1"].Ready = clusterstate.Condition{Type: "Ready", Reason: "CheckingWorkloads", Message: "waiting for the workloads of w-1 to recover from its change: " + failure}
-	s.Machines["w-2"].Ready = clusterstate.Condition{Type: "Ready", Reason: "ChangePending", Message: "the config of w-2 differs from Git; StatefulSet shop/db must recover first"}
+	s.Machines["w-1"].Ready = clusterstate.Condition{Type: "Ready", Reason: "CheckingWorkloads", Message: diag.New("waiting for the workloads of w-1 to recover from its change: " + failure)}
+	s.Machines["w-2"].Ready = clusterstate.Condition{Type: "Ready", Reason: "ChangePending", Message: diag.New("the config of w-2 differs from Git; StatefulSet shop/db must recover first")}
 	warning := clusterstate.Condition{Type: "WorkloadsWorse", Status: true, Reason: "WorkloadsWorse", Since: since.Add(2 * time.Minute)}
-	warning.SetMessage(diag.Newf("%s; commit %.12s goes no further until such a pod works on w-1", failure, Held.Hash).With(
+	warning.Message = diag.Newf("%s; commit %.12s goes no further until such a pod works on w-1", failure, Held.Hash).With(
 		remedy.Revert, remedy.Correct,
 		remedy.Edit(`set spec.rollout.workloads.accept to "%.12s"`, Held.Hash).When("to continue anyway"),
 		remedy.Edit("add shop/db to spec.rollout.workloads.ignore").When("if the loss is intended on every machine"),
-	))
+	)
 	s.Machines["w-1"].Conditions = []clusterstate.Condition{warning}
 	return s
 }

@@ -1,9 +1,11 @@
-// Package statetest builds and reads the work in a state, for tests in which one machine has any.
+// Package statetest builds and reads the parts of a state in tests.
 package statetest
 
 import (
 	"cmp"
 
+	"ichor.maesh.dev/problem/diag"
+	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/statefile/clusterstate"
 )
 
@@ -34,3 +36,6 @@ func Alone(s *clusterstate.State) (alone clusterstate.Flight) {
 	}
 	return alone
 }
+
+// Text returns a message as the status of the cluster prod shows it.
+func Text(m diag.Message) string { return m.Text(remedy.Renderer{Cluster: "prod"}) }

@@ -18,7 +18,7 @@ import (
 	"ichor.maesh.dev/problem/notice"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 )
 
 const secretURL = "https://monitor.example.com/ping/canary"
@@ -51,7 +51,7 @@ func (m *monitored) report() reconcile.Report {
 	}
 	lease := statefile.LeaseStatus{Held: !m.standby}
 	return reconcile.Report{Leases: []statefile.LeaseStatus{lease}, Clusters: []reconcile.ClusterReport{{
-		Name: "prod", Lease: lease, Ready: clusterstate.Condition{Reason: "EtcdUnhealthy"}, Passes: reconcile.PassCount{LastWhole: m.lastPass}}}}
+		Name: "prod", Lease: lease, Ready: readout.Shown{Reason: "EtcdUnhealthy"}, Passes: reconcile.PassCount{LastWhole: m.lastPass}}}}
 }
 
 // pingsAfter makes a change, lets it take effect, and counts the pings of the next ten minutes.

@@ -11,6 +11,7 @@ import (
 	"ichor.maesh.dev/internal/text/bytesize"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/internal/text/printable"
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile/clusterstate"
@@ -208,10 +209,10 @@ func printHealthAndSync(a *cli.App, c status.ClusterStatus) {
 
 func describeFreeze(f *clusterstate.Freeze) string {
 	text := "no change starts until " + f.Until.UTC().Format(time.RFC3339)
-	if f.Reason == "" {
+	if f.Reason == diag.None {
 		return text
 	}
-	return text + " (" + f.Reason + ")"
+	return text + " (" + f.Reason.String() + ")"
 }
 
 func describeResult(o clusterstate.CommitOutcome) string {

@@ -11,7 +11,6 @@ import (
 	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile/contract"
-	"ichor.maesh.dev/statefile/exclusion"
 )
 
 // runProgress shows a foreground run. stop may be called twice.
@@ -74,7 +73,7 @@ func (p *applyProgress) show(report reconcile.ClusterReport) {
 	c := report.Status(p.console.Clock.Now())
 	for _, m := range c.Machines {
 		switch subject := "machine " + m.Name; {
-		case m.Reason == "Unreachable" && !slices.ContainsFunc(m.Conditions, exclusion.Is):
+		case m.Reason == "Unreachable" && !m.Excluded():
 			line(subject, "waiting for "+m.Name+" to respond")
 		case m.Message != c.Message && (!m.Ready || p.shown[c.Name+"/"+subject] != ""):
 			line(subject, m.Message)

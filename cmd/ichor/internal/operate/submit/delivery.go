@@ -3,6 +3,7 @@ package submit
 import (
 	"fmt"
 
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/statefile/clusterstate"
 )
 
@@ -25,8 +26,8 @@ func ignoredDelivery(state *clusterstate.State, destination Destination) string 
 		return ""
 	case forcePushed:
 		return rewound + viaState
-	case r.Problem != "":
-		return fmt.Sprintf("the agent cannot read the repository (%s)%s", r.Problem, viaState)
+	case r.Problem != diag.None:
+		return fmt.Sprintf("the agent cannot read the repository (%s)%s", r.Problem.String(), viaState)
 	}
 	return ""
 }

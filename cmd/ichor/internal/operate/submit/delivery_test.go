@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/statefile/clusterstate"
 )
 
@@ -13,7 +14,7 @@ func TestIgnoredDelivery_GitUnreadable(t *testing.T) {
 	state.Revision.Observed, state.Revision.Applied = "a", "a"
 	require.Empty(t, ignoredDelivery(state, Git))
 
-	state.Revision.Problem = "authentication failed"
+	state.Revision.Problem = diag.New("authentication failed")
 	for _, destination := range []Destination{Git, Checkout} {
 		require.Regexp(t, `cannot read the repository \(authentication failed\).*--via-state`, ignoredDelivery(state, destination))
 	}

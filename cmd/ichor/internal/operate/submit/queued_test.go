@@ -15,6 +15,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/access"
 	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/operation"
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/schema"
@@ -86,7 +87,7 @@ func TestPrepare_EqualOperationFollowsTheState(t *testing.T) {
 	first := f.submit(t, backup).Draft
 
 	// The inbox is the way around a repository that the agent cannot read.
-	change(func(s *clusterstate.State) { s.Revision.Problem = "connection refused" })
+	change(func(s *clusterstate.State) { s.Revision.Problem = diag.New("connection refused") })
 	backup.Destination = Inbox
 	plan := f.prepare(t, backup).Plan
 	require.Empty(t, plan.Blockers)
