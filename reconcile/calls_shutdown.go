@@ -3,6 +3,7 @@ package reconcile
 import (
 	"context"
 
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/ops"
 	"ichor.maesh.dev/statefile/clusterstate"
@@ -23,6 +24,6 @@ func (cs *callSender) settleShutdown(ctx context.Context) (accepted bool, err er
 	next := core.CloneState(state)
 	next.DropIntent(intent.Machine)
 	ops.ShutdownSent(next, *intent)
-	err = cs.writer.store(ctx, state, core.Plan{Next: next, Resolved: &core.ResolvedIntent{Intent: *intent, Outcome: "the machine accepted the request"}})
+	err = cs.writer.store(ctx, state, core.Plan{Next: next, Resolved: &core.ResolvedIntent{Intent: *intent, Outcome: diag.New("the machine accepted the request")}})
 	return err == nil, err
 }

@@ -212,7 +212,9 @@ func (m *mortal) keep(ctx context.Context) error {
 		if err := m.tap.Around("snapshot", func() error { m.world.snapshots++; return nil }); err != nil {
 			return err
 		}
-		return change("SnapshotStored", func(r *clusterstate.BackupRequest) { r.Done, r.Outcome = at, diag.New("stored etcd.snapshot.age") })
+		return change("SnapshotStored", func(r *clusterstate.BackupRequest) {
+			r.Done, r.Stored, r.Outcome = at, true, diag.New("stored etcd.snapshot.age")
+		})
 	}
 	return nil
 }

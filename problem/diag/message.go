@@ -66,6 +66,12 @@ func (m Message) HasRemedies() bool { return !m.remedies.empty() }
 // Bare returns the cause without the remedies.
 func (m Message) Bare() Message { return New(m.cause) }
 
+// Flatten returns the message with its remedies as part of the cause, as a renderer words them.
+func (m Message) Flatten(renderer remedy.Renderer) Message { return New(m.Text(renderer)) }
+
+// Compare orders messages by their causes.
+func Compare(a, b Message) int { return strings.Compare(a.cause, b.cause) }
+
 // With adds remedies, except those that the message already has or that have no steps.
 func (m Message) With(remedies ...remedy.Remedy) Message {
 	all := slices.DeleteFunc(remedy.Merge(m.Remedies(), remedies), func(r remedy.Remedy) bool { return len(r.Steps) == 0 })

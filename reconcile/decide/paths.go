@@ -52,11 +52,11 @@ func noteUntested(d *steps.Decision, name string) {
 		memory.UntestedPaths = core.UntestedByBoot(memory)
 	}
 	untested := core.DescribeUntested(d.In, d.Next, name)
-	if untested == "" || active == memory.Paths.Config {
+	if untested == diag.None || active == memory.Paths.Config {
 		core.DropCondition(memory, core.ConditionPathUntested)
 		return
 	}
-	core.RaiseCondition(d.In, memory, core.ConditionPathUntested, diag.New(untested))
+	core.RaiseCondition(d.In, memory, core.ConditionPathUntested, untested)
 }
 
 // bootedByItself reports whether a machine has just booted its staged config without a call from Ichor.

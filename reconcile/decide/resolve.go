@@ -20,7 +20,7 @@ func settleIntent(d *steps.Decision, intent clusterstate.Intent) *core.ResolvedI
 	d.Plan.Busy = true
 	result, say := Resolve(d.In, d.Next, d.Etcd, intent)
 	if result != steps.ResolveWait {
-		return &core.ResolvedIntent{Intent: intent, Outcome: say.String()}
+		return &core.ResolvedIntent{Intent: intent, Outcome: say}
 	}
 	if repair := ops.PendingRepair(d); repair != nil && ops.EndsIntent(d, repair, intent) {
 		// Like a call that timed out, it counts as sent.
@@ -28,12 +28,12 @@ func settleIntent(d *steps.Decision, intent clusterstate.Intent) *core.ResolvedI
 		core.ReleaseLock(d.Next, core.LockJoins)
 		interrupt(d, repair)
 		return &core.ResolvedIntent{Intent: intent,
-			Outcome: fmt.Sprintf("%s on %s: the machine is unreachable, and operation %s ended the wait", intent.Action, intent.Machine, repair.Name)}
+			Outcome: diag.Newf("%s on %s: the machine is unreachable, and operation %s ended the wait", intent.Action, intent.Machine, repair.Name)}
 	}
 	if yieldsToReturn(d, intent) {
 		d.Next.DropIntent(intent.Machine) // It counts as sent too, and its work goes on waiting for the machine.
 		return &core.ResolvedIntent{Intent: intent,
-			Outcome: fmt.Sprintf("%s on %s: the machine is unreachable, and %s returns to its previous config meanwhile", intent.Action, intent.Machine, d.NextReturn)}
+			Outcome: diag.Newf("%s on %s: the machine is unreachable, and %s returns to its previous config meanwhile", intent.Action, intent.Machine, d.NextReturn)}
 	}
 	d.Cluster = converge.ReportPending(d, intent, say)
 	if op := core.OperationOf(d.Next, intent.Operation); op != nil && !d.Cluster.None() {

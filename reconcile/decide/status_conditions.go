@@ -89,7 +89,7 @@ func updateConditions(d *steps.Decision, m *schema.TalosMachine, memory *cluster
 	}
 	set(conditionNotInEffect, diag.Join(unsynced, ignoredArgs, diag.New(install.Ignored()), acknowledgeable(effect.Explain(effect.Never, applied))))
 	if core.IsControlPlane(m) {
-		set(conditionUnsyncedObjects, acknowledgeable(diag.New(upgrade.Unsynced(d))))
+		set(conditionUnsyncedObjects, acknowledgeable(upgrade.Unsynced(d)))
 	}
 	set(conditionReadyzUnreachable, blocked)
 	near, over := quotaConditions(seen)

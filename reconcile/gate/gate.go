@@ -15,6 +15,7 @@ import (
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/kube"
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile/engine/converge"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
@@ -195,7 +196,7 @@ func (g *Gate) check(ctx context.Context, c Call) (*checkedCall, error) {
 	a.LeaseAge, a.LeaseHeld = g.Lease.Age()
 	if err := Refuse(a); err != nil {
 		session.Close()
-		if refuseLease(a) != "" {
+		if refuseLease(a) != diag.None {
 			return nil, err
 		}
 		return nil, fmt.Errorf("%w (%w)", err, ErrUntouched)
@@ -236,11 +237,7 @@ func (g *Gate) send(ctx context.Context, d *checkedCall, started statefile.Insta
 			if result.Withdrawn {
 				ended.Withdraw(result.Message)
 			}
-			level := slog.LevelInfo
-			if ended.Outcome != clusterstate.OutcomeOK {
-				level = slog.LevelWarn
-			}
-			g.Log.Log(ctx, level, "call returned", "action", d.Action.Kind, "machine", d.Action.Machine, "outcome", ended.Outcome, "message", ended.Message.String())
+			g.logOutcome(ctx, ended)
 			return outcomes.record(ctx, ended)
 		},
 		Unsent: func() {

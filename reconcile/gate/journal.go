@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strconv"
 	"sync"
 
 	"ichor.maesh.dev/internal/helper/xslices"
@@ -36,11 +35,7 @@ func (g *Gate) writeIntents(ctx context.Context, calls []*checkedCall) error {
 	var events []statefile.Event
 	for _, c := range calls {
 		c.intent.At = core.Stamp(g.Clock.Now())
-		// These details identify the call in the audit.
-		events = append(events, statefile.Event{Action: "Intent", Machine: c.Action.Machine, Operation: c.Action.Operation, Message: c.Action.Why, Details: map[string]string{
-			"call": c.Action.String(), "nonce": c.intent.Nonce, "action": c.intent.Action, "carrier": core.Recipient(c.Action), "boot": c.intent.BootID,
-			"attempt": strconv.Itoa(c.intent.Attempt),
-		}})
+		events = append(events, intentEvent(c))
 	}
 	err := g.State.Swap(ctx, func(s *clusterstate.State) error {
 		if !core.SameState(s, calls[0].Base) {
@@ -65,7 +60,7 @@ func (g *Gate) writeIntents(ctx context.Context, calls []*checkedCall) error {
 		return err
 	}
 	for _, c := range calls {
-		g.Log.Info("starting call", "action", c.Action.Kind, "machine", c.Action.Machine, "why", c.Action.Why, "boot", c.intent.BootID, "attempt", c.intent.Attempt)
+		g.logStart(c)
 	}
 	return nil
 }
@@ -116,10 +111,7 @@ func (w *outcomeWriter) record(ctx context.Context, ended clusterstate.Intent) e
 }
 
 func (w *outcomeWriter) write(ctx context.Context, calls []clusterstate.Intent) error {
-	events := xslices.Map(calls, func(c clusterstate.Intent) statefile.Event {
-		return statefile.Event{Action: "Outcome", Machine: c.Machine, Operation: c.Operation, Message: c.Message.String(),
-			Details: map[string]string{"call": c.Action, "nonce": c.Nonce, "outcome": string(c.Outcome)}}
-	})
+	events := xslices.Map(calls, outcomeEvent)
 	return w.gate.State.Swap(ctx, func(s *clusterstate.State) error {
 		err := core.ErrStale // A repair may have ended some of the intents.
 		for _, ended := range calls {

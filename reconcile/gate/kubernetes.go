@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/kube"
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/talos"
 )
 
@@ -17,15 +18,15 @@ var ErrNoKubernetes = errors.New("this agent has no Kubernetes client")
 // doIdempotent makes a call that needs a fresh lease but no intent.
 func (g *Gate) doIdempotent(ctx context.Context, c Call, spec callSpec) error {
 	a := Attempt{Action: c.Action, Cluster: c.Cluster, State: c.Base, LeaseAge: leaseAge(g.Lease), LeaseHeld: held(g.Lease)}
-	if why := cmp.Or(refuseLease(a), refuseSpread(a)); why != "" {
-		return fmt.Errorf("%s on %s is %w: %s", c.Action.Kind, c.Action.Machine, ErrRefused, why)
+	if why := cmp.Or(refuseLease(a), refuseSpread(a)); why != diag.None {
+		return refusal(c.Action, why)
 	}
 	if g.Kubernetes == nil {
 		return fmt.Errorf("cannot start %s on %s: %w", c.Action.Kind, c.Action.Machine, ErrNoKubernetes)
 	}
 	ctx, cancel := context.WithTimeout(ctx, spec.timeout(g.Timing))
 	defer cancel()
-	g.Log.Debug("calling the Kubernetes API", "action", c.Action.Kind, "node", c.Action.Node, "why", c.Action.Why)
+	g.logKubernetesCall(c.Action)
 	return spec.send(ctx, g.deliver(c, spec, nil, nil))
 }
 

@@ -3,11 +3,11 @@ package gate
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
 
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
@@ -65,82 +65,82 @@ type Attempt struct {
 // Refuse returns why a call must not be sent, or nil. A refusal names the object, the relevant
 // values and the remedy.
 func Refuse(a Attempt) error {
-	for _, check := range []func(Attempt) string{
+	for _, check := range []func(Attempt) diag.Message{
 		refuseForm, refuseBundle, refuseMachine, refuseFacts, refuseLease, refuseOperation, refuseBootstrap, refuseSecondInstall, refuseUnknownEntry, refuseDisarm, refuseQuorum,
 		refuseSpread, refuseUndrained,
 	} {
-		if why := check(a); why != "" {
-			return fmt.Errorf("%s on %s is %w: %s", a.Action.Kind, a.Action.Machine, ErrRefused, why)
+		if why := check(a); why != diag.None {
+			return refusal(a.Action, why)
 		}
 	}
 	return nil
 }
 
 // refuseForm validates the request, because Talos's zero values wipe and reboot.
-func refuseForm(a Attempt) string {
+func refuseForm(a Attempt) diag.Message {
 	switch {
 	case a.routed != "":
-		return fmt.Sprintf("the request has %q metadata and would be proxied, but nodes must be called directly", a.routed)
+		return diag.Newf("the request has %q metadata and would be proxied, but nodes must be called directly", a.routed)
 	case !a.HasDeadline:
-		return "the request has no deadline"
+		return diag.New("the request has no deadline")
 	}
 	switch spec := CallSpecs[a.Action.Kind]; {
 	case spec.Mode != "":
 		if a.Mode != talos.ApplyNoReboot && a.Mode != talos.ApplyStaged && a.Mode != talos.ApplyTry {
-			return fmt.Sprintf("mode %q may reboot the machine, as an unset mode does; want NO_REBOOT, STAGED or TRY", a.Mode)
+			return diag.Newf("mode %q may reboot the machine, as an unset mode does; want NO_REBOOT, STAGED or TRY", a.Mode)
 		}
 	case spec.Partitions != nil:
 		if len(a.Partitions) == 0 {
-			return "a reset without partitions wipes the whole disk; specify EPHEMERAL, STATE or both"
+			return diag.New("a reset without partitions wipes the whole disk; specify EPHEMERAL, STATE or both")
 		}
 		for _, p := range a.Partitions {
 			if !p.Wipe {
-				return fmt.Sprintf("partition %s has wipe: false, and a reset that wipes nothing still reboots the machine", p.Label)
+				return diag.Newf("partition %s has wipe: false, and a reset that wipes nothing still reboots the machine", p.Label)
 			}
 		}
 	}
-	return ""
+	return diag.None
 }
 
-func refuseBundle(a Attempt) string {
+func refuseBundle(a Attempt) diag.Message {
 	if a.BundleID != a.Cluster.Spec.ID {
-		return fmt.Sprintf("the secrets bundle has cluster ID %s, but spec.id of %s is %s; restore the correct bundle", a.BundleID,
+		return diag.Newf("the secrets bundle has cluster ID %s, but spec.id of %s is %s; restore the correct bundle", a.BundleID,
 			a.Cluster.Metadata.Name, a.Cluster.Spec.ID)
 	}
 	if a.State.Cluster.ID != "" && a.State.Cluster.ID != a.BundleID {
-		return fmt.Sprintf("the state has cluster ID %s, but the secrets bundle has %s, which would orphan every backup; restore the correct bundle",
+		return diag.Newf("the state has cluster ID %s, but the secrets bundle has %s, which would orphan every backup; restore the correct bundle",
 			a.State.Cluster.ID, a.BundleID)
 	}
-	return ""
+	return diag.None
 }
 
 // refuseMachine requires the declared machine, in the same boot as at the decision.
-func refuseMachine(a Attempt) string {
+func refuseMachine(a Attempt) diag.Message {
 	switch {
 	case a.Declared == "" || !strings.EqualFold(a.UUID, a.Declared):
-		return fmt.Sprintf("the machine has UUID %s, but %s is declared with %s; %s",
+		return diag.Newf("the machine has UUID %s, but %s is declared with %s; %s",
 			cmp.Or(a.UUID, "(unreadable)"), core.Recipient(a.Action), cmp.Or(a.Declared, "(none)"), reason.WrongMachineRemedy)
 	case a.Boot == "" || a.Boot != a.Action.Boot:
-		return fmt.Sprintf("%s has boot ID %s, but the call was planned for %s; retrying", core.Recipient(a.Action),
+		return diag.Newf("%s has boot ID %s, but the call was planned for %s; retrying", core.Recipient(a.Action),
 			cmp.Or(a.Boot, "(unreadable)"), cmp.Or(a.Action.Boot, "(none)"))
 	}
-	return ""
+	return diag.None
 }
 
 // refuseFacts requires the facts read on the connection to match those of the decision.
-func refuseFacts(a Attempt) string {
+func refuseFacts(a Attempt) diag.Message {
 	for _, need := range neededFacts(a.Action) {
 		if _, is := a.Action.Facts[need]; !is {
-			return fmt.Sprintf("the call was planned without the fact %s; retrying", need)
+			return diag.Newf("the call was planned without the fact %s; retrying", need)
 		}
 	}
 	for _, key := range checkedFacts(a.Action) {
 		if want, got := a.Action.Facts[key], a.Facts[key]; got != want {
-			return fmt.Sprintf("%s is now %s, but was %s when the call was planned; retrying", key, cmp.Or(got, "unknown"),
+			return diag.Newf("%s is now %s, but was %s when the call was planned; retrying", key, cmp.Or(got, "unknown"),
 				cmp.Or(want, "unknown"))
 		}
 	}
-	return ""
+	return diag.None
 }
 
 // neededFacts returns the facts that a call requires.
@@ -166,7 +166,7 @@ func checkedFacts(a core.Action) []string {
 }
 
 // refuseLease requires a fresh lease, a compatible cluster lock and no pending intent.
-func refuseLease(a Attempt) string {
+func refuseLease(a Attempt) diag.Message {
 	// The calls of a wave overlap each other, and jobs on other machines.
 	intents := a.State.Intents()
 	pending := slices.IndexFunc(intents, func(i *clusterstate.Intent) bool {
@@ -177,23 +177,23 @@ func refuseLease(a Attempt) string {
 	})
 	switch lock := CallSpecs[a.Action.Kind].lock; {
 	case !a.LeaseHeld:
-		return "this agent does not hold the lease of the cluster's shard; another agent may be active"
+		return diag.New("this agent does not hold the lease of the cluster's shard; another agent may be active")
 	case a.LeaseAge >= FreshLease:
-		return fmt.Sprintf("the lease was last renewed %s ago, and the limit is %s", a.LeaseAge.Round(time.Millisecond), FreshLease)
+		return diag.Newf("the lease was last renewed %s ago, and the limit is %s", a.LeaseAge.Round(time.Millisecond), FreshLease)
 	case pending >= 0:
-		return fmt.Sprintf("the result of %s on %s is not known yet", intents[pending].Action, intents[pending].Machine)
+		return diag.Newf("the result of %s on %s is not known yet", intents[pending].Action, intents[pending].Machine)
 	case a.State.Lock != nil && a.State.Lock.Holder != a.Action.Lock && (lock != lockShared || !core.OwnLock(a.State.Lock)):
-		return fmt.Sprintf("the cluster lock is held by %s (%s)", a.State.Lock.Holder, a.State.Lock.Reason.String())
+		return diag.Newf("the cluster lock is held by %s (%s)", a.State.Lock.Holder, a.State.Lock.Reason)
 	case lock == lockRequired && a.Action.Lock == "":
-		return "the call requires the cluster lock but does not request it"
+		return diag.New("the call requires the cluster lock but does not request it")
 	}
-	return ""
+	return diag.None
 }
 
 // refuseBootstrap keeps a second etcd from being started. Only a signed operation may replace one whose data is gone.
-func refuseBootstrap(a Attempt) string {
+func refuseBootstrap(a Attempt) diag.Message {
 	if a.Action.Kind != core.ActBootstrap {
-		return ""
+		return diag.None
 	}
 	record := a.State.Bootstrap
 	op := core.AcceptedOperation(a.State, a.Action.Operation)
@@ -202,70 +202,70 @@ func refuseBootstrap(a Attempt) string {
 	otherMachine := record != nil && (record.Machine != a.Action.Machine || !strings.EqualFold(record.UUID, a.UUID))
 	switch {
 	case a.Action.Facts["data"] != "absent":
-		return "the machine had etcd data, or may have had some, when the call was planned"
+		return diag.New("the machine had etcd data, or may have had some, when the call was planned")
 	case core.MayHaveRun(a.State) && !signed:
-		return "the cluster may have run before, so only a signed operation can bootstrap it"
+		return diag.New("the cluster may have run before, so only a signed operation can bootstrap it")
 	case core.Bootstrapped(a.State) && !mayRebuild:
-		return fmt.Sprintf("the cluster was already bootstrapped on %s at %s; a second bootstrap would create a second cluster", record.Machine,
+		return diag.Newf("the cluster was already bootstrapped on %s at %s; a second bootstrap would create a second cluster", record.Machine,
 			record.Done.Format(time.RFC3339))
 	case core.AwaitsEtcd(a.State) && otherMachine:
-		return fmt.Sprintf("a bootstrap of %s (%s) was started at %s, so no other machine can be bootstrapped", record.Machine, record.UUID,
+		return diag.Newf("a bootstrap of %s (%s) was started at %s, so no other machine can be bootstrapped", record.Machine, record.UUID,
 			record.At.Format(time.RFC3339))
 	case a.Objection != "":
-		return a.Objection
+		return diag.New(a.Objection)
 	case a.Etcd.Known:
-		return fmt.Sprintf("etcd is already running on %s (members: %d)", a.Etcd.Source, len(a.Etcd.Members))
+		return diag.Newf("etcd is already running on %s (members: %d)", a.Etcd.Source, len(a.Etcd.Members))
 	}
-	return ""
+	return diag.None
 }
 
 // refuseQuorum prevents permanent loss of quorum, and temporary loss if etcd has two or more
 // members. Signed operations also require every member to be healthy.
-func refuseQuorum(a Attempt) string {
+func refuseQuorum(a Attempt) diag.Message {
 	if core.StopsCluster(a.State, a.Action.Kind, a.Action.Operation) {
-		return "" // Its signer asked for the loss of quorum.
+		return diag.None // Its signer asked for the loss of quorum.
 	}
 	policy := CallSpecs[a.Action.Kind].Quorum
 	if policy == LeavesEtcdAlone || a.Worker && policy != removesMember && policy != pausesMember {
-		return ""
+		return diag.None
 	}
 	if a.Etcd.Split != "" && !wipesStaleSide(a) {
-		return a.Etcd.Split + "; end the split first"
+		return diag.New(a.Etcd.Split + "; end the split first")
 	}
 	if (a.Action.Kind == core.ActReboot || core.Installs(a.Action.Kind)) && a.Action.Lock != core.LockJoins && a.Etcd.Stopped[a.Action.Machine] {
-		return "" // No quorum depends on it.
+		return diag.None // No quorum depends on it.
 	}
 	if !a.Etcd.Known {
 		if a.State.Bootstrap == nil || a.Etcd.Lost && repairs(a) {
-			return ""
+			return diag.None
 		}
-		return "cannot check etcd's quorum, because no control plane returns a member list; wait for etcd, or restore it"
+		return diag.New("cannot check etcd's quorum, because no control plane returns a member list; wait for etcd, or restore it")
 	}
-	if why := refuseMissing(a); why != "" {
+	if why := refuseMissing(a); why != diag.None {
 		return why
 	}
 	name := a.Action.Machine
 	switch policy {
 	case pausesMember:
-		return ""
+		return diag.None
 	case removesMember:
-		return core.QuorumWithoutMember(a.Etcd, a.Action.Member).String()
+		return core.QuorumWithoutMember(a.Etcd, a.Action.Member)
 	case erasesMember:
 		if a.Action.Operation != "" {
 			return refuseRejoin(a)
 		}
 		if a.Etcd.IsVoter(name) && a.Etcd.Voters() == 1 {
-			return fmt.Sprintf("%s is the only etcd member, so its data would be lost permanently; take a backup and restore it instead", name)
+			return diag.Newf("%s is the only etcd member, so its data would be lost permanently; take a backup and restore it instead", name)
 		}
 	case erasesFormerMember:
 		if member, may := a.Etcd.MayHold(name); may {
-			return fmt.Sprintf("%s may still be an etcd member (%s) and must be removed from etcd first", name, member)
+			return diag.Newf("%s may still be an etcd member (%s) and must be removed from etcd first", name, member)
 		}
 	}
 	if why := core.QuorumWithout(a.Etcd, name); why != "" {
-		return why + "; wait until all members are healthy"
+		return diag.New(why + "; wait until all members are healthy")
 	}
-	return ""
+	return diag.None
 }
 
 // wipesStaleSide reports whether an operation erases a machine on the stale side of a split.
@@ -282,22 +282,22 @@ func repairs(a Attempt) bool {
 // refuseMissing requires all members to be healthy before a signed operation, a rollout reboot or a
 // scheduled defragmentation acts on one. A member that is being removed is exempt. Repairs, and the
 // removal of a member that is down, need only the quorum.
-func refuseMissing(a Attempt) string {
+func refuseMissing(a Attempt) diag.Message {
 	if repairs(a) || a.Action.Kind == core.ActRemoveMember && !a.Etcd.Joined[a.Action.Machine] {
-		return ""
+		return diag.None
 	}
 	if a.Action.Operation == "" && !slices.Contains([]string{core.LockRollout, core.LockUpgrade, core.LockDefragment}, a.Action.Lock) || !a.Etcd.Holds(a.Action.Machine) {
-		return ""
+		return diag.None
 	}
 	for _, m := range a.Etcd.Members {
 		if m.ID == a.Action.Member || mayAwaitReboot(a, m) {
 			continue
 		}
 		if name := a.Etcd.Machine[m.ID]; name == "" || !a.Etcd.Joined[name] || a.Etcd.Member[name].ID != m.ID {
-			return fmt.Sprintf("%s: %s is unavailable; wait for it, or repair it", core.CountMembers(a.Etcd), cmp.Or(name, m.Name, core.HexID(m.ID)))
+			return diag.Newf("%s: %s is unavailable; wait for it, or repair it", core.CountMembers(a.Etcd), cmp.Or(name, m.Name, core.HexID(m.ID)))
 		}
 	}
-	return ""
+	return diag.None
 }
 
 // mayAwaitReboot reports whether a member that adds nothing to the quorum may need this call to become healthy.
@@ -323,20 +323,20 @@ func PartitionLabels(partitions []Wipe) []string {
 }
 
 // refuseOperation requires a call's operation to be active, claimed and verified by this writer.
-func refuseOperation(a Attempt) string {
+func refuseOperation(a Attempt) diag.Message {
 	if a.Action.Operation == "" {
-		return ""
+		return diag.None
 	}
 	op := core.AcceptedOperation(a.State, a.Action.Operation)
 	switch {
 	case op == nil:
-		return fmt.Sprintf("operation %.12s was never accepted", a.Action.Operation)
+		return diag.Newf("operation %.12s was never accepted", a.Action.Operation)
 	case op.Phase != clusterstate.OperationRunning && op.Phase != clusterstate.OperationShutDown:
-		return fmt.Sprintf("operation %s is %s; resume it first", op.Name, op.Phase)
+		return diag.Newf("operation %s is %s; resume it first", op.Name, op.Phase)
 	case !op.Once:
-		return fmt.Sprintf("operation %s has not been claimed exclusively by this state", op.Name)
+		return diag.Newf("operation %s has not been claimed exclusively by this state", op.Name)
 	case op.JudgedEpoch != a.State.Writer.Epoch:
-		return fmt.Sprintf("operation %s was not verified by this agent", op.Name)
+		return diag.Newf("operation %s was not verified by this agent", op.Name)
 	}
-	return ""
+	return diag.None
 }

@@ -4,21 +4,22 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/kube/drain"
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile/engine/admit"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
 )
 
 // refuseSpread keeps an untested or failed change from reaching a further machine.
-func refuseSpread(a Attempt) string {
-	return admit.Recheck(core.Cluster{Object: a.Cluster, Machines: a.Machines}, a.State, a.Action).Message.String()
+func refuseSpread(a Attempt) diag.Message {
+	return admit.Recheck(core.Cluster{Object: a.Cluster, Machines: a.Machines}, a.State, a.Action).Message
 }
 
 // refuseUndrained lets a rollout, an upgrade or a signed reboot or shutdown take a machine down only
 // while its drain holds, or after the reason for skipping the drain was stored.
-func refuseUndrained(a Attempt) string {
+func refuseUndrained(a Attempt) diag.Message {
 	if !slices.Contains(core.EndsBoot, a.Action.Kind) {
-		return ""
+		return diag.None
 	}
 	flight := a.State.FlightOf(a.Action.Machine)
 	e := core.DrainOf(flight)
@@ -29,10 +30,10 @@ func refuseUndrained(a Attempt) string {
 	case op != nil && (op.Action == schema.ActionReboot || op.Action == schema.ActionShutdown):
 		e = op.Evacuation
 	default:
-		return "" // Removals, join repairs and a cluster shutdown have their own guards.
+		return diag.None // Removals, join repairs and a cluster shutdown have their own guards.
 	}
 	if !drain.Over(e) || e.Drained && e.Cordoned && e.Lifted {
-		return "it is not drained, and nothing permits skipping the drain"
+		return diag.New("it is not drained, and nothing permits skipping the drain")
 	}
-	return ""
+	return diag.None
 }

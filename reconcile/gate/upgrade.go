@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"ichor.maesh.dev/problem/remedy"
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
@@ -77,23 +77,23 @@ func classify(err error) clusterstate.Outcome {
 }
 
 // refuseSecondInstall protects the boot entry that Talos falls back to.
-func refuseSecondInstall(a Attempt) string {
+func refuseSecondInstall(a Attempt) diag.Message {
 	if m := a.State.Machines[a.Action.Machine]; core.Installs(a.Action.Kind) && m != nil && m.InstalledOn == a.Boot {
-		return "an install was already sent to this boot; the machine must reboot first"
+		return diag.New("an install was already sent to this boot; the machine must reboot first")
 	}
-	return ""
+	return diag.None
 }
 
 // refuseUnknownEntry keeps Ichor from starting a system that may be broken. An operation may, because its plan has warned.
-func refuseUnknownEntry(a Attempt) string {
+func refuseUnknownEntry(a Attempt) diag.Message {
 	memory := a.State.Machines[a.Action.Machine]
 	if memory == nil || !slices.Contains(core.EndsBoot, a.Action.Kind) || core.IsOperationLock(a.State.Lock) {
-		return ""
+		return diag.None
 	}
 	if doubt := core.FindCondition(memory, core.ConditionBootEntryUnknown); doubt != nil {
-		return doubt.Message.Text(remedy.Renderer{Cluster: a.Cluster.Metadata.Name})
+		return doubt.Message
 	}
-	return ""
+	return diag.None
 }
 
 // doOnNode makes an idempotent Talos call, to the intended machine and boot only.

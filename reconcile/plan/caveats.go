@@ -63,7 +63,7 @@ func (c *clusterPlan) noteWorkloads(in core.Input) {
 		return
 	}
 	held := trial.SuspectCommits(in.State.Trial)
-	losses := c.clean(trial.Describe(worse))
+	losses := c.clean(trial.Describe(worse).String())
 	if trial.AcceptsHold(&in, in.State.Trial) {
 		c.note("workloads.accept ends the hold, and accepts this: %s", losses)
 	} else if len(held) > 0 {

@@ -227,7 +227,7 @@ func (c *clusterPlan) step(s forecast.Step, in core.Input) Step {
 		step.Sentence, step.PointOfNoReturn = c.clean(upgradeSentence(s, in)), s.PointOfNoReturn
 		return step
 	}
-	sentence := c.clean(s.Action.Why)
+	sentence := c.clean(s.Action.Why.String())
 	switch s.Action.Kind {
 	case core.ActFirstConfig:
 		sentence = c.clean(firstConfigSentence(s.Machine, in.Seen[s.Machine]))
@@ -242,12 +242,12 @@ func (c *clusterPlan) step(s forecast.Step, in core.Input) Step {
 		sentence = fmt.Sprintf("%s stages the new config (changing %s needs a reboot)", s.Machine,
 			cmp.Or(c.clean(in.Seen[s.Machine].Config.Why), "it"))
 		if converge.Unstages(*s.Action) {
-			sentence = c.clean(s.Action.Why)
+			sentence = c.clean(s.Action.Why.String())
 		}
 	case core.ActBootstrap:
-		sentence = fmt.Sprintf("etcd is bootstrapped on %s: %s", s.Machine, c.clean(s.Action.Why))
+		sentence = fmt.Sprintf("etcd is bootstrapped on %s: %s", s.Machine, c.clean(s.Action.Why.String()))
 	case core.ActReset:
-		sentence = fmt.Sprintf("%s wipes EPHEMERAL and reboots: %s", s.Machine, c.clean(s.Action.Why))
+		sentence = fmt.Sprintf("%s wipes EPHEMERAL and reboots: %s", s.Machine, c.clean(s.Action.Why.String()))
 	case core.ActCreateManifests:
 		sentence = c.initialManifestsSentence()
 	case core.ActDeleteKubeProxy:
@@ -259,9 +259,9 @@ func (c *clusterPlan) step(s forecast.Step, in core.Input) Step {
 	case core.ActUncordon:
 		sentence = fmt.Sprintf("%s is uncordoned", s.Machine)
 	case core.ActReboot:
-		sentence = fmt.Sprintf("%s reboots: %s", s.Machine, c.clean(s.Action.Why))
+		sentence = fmt.Sprintf("%s reboots: %s", s.Machine, c.clean(s.Action.Why.String()))
 	case core.ActRemoveMember:
-		sentence = fmt.Sprintf("the etcd member of %s is removed through %s: %s", s.Machine, s.Action.Via, c.clean(s.Action.Why))
+		sentence = fmt.Sprintf("the etcd member of %s is removed through %s: %s", s.Machine, s.Action.Via, c.clean(s.Action.Why.String()))
 	}
 	step.Sentence = sentence
 	return step

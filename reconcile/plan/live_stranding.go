@@ -16,7 +16,7 @@ func (c *clusterPlan) noteStranding(ctx context.Context, api gate.KubernetesAPI,
 	in.Workloads = core.Workloads{Readable: true}
 	for { // Each read covers more, so this ends.
 		d := steps.NewDecision(&in)
-		if why := trial.PreviewStranding(d); why != "" {
+		if why := trial.PreviewStranding(d).String(); why != "" {
 			c.note("the change will be held, and the commit fails with WouldStrandWorkloads: %s", why)
 		}
 		if d.Plan.NeedWorkloads.Empty() {

@@ -160,7 +160,7 @@ func rotating(s *clusterstate.State) Conflict {
 func pausedHalfway(s *clusterstate.State) Conflict {
 	for _, op := range s.Operations {
 		if w := Of(op.Kind, op.Action); op.Phase == clusterstate.OperationPaused && !op.Unchanged && Disruptive(op) && w != caRotation && w != nodeUpgrade {
-			return conflict(op, "waiting for %s, which is paused (%s)", op.Name, op.Failure.Cause()).
+			return conflict(op, "waiting for %s, which is paused (%s)", op.Name, op.Failure.Bare()).
 				With(core.Cancel(op).As("cancel it"), core.Resume(op).As("resume it"))
 		}
 	}

@@ -18,7 +18,7 @@ import (
 // BootstrapAction returns the call that starts etcd on a machine without data.
 func BootstrapAction(name string, seen core.Seen, why string) *core.Action {
 	return &core.Action{Kind: core.ActBootstrap, Owner: clusterstate.OwnerBootstrap, Machine: name, UUID: seen.UUID, Boot: seen.BootID, Lock: core.LockBootstrap, Attempt: 1,
-		Service: etcdServiceID(seen), Facts: map[string]string{"data": "absent"}, Why: why}
+		Service: etcdServiceID(seen), Facts: map[string]string{"data": "absent"}, Why: diag.New(why)}
 }
 
 // etcdServiceID identifies a machine's current etcd service. It is empty if that is not listed.
@@ -103,7 +103,7 @@ func resolveBootstrap(d *steps.Decision, intent clusterstate.Intent) steps.Outco
 	case intent.Outcome == clusterstate.OutcomeRefused && d.In.IntentAge(intent) >= d.In.Timing.Retry:
 		trackBootstrapWait(d)
 		wait.Refusal = intent.Message
-		return steps.Ineffective("the machine refused it: " + intent.Message.String())
+		return steps.Ineffective("the machine refused it: %s", intent.Message.Bare())
 	case !steps.Elapsed(d.In, d.Next, intent, d.In.Timing.BootstrapQuiet), etcd.Service == "":
 		return steps.Waiting(diag.New("it has no etcd data yet, and its etcd service is " + describeService(etcd)))
 	case untouched && intent.Outcome != clusterstate.OutcomeOK:
@@ -111,7 +111,7 @@ func resolveBootstrap(d *steps.Decision, intent clusterstate.Intent) steps.Outco
 	}
 	trackBootstrapWait(d)
 	if etcd.Stopped() {
-		return steps.Ineffective("it has no etcd data, and its etcd service is " + describeService(etcd))
+		return steps.Ineffective("it has no etcd data, and its etcd service is %s", describeService(etcd))
 	}
 	wait.AcceptedIn = seen.BootID
 	return steps.Done(diag.New("the machine has accepted it, and its etcd service is " + describeService(etcd)))

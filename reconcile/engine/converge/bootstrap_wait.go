@@ -64,7 +64,7 @@ func trackBootstrapWait(d *steps.Decision) {
 		*wait = clusterstate.BootstrapWait{AcceptedIn: wait.AcceptedIn, Progress: progress, Since: d.In.Timestamp()}
 	}
 	if etcd.Stopped() {
-		wait.Failure = diag.New(describeService(etcd))
+		wait.Failure = explainStall(d.Next.Bootstrap.Machine, describeService(etcd))
 	}
 }
 
@@ -83,33 +83,36 @@ func bootstrapStatus(in *core.Input, record *clusterstate.BootstrapRecord) core.
 	if failure := etcdFailure(in, name, age); failure != diag.None {
 		return core.Verdictf(reasonBootstrapFailed, "etcd does not start on %s: %s", name, failure)
 	}
-	var cause string
+	var cause diag.Message
 	limit := in.Timing.ComeBack
 	switch {
 	case seen.Etcd.Data == fact.Yes:
 		return core.Verdictf("Bootstrapping", "%s has etcd data, but etcd has not responded yet", name)
 	case wait.Refusal != diag.None:
-		cause = "Talos refuses the bootstrap (" + wait.Refusal.String() + ")"
+		cause = diag.Newf("Talos refuses the bootstrap (%s)", wait.Refusal)
 	case wait.Failure != diag.None:
-		cause = "its last attempt ended as " + wait.Failure.String()
+		cause = diag.Newf("its last attempt ended as %s", wait.Failure)
 	case !mayStillStart(wait, seen):
 		return core.Verdict{}
 	case seen.Etcd.Service == "Preparing":
 		// Talos does not report the pull, but nothing else takes long in a service that a bootstrap has replaced.
-		cause = "it is pulling the etcd image"
+		cause = explainStall(name, "it is pulling the etcd image")
 		limit = in.Timing.Return
 	default:
-		cause = "its service is " + describeService(seen.Etcd)
+		cause = explainStall(name, "its service is "+describeService(seen.Etcd))
 	}
 	if in.AwaitStep(name, wait.Since, limit).Running() {
-		return core.Verdictf("Bootstrapping", "etcd has not started on %s, because %s", name, cause)
+		return core.Verdictf("Bootstrapping", "etcd has not started on %s, because %s", name, cause.Bare())
 	}
-	return core.Verdictf(reasonBootstrapFailed, "etcd has not started on %s within %s, because %s", name, duration.Format(limit), cause).
-		With(stallRemedies(name, cause)...)
+	if !cause.HasRemedies() {
+		cause = cause.With(remedy.Edit("correct the config of %s", name))
+	}
+	return core.Verdictf(reasonBootstrapFailed, "etcd has not started on %s within %s, because %s", name, duration.Format(limit), cause)
 }
 
-// stallRemedies returns the edits for what Talos has named.
-func stallRemedies(name, cause string) (remedies []remedy.Remedy) {
+// explainStall returns what Talos has just said about etcd, with the edits for what it has named.
+func explainStall(name, cause string) diag.Message {
+	var remedies []remedy.Remedy
 	if strings.Contains(cause, "time sync") || strings.Contains(cause, "not in sync") {
 		remedies = append(remedies, remedy.Edit("set a time server that %s can reach in a patch", name))
 	}
@@ -119,10 +122,7 @@ func stallRemedies(name, cause string) (remedies []remedy.Remedy) {
 	if strings.Contains(cause, "image") {
 		remedies = append(remedies, remedy.Edit("correct the etcd image or the registry settings of %s in a patch", name))
 	}
-	if len(remedies) == 0 {
-		remedies = append(remedies, remedy.Edit("correct the config of %s", name))
-	}
-	return remedies
+	return diag.New(cause).With(remedies...)
 }
 
 // etcdFailure returns the cause and the remedy if the machine's etcd has run and does not work, or diag.None.

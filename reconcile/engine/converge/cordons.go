@@ -1,7 +1,6 @@
 package converge
 
 import (
-	"fmt"
 	"slices"
 
 	"ichor.maesh.dev/kube/drain"
@@ -70,7 +69,7 @@ func uncordonOrphan(d *steps.Decision, name string) *core.Action {
 		return nil
 	}
 	return &core.Action{Kind: core.ActUncordon, Machine: name, Node: node.Name, NodeUID: node.UID, Holder: node.CordonedBy,
-		Why: fmt.Sprintf("uncordoning %s, because the work that cordoned it has ended", name)}
+		Why: diag.Newf("uncordoning %s, because the work that cordoned it has ended", name)}
 }
 
 // mayOwnCordon reports whether any work on the machine has not ended. Owners such as "rollout" are

@@ -22,7 +22,7 @@ func DatabaseSize(seen core.Seen) string {
 func DefragmentAction(name string, seen core.Seen, cause string) *core.Action {
 	return &core.Action{Kind: core.ActDefragment, Owner: clusterstate.OwnerDefragment, Machine: name, UUID: seen.UUID, Boot: seen.BootID, Attempt: 1,
 		Facts: map[string]string{"leads": core.YesNo(seen.Leads())},
-		Why:   fmt.Sprintf("defragmenting etcd on %s %s (%s)", name, cause, DatabaseSize(seen))}
+		Why:   diag.Newf("defragmenting etcd on %s %s (%s)", name, cause, DatabaseSize(seen))}
 }
 
 // ResolveDefragment requires a successful reply and a member that responds. Without a reply, the
@@ -55,7 +55,7 @@ const mostForfeits = 2
 // ForfeitAction returns the call that moves leadership away from the leader.
 func ForfeitAction(name string, seen core.Seen, cause string) *core.Action {
 	return &core.Action{Kind: core.ActForfeit, Owner: clusterstate.OwnerDefragment, Machine: name, UUID: seen.UUID, Boot: seen.BootID, Attempt: 1,
-		Facts: map[string]string{"leads": "yes"}, Why: fmt.Sprintf("moving etcd leadership away from %s %s", name, cause)}
+		Facts: map[string]string{"leads": "yes"}, Why: diag.Newf("moving etcd leadership away from %s %s", name, cause)}
 }
 
 // ResolveForfeit waits for another leader. retry is the remedy if the machine is lost.

@@ -2,7 +2,6 @@ package converge
 
 import (
 	"cmp"
-	"fmt"
 	"net/netip"
 	"slices"
 	"time"
@@ -114,7 +113,7 @@ func refuseDisk(next *clusterstate.State, name string, view core.ConfigView) cor
 	// Without a backup, a cluster whose control planes have all lost their configs looks new.
 	stateMayBeLost := next.Origin == clusterstate.OriginLost || !core.Bootstrapped(next)
 	if view.DiskOutcome == installdisk.ReusesData && stateMayBeLost && !next.Machines[name].Managed {
-		problem = diag.New(problem.Cause()).With(remedy.KeepData).With(problem.Remedies()...)
+		problem = problem.Bare().With(remedy.KeepData).With(problem.Remedies()...)
 	}
 	return core.Verdictf("DiskRefused", "cannot install %s: %s", name, problem)
 }
@@ -141,7 +140,7 @@ func firstConfig(in *core.Input, next *clusterstate.State, m *schema.TalosMachin
 	return &core.Action{
 		Kind: core.ActFirstConfig, Owner: clusterstate.OwnerFirstConfig, Machine: name, UUID: seen.UUID, Boot: seen.Fingerprint, Digest: seen.Config.Wanted, Approval: key,
 		Facts: facts, Attempt: attempt, EmptyDisk: seen.Preinstalled == fact.No,
-		Why: fmt.Sprintf("applying the first config to %s, which is in maintenance mode and approved (%s)", name, key),
+		Why: diag.Newf("applying the first config to %s, which is in maintenance mode and approved (%s)", name, key),
 	}, refusalOr(memory, seen.Config.Wanted, core.Verdictf("Configuring", "applying the first config to %s", name))
 }
 
@@ -229,7 +228,7 @@ func resolveFirstConfig(d *steps.Decision, intent clusterstate.Intent) (outcome 
 			core.DropCondition(memory, conditionRefused) // Its time starts the wait for the next retry.
 			core.RaiseCondition(d.In, memory, conditionRefused,
 				diag.Newf("%s refused its config: %s", intent.Machine, intent.Message).With(upgrade.FirstConfigRemedies(seen)...))
-			return steps.Ineffective("the machine refused it: " + intent.Message.String())
+			return steps.Ineffective("the machine refused it: %s", intent.Message)
 		}
 		// A slow machine may still boot with a config that was sent, and must then be adopted. A lost config is found by its digest.
 		if intent.Withdrawn && !core.LostOnlyConfig(d.Next, intent.Machine, seen) {
@@ -237,7 +236,7 @@ func resolveFirstConfig(d *steps.Decision, intent clusterstate.Intent) (outcome 
 		}
 		return steps.Ineffective("the machine is still in maintenance mode and has not rebooted, so the config did not arrive")
 	case d.In.AwaitCall(intent, d.In.Timing.ComeBack).Expired():
-		return steps.TimedOut(fmt.Sprintf("the machine has been unreachable for %s; its config is treated as sent", d.In.Timing.ComeBack))
+		return steps.TimedOut("the machine has been unreachable for %s; its config is treated as sent", d.In.Timing.ComeBack)
 	}
 	return steps.Waiting(diag.New("waiting for the machine to confirm its config"))
 }

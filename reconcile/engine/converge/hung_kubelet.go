@@ -62,7 +62,7 @@ func resolveKubeletRestart(d *steps.Decision, intent clusterstate.Intent) steps.
 		}
 		return steps.Ineffective("the call was not sent")
 	case intent.Outcome == clusterstate.OutcomeRefused, steps.Elapsed(d.In, d.Next, intent, d.In.Timing.Patience/2):
-		return steps.TimedOut(fmt.Sprintf("the kubelet did not restart (%s), so the machine may take 20 minutes to go down", cmp.Or(intent.Message, diag.New("no error")).String()))
+		return steps.TimedOut("the kubelet did not restart (%s), so the machine may take 20 minutes to go down", cmp.Or(intent.Message, diag.New("no error")))
 	}
 	return steps.Waiting(diag.New("waiting for the unhealthy kubelet to restart before the machine goes down"))
 }

@@ -32,7 +32,7 @@ func RecordIntent(s *clusterstate.State, a core.Action, intent clusterstate.Inte
 	virtualip.CountMove(s, intent)
 	recordKubeletRestart(s, intent)
 	if a.Lock != "" && s.Lock == nil {
-		s.Lock = &clusterstate.Lock{Holder: a.Lock, Reason: diag.New(a.Why), Since: intent.At}
+		s.Lock = &clusterstate.Lock{Holder: a.Lock, Reason: a.Why.Bare(), Since: intent.At}
 	}
 	if op := core.AcceptedOperation(s, a.Operation); a.Operation != "" && op != nil {
 		if op.Sent == nil {
@@ -69,5 +69,8 @@ func EndIntent(s *clusterstate.State, intent clusterstate.Intent, outcome steps.
 func RecordResponse(intent *clusterstate.Intent, outcome clusterstate.Outcome, response string) {
 	intent.Outcome = outcome
 	intent.Message = diag.New(response)
+	if intent.Owner == clusterstate.OwnerBootstrap {
+		intent.Message = explainStall(intent.Machine, response)
+	}
 	intent.FailedEarly = upgrade.FailedEarly(response)
 }

@@ -152,7 +152,7 @@ func repairByReset(in *core.Input, next *clusterstate.State, etcd core.EtcdView,
 
 // WipeAction returns the call that deletes the data of a former member, so that its machine joins again.
 func WipeAction(name string, seen core.Seen, why string) *core.Action {
-	return &core.Action{Kind: core.ActReset, Owner: clusterstate.OwnerJoin, Machine: name, UUID: seen.UUID, Boot: seen.BootID, Facts: map[string]string{"data": "present"}, Why: why}
+	return &core.Action{Kind: core.ActReset, Owner: clusterstate.OwnerJoin, Machine: name, UUID: seen.UUID, Boot: seen.BootID, Facts: map[string]string{"data": "present"}, Why: diag.New(why)}
 }
 
 // repairStaleName removes a member that has an empty machine's address but another name. It is left

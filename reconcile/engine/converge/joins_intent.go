@@ -2,7 +2,6 @@ package converge
 
 import (
 	"cmp"
-	"fmt"
 
 	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/problem/diag"
@@ -55,7 +54,7 @@ func resolveJoin(d *steps.Decision, intent clusterstate.Intent) steps.Outcome {
 		if join != nil {
 			join.Step = ""
 		}
-		return steps.Ineffective(fmt.Sprintf("member %s is still in etcd: %s", intent.Member, cmp.Or(intent.Message, diag.New("no response")).String()))
+		return steps.Ineffective("member %s is still in etcd: %s", intent.Member, cmp.Or(intent.Message, diag.New("no response")))
 	}
 	return steps.Waiting(diag.New("etcd has not returned a member list since the request").With(steps.LostEtcdRemedies(d.In, intent)...))
 }
@@ -86,11 +85,11 @@ func ResolveRepair(d *steps.Decision, intent clusterstate.Intent) steps.Outcome 
 		if join != nil {
 			join.BootID = ""
 		}
-		return steps.Ineffective("the machine refused it: " + intent.Message.String())
+		return steps.Ineffective("the machine refused it: %s", intent.Message)
 	case resultLost && staysUp && steps.NoEffect(d.In, d.Next, intent, d.In.Timing.MendCap):
 		return steps.Ineffective("the call had no effect")
 	case d.In.AwaitCall(intent, d.In.Timing.MendCap).Expired():
-		return steps.TimedOut(fmt.Sprintf("no effect was observed within %s; the call is not repeated before the next boot", d.In.Timing.MendCap))
+		return steps.TimedOut("no effect was observed within %s; the call is not repeated before the next boot", d.In.Timing.MendCap)
 	}
 	return steps.Waiting(diag.New("waiting for the machine to reboot"))
 }

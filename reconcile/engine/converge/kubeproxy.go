@@ -2,7 +2,6 @@ package converge
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 
 	"ichor.maesh.dev/kube"
@@ -155,7 +154,7 @@ func removeKubeProxy(d *steps.Decision) steps.Result {
 		return steps.Result{Verdict: core.Verdictf("RemovingKubeProxy", "deleting the kube-proxy DaemonSet"), Action: &core.Action{
 			Kind: core.ActDeleteKubeProxy, Owner: clusterstate.OwnerKubeProxy, Machine: d.Wanted[0], UUID: seen.UUID, Boot: seen.BootID, Attempt: removal.Attempts + 1,
 			Facts: map[string]string{core.FactDaemonSet: proxy.UID},
-			Why:   "Cilium replaces kube-proxy on every Node, and no control plane enables it",
+			Why:   diag.New("Cilium replaces kube-proxy on every Node, and no control plane enables it"),
 		}}
 	}
 }
@@ -211,5 +210,5 @@ func resolveKubeProxy(d *steps.Decision, intent clusterstate.Intent) steps.Outco
 	case d.In.Kubernetes == nil || !steps.Elapsed(d.In, d.Next, intent, d.In.Timing.WriterQuiet+d.In.Timing.Call):
 		return steps.Waiting(diag.New("waiting for the kube-proxy DaemonSet to be deleted"))
 	}
-	return steps.TimedOut(fmt.Sprintf("the kube-proxy DaemonSet may still exist: %s", cmp.Or(diag.New(unknown), intent.Message, diag.New("no response")).String()))
+	return steps.TimedOut("the kube-proxy DaemonSet may still exist: %s", cmp.Or(diag.New(unknown), intent.Message, diag.New("no response")))
 }

@@ -96,7 +96,7 @@ func updateNode(name string, memory *clusterstate.MachineState, node kube.Node, 
 	if len(remove) > 0 {
 		why += "; remove " + strings.Join(remove, ", ")
 	}
-	return &core.Action{Kind: core.ActUpdateNode, Machine: name, Node: node.Name, NodeUID: node.UID, Set: want, Remove: remove, Why: why}
+	return &core.Action{Kind: core.ActUpdateNode, Machine: name, Node: node.Name, NodeUID: node.UID, Set: want, Remove: remove, Why: diag.New(why)}
 }
 
 // NodeUpdatePending is the status of a worker whose Node has not shown its labels and taints.
@@ -113,18 +113,18 @@ func NodeUpdatePending(d *steps.Decision, m *schema.TalosMachine) core.Verdict {
 	if v := admit.CheckStart(d, admit.Request{Step: admit.Labels, Machine: name}); !restores && !v.Admitted() {
 		return core.Verdictf("NodeUpdatePending", "the labels and taints of %s differ from Git; %s", name, v.Message)
 	}
-	why := "an update is queued"
+	why := diag.New("an update is queued")
 	switch view := d.In.Kubernetes; {
 	case d.In.Deferred[name] != "":
-		why = d.In.Deferred[name]
+		why = diag.New(d.In.Deferred[name])
 	case view != nil && view.Problem != "":
-		why = "Ichor cannot reach the Kubernetes API: " + view.Problem
+		why = diag.New("Ichor cannot reach the Kubernetes API: " + view.Problem)
 	case view != nil && view.Nodes[name].UID == "":
-		why = cmp.Or(view.Doubts[name], "its kubelet has not registered the Node")
+		why = diag.New(cmp.Or(view.Doubts[name], "its kubelet has not registered the Node"))
 	case trial.WouldStrand(d.Next.Trial, name):
-		why += ", but " + d.Next.Trial.Stranding.Message.String()
+		why = diag.Newf("%s, but %s", why, d.Next.Trial.Stranding.Message)
 	case len(trial.Holding(d.Next.Trial)) > 0:
-		why += fmt.Sprintf(", and a taint that evicts pods waits for the workloads of %s", trial.Holding(d.Next.Trial)[0].Machine)
+		why = diag.Newf("%s, and a taint that evicts pods waits for the workloads of %s", why, trial.Holding(d.Next.Trial)[0].Machine)
 	}
 	return core.Verdictf("NodeUpdatePending", "the labels and taints of %s differ from Git: %s", name, why)
 }

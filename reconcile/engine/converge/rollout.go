@@ -170,7 +170,7 @@ func (f *roller) change(name string) *core.Action {
 	}
 	if kind == core.ActTry && seen.Config.RestartsAPIServer {
 		if move := virtualip.Move(f.In, f.Next, f.Wanted, name); move.Act != nil {
-			f.verdicts[name] = core.Verdict{Reason: "RollingOut", Message: diag.New(move.Act.Why)}
+			f.verdicts[name] = core.Verdict{Reason: "RollingOut", Message: move.Act.Why}
 			return move.Act
 		} else if !move.Done() {
 			f.Plan.Waits.Add(core.Wait{Machine: name, Message: move.Wait, EndedBy: core.Time})
@@ -211,7 +211,7 @@ func configAction(in *core.Input, kind core.ActionKind, name string, seen core.S
 	action := &core.Action{
 		Kind: kind, Owner: clusterstate.OwnerRollout, Machine: name, UUID: seen.UUID, Boot: seen.BootID, Digest: seen.Config.Wanted, Lock: core.LockRollout, Attempt: 1,
 		Facts: map[string]string{"active": seen.Config.Active, "persistent": seen.Config.Persistent, "ready": core.YesNo(core.RunsReady(seen))},
-		Why:   fmt.Sprintf(why, name),
+		Why:   diag.Newf(why, name),
 	}
 	if failing := problemKeys(seen); len(failing) > 0 {
 		action.Facts["failing"] = strings.Join(failing, ",")

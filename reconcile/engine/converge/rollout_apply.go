@@ -2,7 +2,6 @@ package converge
 
 import (
 	"cmp"
-	"fmt"
 
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile/engine/activity"
@@ -78,7 +77,7 @@ func (f *roller) supersede(r *clusterstate.RolloutState, seen core.Seen) (action
 	revertsLive := seen.Config.Wanted == r.From && !seen.Config.NeedsReboot
 	if revertsLive && f.Queued(activity.Rollout) == diag.None {
 		action = configAction(f.In, core.ActConfirm, r.Machine, seen)
-		action.Why = fmt.Sprintf("rolling %s back to its previous config", r.Machine)
+		action.Why = diag.Newf("rolling %s back to its previous config", r.Machine)
 		return action, false
 	}
 	// A second try would revert to the first, not to the original config.
@@ -142,7 +141,7 @@ func (f *roller) retryIsDue(r *clusterstate.RolloutState) bool {
 }
 
 // again records an ineffective call and schedules a retry, up to maxFailures attempts.
-func again(in *core.Input, next *clusterstate.State, r *clusterstate.RolloutState, why string) {
+func again(in *core.Input, next *clusterstate.State, r *clusterstate.RolloutState, why diag.Message) {
 	r.Failures++
 	if r.Failures >= maxFailures {
 		r.Stopped = diag.Newf("the change failed on %s %d times (last error: %s); the rollout is stopped until Git changes", r.Machine,
@@ -162,12 +161,12 @@ func (f *roller) revertedTry(r *clusterstate.RolloutState, seen core.Seen) {
 	rebooted := r.BootID != "" && seen.BootID != "" && seen.BootID != r.BootID
 	switch {
 	case unwatched, neverFailed:
-		again(f.In, f.Next, r, "the agent did not confirm it in time")
+		again(f.In, f.Next, r, diag.New("the agent did not confirm it in time"))
 	case rebooted:
-		again(f.In, f.Next, r, "the machine rebooted while it was trying the change")
+		again(f.In, f.Next, r, diag.New("the machine rebooted while it was trying the change"))
 	default:
 		r.Since = f.In.Timestamp() // The time for its recovery starts now.
-		f.stop(r, rolledBack(r.Machine, cmp.Or(r.Cause, diag.New(noResponse)).String()))
+		f.stop(r, rolledBack(r.Machine, cmp.Or(r.Cause, diag.New(noResponse))))
 		return
 	}
 	if phaseOf(r).stopped() {

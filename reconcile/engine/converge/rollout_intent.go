@@ -138,7 +138,7 @@ func ineffectiveConfig(d *steps.Decision, r *clusterstate.RolloutState, intent c
 		}
 		return steps.Ineffective("the tried config is no longer active")
 	}
-	again(d.In, d.Next, r, "the call had no effect")
+	again(d.In, d.Next, r, diag.New("the call had no effect"))
 	agentDied := intent.Writer.Epoch != d.Next.Writer.Epoch
 	if kind != core.ActTry && agentDied && !phaseOf(r).stopped() {
 		r.Failures-- // This call disrupts nothing, so it was not the cause.
@@ -150,8 +150,8 @@ func ineffectiveConfig(d *steps.Decision, r *clusterstate.RolloutState, intent c
 func refusedConfig(d *steps.Decision, r *clusterstate.RolloutState, intent clusterstate.Intent) steps.Outcome {
 	switch {
 	case !intent.Withdrawn:
-		again(d.In, d.Next, r, "the machine refused it: "+intent.Message.String())
-		return steps.Ineffective("the machine refused it: " + intent.Message.String())
+		again(d.In, d.Next, r, diag.Newf("the machine refused it: %s", intent.Message))
+		return steps.Ineffective("the machine refused it: %s", intent.Message)
 	case intent.Action == string(core.ActConfirm):
 		r.Phase = clusterstate.PhaseTried // The try reverts unless it is confirmed soon.
 	case r.Failures > 0:
@@ -160,7 +160,7 @@ func refusedConfig(d *steps.Decision, r *clusterstate.RolloutState, intent clust
 	default:
 		setRollout(d.Next, r.Machine, nil)
 	}
-	return steps.Ineffective(intent.Message.String())
+	return steps.Ineffective("%s", intent.Message)
 }
 
 // resolveRolledReboot waits for a new boot ID.
@@ -176,7 +176,7 @@ func resolveRolledReboot(d *steps.Decision, r *clusterstate.RolloutState, intent
 				r.Stopped = diag.Newf("%s; the rollout is stopped until Git changes", failure)
 			}
 		}
-		return steps.Ineffective(intent.Message.String())
+		return steps.Ineffective("%s", intent.Message)
 	}
 	e := steps.ResolveReboot(d.In, intent)
 	if e.Failure != diag.None {

@@ -13,7 +13,7 @@ func (f *roller) handOver(name string) (call *core.Action, done bool) {
 	case p.Stuck != diag.None:
 		f.verdicts[name] = core.Verdict{Reason: handover.ReasonUnproved, Message: p.Stuck}
 	case p.Act != nil:
-		f.verdicts[name] = core.Verdict{Reason: "RollingOut", Message: diag.New(p.Act.Why)}
+		f.verdicts[name] = core.Verdict{Reason: "RollingOut", Message: p.Act.Why}
 	case p.Wait != diag.None:
 		f.Plan.Waits.Add(core.Wait{Machine: name, Message: p.Wait, EndedBy: core.Time})
 		f.verdicts[name] = core.Verdict{Reason: "RollingOut", Message: p.Wait}

@@ -49,7 +49,7 @@ func (f *roller) watchPaused(r *clusterstate.RolloutState) core.Verdict {
 		if !f.await(r, limit).Expired() || f.In.Stabilizing(name) {
 			return core.Verdictf("RollingOut", "%s is paused; the others wait until it is healthy with its new config", name)
 		}
-		cause := cmp.Or(diag.New(core.Unhealthy(f.In, f.Next, name)), r.Cause, diag.New("it no longer runs that config")).String()
+		cause := cmp.Or(diag.New(core.Unhealthy(f.In, f.Next, name)), r.Cause, diag.New("it no longer runs that config"))
 		if phaseOf(r) != returning || !bootedConfig(r, seen) || !startRollback(f.Next, r, cause) {
 			r.Stopped = diag.Newf("%s has not been healthy with its new config (%s); the rollout is stopped", name, cause).With(stoppedRemedies...)
 			releaseLock(f.Next)

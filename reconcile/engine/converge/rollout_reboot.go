@@ -255,7 +255,7 @@ func (f *roller) drain(m *schema.TalosMachine, r *clusterstate.RolloutState, see
 		return f.giveUp(m, r, why)
 	case step.Stage != steps.StageCall:
 		if step.Act != nil {
-			why = diag.New(step.Act.Why + steps.AgentNodeNote(f.Next, *step.Act))
+			why = diag.Newf("%s%s", step.Act.Why, steps.AgentNodeNote(f.Next, *step.Act))
 		}
 		f.verdicts[name] = core.Verdict{Reason: "RollingOut", Message: why}
 		return step.Act

@@ -37,7 +37,7 @@ func (f *roller) awaitReturn(m *schema.TalosMachine, r *clusterstate.RolloutStat
 	switch {
 	case !booted:
 	case core.FailingFor(f.In, f.Next, name, f.In.Timing.ComeBack):
-		if startRollback(f.Next, r, core.Unhealthy(f.In, f.Next, name)) {
+		if startRollback(f.Next, r, diag.New(core.Unhealthy(f.In, f.Next, name))) {
 			return nil, false
 		}
 	case core.FailingFor(f.In, f.Next, name, 0):

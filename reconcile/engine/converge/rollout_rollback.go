@@ -26,11 +26,11 @@ func setRollback(s *clusterstate.State, name string, b *clusterstate.Rollback) {
 }
 
 // startRollback rejects the config that the rollout is applying. A rollback is never rolled back.
-func startRollback(next *clusterstate.State, r *clusterstate.RolloutState, cause string) bool {
+func startRollback(next *clusterstate.State, r *clusterstate.RolloutState, cause diag.Message) bool {
 	if rollsBack(next, r.Machine) || r.From == "" || r.From == r.Digest {
 		return false
 	}
-	setRollback(next, r.Machine, &clusterstate.Rollback{Machine: r.Machine, Digest: r.Digest, To: r.From, Cause: diag.New(cause)})
+	setRollback(next, r.Machine, &clusterstate.Rollback{Machine: r.Machine, Digest: r.Digest, To: r.From, Cause: cause})
 	return true
 }
 
@@ -40,7 +40,7 @@ func (f *roller) rollBackFirst(r *clusterstate.RolloutState) {
 	if !f.brokenByOutdated(r) {
 		return
 	}
-	if startRollback(f.Next, r, core.Unhealthy(f.In, f.Next, r.Machine)) {
+	if startRollback(f.Next, r, diag.New(core.Unhealthy(f.In, f.Next, r.Machine))) {
 		f.Next.FlightOf(r.Machine).Rollback.Superseded = true
 	}
 }
@@ -122,7 +122,7 @@ func hasFinishedWaiting(b *clusterstate.Rollback, r *clusterstate.RolloutState) 
 func finishRollback(d *steps.Decision, b *clusterstate.Rollback, r *clusterstate.RolloutState) {
 	healthy := core.Unhealthy(d.In, d.Next, b.Machine) == ""
 	if healthy {
-		endRollback(d, b, r, rolledBack(b.Machine, b.Cause.String()))
+		endRollback(d, b, r, rolledBack(b.Machine, b.Cause))
 		return
 	}
 	endRollback(d, b, r, diag.Newf("the new config failed on %s and was rolled back: %s; the machine did not recover within %s",
@@ -164,7 +164,7 @@ func endRollback(d *steps.Decision, b *clusterstate.Rollback, r *clusterstate.Ro
 	releaseLock(d.Next)
 }
 
-func rolledBack(machine, cause string) diag.Message {
+func rolledBack(machine string, cause diag.Message) diag.Message {
 	return diag.Newf("the new config failed on %s and was rolled back: %s", machine, cause).With(remedy.Revert, remedy.Correct)
 }
 

@@ -202,7 +202,7 @@ func (f *roller) unstage(name string, why diag.Message) *core.Action {
 	seen := f.In.Seen[name]
 	return &core.Action{Kind: core.ActStage, Owner: clusterstate.OwnerUnstage, Machine: name, UUID: seen.UUID, Boot: seen.BootID, Digest: seen.Config.Active, Lock: core.LockRollout, Attempt: 1,
 		Facts: map[string]string{"active": seen.Config.Active, "persistent": seen.Config.Persistent, canary.FactUnstage: "yes"},
-		Why:   fmt.Sprintf("removing the staged config from %s, because %s", name, why.Cause())}
+		Why:   diag.Newf("removing the staged config from %s, because %s", name, why.Bare())}
 }
 
 // Unstages reports whether a call stages the machine's active config.

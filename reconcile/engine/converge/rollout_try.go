@@ -45,7 +45,7 @@ func (f *roller) verifyTry(m *schema.TalosMachine, r *clusterstate.RolloutState,
 		r.Cause = diag.None // The try is repeated, with the checks that pass then.
 	}
 	// If From was only staged, or was edited by hand, leave the rollback to Talos.
-	if apiServerCrashes(r, seen) && r.From == f.Next.Machines[name].ConfigDigest && startRollback(f.Next, r, r.Cause.String()) {
+	if apiServerCrashes(r, seen) && r.From == f.Next.Machines[name].ConfigDigest && startRollback(f.Next, r, r.Cause) {
 		return nil
 	}
 	f.verdicts[name] = core.Verdictf("RollingOut", "%s is trying a new config: %s; it rolls back unless it is healthy within %s", name, why, tried.Limit)

@@ -10,6 +10,7 @@ import (
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/kube/workload"
 	"ichor.maesh.dev/operation"
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
@@ -155,7 +156,7 @@ type Action struct {
 	// Facts are shown in the audit. The gate reads those again that it can, on the call's connection.
 	Facts map[string]string
 	// Why is the message for the log, status and audit log.
-	Why string
+	Why diag.Message
 	// Attempt counts the intents for the same purpose from 1.
 	Attempt int
 	// Approval is the approval that a first config is sent for.
@@ -299,5 +300,5 @@ type Beginning struct {
 // ResolvedIntent is an intent whose outcome has been observed.
 type ResolvedIntent struct {
 	Intent  clusterstate.Intent
-	Outcome string
+	Outcome diag.Message
 }

@@ -2,7 +2,6 @@ package core
 
 import (
 	"slices"
-	"strings"
 
 	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/problem/diag"
@@ -59,11 +58,10 @@ func InDoubt(in *Input, name, need string) bool {
 	return record.UntestedPaths[need] != diag.None && active != "" && active != record.Paths.Config
 }
 
-// DescribeUntested names the needs that a machine's change may have broken unnoticed, or returns "".
+// DescribeUntested names the needs that a machine's change may have broken unnoticed, or returns diag.None.
 // One that could not be tested before the change is settled if it works now.
-func DescribeUntested(in *Input, s *clusterstate.State, name string) string {
+func DescribeUntested(in *Input, s *clusterstate.State, name string) (untested diag.Message) {
 	healthy := in.outside != nil && Unhealthy(in, s, name) == ""
-	var paths []string
 	for _, n := range needs() {
 		cause := s.Machines[name].UntestedPaths[n.name]
 		switch {
@@ -73,11 +71,12 @@ func DescribeUntested(in *Input, s *clusterstate.State, name string) string {
 			cause = diag.None
 		}
 		if cause != diag.None {
-			paths = append(paths, "the path "+n.title+" ("+cause.String()+")")
+			lead := diag.New("the change was not tested for")
+			if untested != diag.None {
+				lead = diag.Newf("%s, or", untested)
+			}
+			untested = diag.Newf("%s the path %s (%s)", lead, n.title, cause)
 		}
 	}
-	if len(paths) == 0 {
-		return ""
-	}
-	return "the change was not tested for " + strings.Join(paths, ", or ")
+	return untested
 }

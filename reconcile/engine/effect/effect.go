@@ -96,9 +96,8 @@ func Explain(when When, names []string) diag.Message {
 			byEffect[f.remedy] = append(byEffect[f.remedy], name)
 		}
 	}
-	byCause := func(a, b diag.Message) int { return strings.Compare(a.Cause(), b.Cause()) }
 	var parts []diag.Message
-	for _, effect := range slices.SortedFunc(maps.Keys(byEffect), byCause) {
+	for _, effect := range slices.SortedFunc(maps.Keys(byEffect), diag.Compare) {
 		parts = append(parts, diag.Newf("the change to %s %s", strings.Join(byEffect[effect], ", "), effect))
 	}
 	return diag.Join(parts...)

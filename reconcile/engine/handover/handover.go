@@ -98,32 +98,14 @@ func progress(d *steps.Decision, h *clusterstate.Handover, l lease) steps.Progre
 		return steps.Progress{}
 	case clusterstate.HandoverReleasing:
 		why := fmt.Sprintf("letting the controller manager's lease on %s expire, to test a changed one", h.Machine)
-		return steps.Progress{Act: &core.Action{Kind: core.ActReleaseLease, Machine: h.Machine, Holder: l.identity, Why: why}}
+		return steps.Progress{Act: &core.Action{Kind: core.ActReleaseLease, Machine: h.Machine, Holder: l.identity, Why: diag.New(why)}}
 	case clusterstate.HandoverTimedOut, clusterstate.HandoverFailed:
 		return steps.Progress{Stuck: stopMessage(d, h, l)}
 	}
 	if l.state == unreadable {
-		return steps.Progress{Wait: diag.New("cannot read the lease of the controller manager: " + l.problem)}
+		return steps.Progress{Wait: diag.Newf("cannot read the lease of the controller manager: %s", l.problem)}
 	}
 	return steps.Progress{Wait: diag.Newf("a changed controller manager must lead before the one on %s changes", h.Machine)}
-}
-
-func stopMessage(d *steps.Decision, h *clusterstate.Handover, l lease) diag.Message {
-	cause := "no changed controller manager keeps the lease"
-	remedies := []remedy.Remedy{remedy.Revert, remedy.Correct}
-	switch {
-	case h.Phase == clusterstate.HandoverTimedOut && l.state == unreadable:
-		cause = fmt.Sprintf("the lease of the controller manager cannot be read (%s)", l.problem)
-		remedies = []remedy.Remedy{remedy.Do("repair the Kubernetes API")}
-	case h.Phase == clusterstate.HandoverTimedOut:
-		cause = "no changed controller manager has led within " + duration.Format(d.In.Timing.ComeBack)
-		remedies = []remedy.Remedy{remedy.Do("repair the other control planes"), remedy.Revert, remedy.Correct}
-	case h.Lost > 0:
-		cause = "the changed controller manager stops whenever it leads"
-		remedies = append(remedies, core.Logs(h.LostBy, string(render.ControllerManager)).When("to see why"))
-	}
-	remedies = append(remedies, remedy.Edit("add %s to spec.rollout.workloads.ignore", workload.ManagerLease))
-	return diag.Newf("%s, so the last working one, on %s, is not changed", cause, h.Machine).With(remedies...)
 }
 
 // UnreadVerdict keeps a stop reported while the workloads cannot be read, when no machine is admitted
@@ -136,5 +118,23 @@ func UnreadVerdict(d *steps.Decision) core.Verdict {
 	if !Stopped(d, h.Machine) {
 		return core.Verdict{}
 	}
-	return core.Verdict{Reason: ReasonUnproved, Message: stopMessage(d, h, lease{state: unreadable, problem: t.Unread.Problem.String()})}
+	return core.Verdict{Reason: ReasonUnproved, Message: stopMessage(d, h, lease{state: unreadable, problem: t.Unread.Problem})}
+}
+
+func stopMessage(d *steps.Decision, h *clusterstate.Handover, l lease) diag.Message {
+	cause := diag.New("no changed controller manager keeps the lease")
+	remedies := []remedy.Remedy{remedy.Revert, remedy.Correct}
+	switch {
+	case h.Phase == clusterstate.HandoverTimedOut && l.state == unreadable:
+		cause = diag.Newf("the lease of the controller manager cannot be read (%s)", l.problem)
+		remedies = []remedy.Remedy{remedy.Do("repair the Kubernetes API")}
+	case h.Phase == clusterstate.HandoverTimedOut:
+		cause = diag.New("no changed controller manager has led within " + duration.Format(d.In.Timing.ComeBack))
+		remedies = []remedy.Remedy{remedy.Do("repair the other control planes"), remedy.Revert, remedy.Correct}
+	case h.Lost > 0:
+		cause = diag.New("the changed controller manager stops whenever it leads")
+		remedies = append(remedies, core.Logs(h.LostBy, string(render.ControllerManager)).When("to see why"))
+	}
+	remedies = append(remedies, remedy.Edit("add %s to spec.rollout.workloads.ignore", workload.ManagerLease))
+	return diag.Newf("%s, so the last working one, on %s, is not changed", cause, h.Machine).With(remedies...)
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/kube/workload"
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/talos"
@@ -35,7 +36,7 @@ type lease struct {
 	// identity is the holder, and machine its control plane if it has one.
 	identity, machine string
 	// problem is why the lease is unreadable.
-	problem string
+	problem diag.Message
 }
 
 func (l lease) permitsChange() bool { return l.state == changedLeads || l.state == unused }
@@ -52,14 +53,14 @@ func requestLease(d *steps.Decision) {
 func observeLease(d *steps.Decision, old string) lease {
 	w := d.In.Workloads
 	if w.Problem != "" || !w.Query.Manager {
-		return lease{state: unreadable, problem: cmp.Or(w.Problem, "it has not been requested yet")}
+		return lease{state: unreadable, problem: diag.New(cmp.Or(w.Problem, "it has not been requested yet"))}
 	}
 	stored := w.View.Manager
 	if stored == nil {
 		return lease{state: unused}
 	}
 	if stored.Problem != "" {
-		return lease{state: unreadable, problem: stored.Problem}
+		return lease{state: unreadable, problem: diag.New(stored.Problem)}
 	}
 	if stored.Holder == workload.ExpiringHolder {
 		return lease{state: electing}
@@ -72,7 +73,7 @@ func observeLease(d *steps.Decision, old string) lease {
 	clock := cmp.Or(l.machine, old)
 	node, _ := core.NodeOf(d.In, clock)
 	if node.Heartbeat.IsZero() {
-		return lease{state: unreadable, problem: "its age is unknown without a heartbeat from the Node of " + clock}
+		return lease{state: unreadable, problem: diag.New("its age is unknown without a heartbeat from the Node of " + clock)}
 	}
 	age := node.Heartbeat.Sub(stored.Renewed)
 	held := stored.Renewed.Sub(stored.Acquired)

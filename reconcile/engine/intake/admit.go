@@ -251,7 +251,7 @@ func settleFile(d *steps.Decision, op *clusterstate.OperationState, f core.Submi
 		op.Phase = clusterstate.OperationRefused
 		op.Refusal = string(refusal.Reason)
 		why := ops.RefusalMessage(refusal.Reason, ops.WithRestoreAgain(op, refusal.Reason, diag.New(refusal.Message)))
-		op.Message = diag.New(why.Text(remedy.Renderer{Cluster: d.In.Cluster.Name()}))
+		op.Message = why.Flatten(remedy.Renderer{Cluster: d.In.Cluster.Name()})
 		op.FinishedAt = now
 		return
 	}

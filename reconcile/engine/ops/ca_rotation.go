@@ -142,7 +142,7 @@ func (s Situation) turnMove(r *clusterstate.CARotation, p steps.Progress) move {
 	}
 	s.report(name, "Operating", diag.Newf("%s is %s (operation %s)", name, phaseGoal(r), s.Op.Name))
 	if p.Act != nil {
-		p.Act.Why = progress + ": " + p.Act.Why
+		p.Act.Why = diag.Newf("%s: %s", progress, p.Act.Why)
 		// ApplyMove limits a step's first call by the step's age. A phase has many calls and its own limits.
 		p.Act.Attempt = s.sent(p.Act.Kind) + 1
 		return move{Step: string(r.Phase), act: p.Act}

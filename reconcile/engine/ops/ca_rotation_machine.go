@@ -81,7 +81,7 @@ func (s Situation) rotateMachine(r *clusterstate.CARotation, name string) steps.
 	}
 	kubernetes, controlPlane := rotation.Authority == secretbundle.AuthorityKubernetes, core.IsControlPlane(s.In.Cluster.Machine(name))
 	call := func(kind core.ActionKind, stage secretbundle.CAStage, why string) *core.Action {
-		return &core.Action{Kind: kind, Machine: name, UUID: seen.UUID, Boot: seen.BootID, Stage: stage, Why: why,
+		return &core.Action{Kind: kind, Machine: name, UUID: seen.UUID, Boot: seen.BootID, Stage: stage, Why: diag.New(why),
 			Facts: map[string]string{"active": seen.Config.Active, "persistent": seen.Config.Persistent, "stage": stage.String()}}
 	}
 	switch {

@@ -210,5 +210,5 @@ func (c clusterShutdown) skipPaused() {
 
 // note adds a sentence to the operation's result.
 func (c clusterShutdown) note(m diag.Message) {
-	c.Note = diag.New(diag.Join(c.Note, m).String())
+	c.Note = diag.Join(c.Note, m).Flatten(remedy.Renderer{})
 }

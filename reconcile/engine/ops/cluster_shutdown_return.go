@@ -2,9 +2,7 @@ package ops
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
-	"strings"
 
 	"ichor.maesh.dev/internal/text/duration"
 	"ichor.maesh.dev/internal/text/plural"
@@ -16,7 +14,7 @@ import (
 )
 
 // offMessage reports what is known about each machine, and no more.
-func offMessage(c *clusterstate.ClusterShutdown) string {
+func offMessage(c *clusterstate.ClusterShutdown) diag.Message {
 	var unconfirmed, unwitnessed, skipped []string
 	for _, m := range c.Machines {
 		switch {
@@ -28,16 +26,16 @@ func offMessage(c *clusterstate.ClusterShutdown) string {
 			unwitnessed = append(unwitnessed, m.Name)
 		}
 	}
-	parts := []string{"the cluster is shut down; power the machines on in any order", c.Note.String()}
+	parts := []diag.Message{diag.New("the cluster is shut down; power the machines on in any order"), c.Note}
 	add := func(format string, names []string) {
 		if len(names) > 0 {
-			parts = append(parts, fmt.Sprintf(format, SomeOf(names)))
+			parts = append(parts, diag.Newf(format, SomeOf(names)))
 		}
 	}
 	add("%s accepted the request but runs the agent, so check that it is off before you cut the power", unconfirmed)
 	add("silent, but not confirmed by Kubernetes: %s", unwitnessed)
 	add("already unreachable, and sent no request: %s", skipped)
-	return strings.Join(parts, "; ")
+	return diag.Join(parts...)
 }
 
 // awaitReturn rests until every machine that was shut down is healthy in a new boot, and at most
@@ -65,7 +63,7 @@ func (c clusterShutdown) awaitReturn() move {
 		stopped++
 	}
 	if back == 0 && !c.etcdHasRestarted() {
-		return move{Step: clusterstate.ShutdownOff, rest: diag.New(offMessage(c.ClusterShutdown))}
+		return move{Step: clusterstate.ShutdownOff, rest: offMessage(c.ClusterShutdown)}
 	}
 	for _, m := range c.Machines {
 		if m.Sent && missing == "" && unhealthy == diag.None {

@@ -32,7 +32,7 @@ func (c clusterShutdown) snapshot() move {
 	sub.Spec.EtcdBackup = &schema.EtcdBackupOperation{BackupRef: schema.NameRef{Name: b.Metadata.Name}}
 	m := nextBackup(sub)
 	if m.Pause != diag.None {
-		return withoutSnapshot(diag.New(m.Pause.Cause()))
+		return withoutSnapshot(m.Pause.Bare())
 	}
 	if m.Wait != diag.None && c.snapshotIsLate(SnapshotLimit(c.In.Timing)) {
 		return withoutSnapshot(diag.Newf("backup %s did not store one in time", b.Metadata.Name))

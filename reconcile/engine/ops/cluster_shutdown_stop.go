@@ -90,7 +90,7 @@ func (c clusterShutdown) stop() move {
 		return move{Pause: diag.New("no machine responds, so none was shut down").
 			With(remedy.Do("check the agent's network").Then(remedy.Resume), remedy.Cancel)}
 	}
-	return move{Step: clusterstate.ShutdownOff, rest: diag.New(offMessage(c.ClusterShutdown))}
+	return move{Step: clusterstate.ShutdownOff, rest: offMessage(c.ClusterShutdown)}
 }
 
 // survey records the etcd leader and the storage workers. It returns false if the decision must be
@@ -219,7 +219,7 @@ func (c clusterShutdown) stopGroup(group stopGroup, left []*clusterstate.Shutdow
 		}
 		// Force skips the drain, which has nowhere to move pods. Talos still stops them gracefully.
 		call := core.Action{Kind: core.ActShutdown, Owner: clusterstate.OwnerOperation, Machine: m.Name, UUID: seen.UUID, Boot: m.BootID, Force: true, Operation: c.Op.Digest,
-			Lock: core.OperationLock(c.Op.Digest), Facts: map[string]string{"boot": m.BootID, "force": "yes"}, Why: "shutting down " + m.Name}
+			Lock: core.OperationLock(c.Op.Digest), Facts: map[string]string{"boot": m.BootID, "force": "yes"}, Why: diag.New("shutting down " + m.Name)}
 		if group == groupAgent {
 			call.StopsAgent = true
 			call.Facts["last"] = "yes"
@@ -253,7 +253,7 @@ func ShutdownSent(s *clusterstate.State, intent clusterstate.Intent) {
 	m.Sent, op.StepSince = true, intent.At // Timeouts count from the latest call.
 	if intent.Facts.StopsAgent && intent.Outcome == clusterstate.OutcomeOK {
 		op.Phase = clusterstate.OperationShutDown
-		op.Message = diag.New(offMessage(op.Shutdown))
+		op.Message = offMessage(op.Shutdown)
 		recordStep(op, clusterstate.ShutdownOff, intent.At)
 		core.ReleaseLock(s, core.OperationLock(op.Digest))
 		s.Ready = clusterstate.Condition{Type: "Ready", Reason: "ShutDown", Message: diag.Newf("%s: %s", op.Name, op.Message), Since: intent.At}

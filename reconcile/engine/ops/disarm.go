@@ -2,7 +2,6 @@ package ops
 
 import (
 	"cmp"
-	"fmt"
 
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/problem/remedy"
@@ -53,7 +52,7 @@ func nextDisarm(s Situation) move {
 	alarms := core.AlarmKinds(seen.Etcd.Alarms)
 	return move{Step: stepDisarm, act: &core.Action{Kind: core.ActDisarm, Machine: name, UUID: seen.UUID, Boot: seen.BootID, Attempt: 1,
 		Force: s.Spec.Node.AllowCorrupt, Facts: map[string]string{"alarms": alarms},
-		Why: fmt.Sprintf("disarming the %s alarm through %s for operation %s", alarms, name, s.Op.Name)}}
+		Why: diag.Newf("disarming the %s alarm through %s for operation %s", alarms, name, s.Op.Name)}}
 }
 
 // noAlarms requires a status as evidence. etcd lists every alarm among its errors.

@@ -125,7 +125,7 @@ func nextReclaim(s Situation) move {
 		s.Op.BootID = seen.BootID
 		return move{Step: stepWipe, act: &core.Action{Kind: core.ActResetMachine, Machine: name, UUID: seen.UUID, Boot: seen.BootID, Attempt: 1,
 			Facts: map[string]string{"boot": seen.BootID, "then": "reboots into maintenance mode"},
-			Why:   fmt.Sprintf("%s wipes STATE and EPHEMERAL and reboots into maintenance mode (operation %s)", name, s.Op.Name)}}
+			Why:   diag.Newf("%s wipes STATE and EPHEMERAL and reboots into maintenance mode (operation %s)", name, s.Op.Name)}}
 	}
 	devices, _ := reclaim.Resolve(*r, seen.Disks) // checkReclaim has reported any error.
 	if len(devices) == 0 {
@@ -136,7 +136,7 @@ func nextReclaim(s Situation) move {
 	}
 	return move{Step: stepWipe, act: &core.Action{Kind: core.ActWipeDisks, Machine: name, UUID: seen.UUID, Boot: cmp.Or(seen.BootID, seen.Fingerprint), Attempt: 1,
 		Reclaim: r, Devices: xslices.Map(devices, func(d talos.DeviceWipe) string { return d.Name }), Facts: map[string]string{"mode": string(seen.Mode), "devices": reclaim.Names(devices)},
-		Why: fmt.Sprintf("wiping %s on %s for operation %s", reclaim.Names(devices), name, s.Op.Name)}}
+		Why: diag.Newf("wiping %s on %s for operation %s", reclaim.Names(devices), name, s.Op.Name)}}
 }
 
 // awaitNoOSDs holds the wipe until Kubernetes shows that the machine's Node has no Ceph OSDs.
@@ -184,10 +184,11 @@ func (s Situation) afterDiskWipe(name string, r schema.Reclaim) move {
 	if why == "" {
 		return move{Step: stepWipe, Done: lateReclaim(s)}
 	}
+	failure := diag.Newf("the wipe of %s is not confirmed and is not repeated: %s", name, why)
 	if s.Op.Answer != diag.None {
-		why += " (response: " + s.Op.Answer.String() + ")"
+		failure = diag.Newf("%s (response: %s)", failure, s.Op.Answer)
 	}
-	return s.fail(name, diag.Newf("the wipe of %s is not confirmed and is not repeated: %s", name, why).With(s.reclaimAgain()))
+	return s.fail(name, failure.With(s.reclaimAgain()))
 }
 
 // lateReclaim returns the final message once a wipe shows its effect, even after a pause.
@@ -221,7 +222,7 @@ func resolveWipeDisks(s Situation, intent clusterstate.Intent) steps.Outcome {
 		return steps.Done(diag.New("the data is erased"))
 	case steps.Elapsed(s.In, s.Next, intent, limit):
 		s.Op.Answer = intent.Message
-		return steps.TimedOut(why)
+		return steps.TimedOut("%s", why)
 	}
 	return steps.Waiting(diag.Newf("wiping %s on %s: %s", strings.Join(intent.Facts.Devices, ","), intent.Machine, why))
 }

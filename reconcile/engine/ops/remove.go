@@ -415,7 +415,7 @@ func (s Situation) wipe(r removed) (move, bool) {
 	return move{Step: stepWipe, act: &core.Action{Kind: core.ActResetMachine, Machine: r.name, UUID: r.seen.UUID, Boot: r.seen.BootID, PowerOff: off,
 		WholeDisk: s.Spec.Node.EraseSystemDisk,
 		Attempt:   s.sent(core.ActResetMachine) + 1, Facts: map[string]string{"boot": r.seen.BootID, "then": after},
-		Why: fmt.Sprintf("%s wipes %s and %s (operation %s)", r.name, WipedBy(*s.Spec.Node), after, s.Op.Name)}}, false
+		Why: diag.Newf("%s wipes %s and %s (operation %s)", r.name, WipedBy(*s.Spec.Node), after, s.Op.Name)}}, false
 }
 
 // silent waits for proof that a machine is off after a wipe request. The intent may have ended
@@ -496,7 +496,7 @@ func (s Situation) deleteNode(r removed) move {
 				cmp.Or(s.Op.Answer, diag.New("no response")), s.Op.StepSince.Add(due).Format("15:04:05Z"))}
 		}
 		return move{Step: StepDelete, act: &core.Action{Kind: core.ActDeleteNode, Machine: r.name, UUID: s.In.UUID(r.name), Boot: cmp.Or(s.Op.BootID, "gone"), Node: node.Name, NodeUID: node.UID,
-			Facts: map[string]string{"node": node.UID}, Attempt: asked + 1, Why: fmt.Sprintf("deleting the Node of %s", r.name)}}
+			Facts: map[string]string{"node": node.UID}, Attempt: asked + 1, Why: diag.Newf("deleting the Node of %s", r.name)}}
 	}
 	done := s.goodbye(r)
 	reuse.RecordRemoval(s.Next.Machines[r.name], s.Spec.CreatedAt)

@@ -2,7 +2,6 @@ package ops
 
 import (
 	"cmp"
-	"fmt"
 	"time"
 
 	"ichor.maesh.dev/problem/diag"
@@ -23,7 +22,7 @@ func resolveLeave(s Situation, intent clusterstate.Intent) steps.Outcome {
 		return steps.Done(diag.Newf("member %s is no longer in etcd", intent.Member))
 	case s.Etcd.Known && steps.NoEffect(s.In, s.Next, intent, s.In.Timing.WriterQuiet):
 		s.Op.Answer = intent.Message
-		return steps.TimedOut(fmt.Sprintf("member %s is still in etcd: %s", intent.Member, cmp.Or(intent.Message, diag.New("no response")).String()))
+		return steps.TimedOut("member %s is still in etcd: %s", intent.Member, cmp.Or(intent.Message, diag.New("no response")))
 	}
 	if !s.Etcd.Known {
 		return steps.Waiting(diag.Newf("removing %s from etcd (member %s); etcd has not returned a member list since the request", intent.Machine, intent.Member).
@@ -78,7 +77,7 @@ func resolveDeleteNode(s Situation, intent clusterstate.Intent) steps.Outcome {
 		return steps.Done(diag.New("the Node is deleted"))
 	case steps.NoEffect(s.In, s.Next, intent, s.In.Timing.WriterQuiet):
 		s.Op.Answer = intent.Message
-		return steps.TimedOut("the Node still exists: " + cmp.Or(intent.Message, diag.New("no response")).String())
+		return steps.TimedOut("the Node still exists: %s", cmp.Or(intent.Message, diag.New("no response")))
 	}
 	return steps.Waiting(diag.New("waiting for the Node of " + intent.Machine + " to be deleted"))
 }

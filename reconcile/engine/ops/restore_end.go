@@ -27,7 +27,7 @@ func (s Situation) finishRestore(view *core.RestoreView) move {
 	for _, name := range slices.Sorted(maps.Keys(view.Cordons)) {
 		s.Next.Cordons = append(s.Next.Cordons, clusterstate.LeftCordon{Machine: name, Evacuation: view.Cordons[name]})
 	}
-	return move{Step: view.Step, Done: diag.New(view.Say + s.copyNote()), cancelled: view.Cancelled}
+	return move{Step: view.Step, Done: diag.Newf("%s%s", view.Say, s.copyNote()), cancelled: view.Cancelled}
 }
 
 // restartAfterRestore removes what a snapshot may have brought back of an earlier Kubernetes CA: the
@@ -71,17 +71,17 @@ func (s Situation) snapshotAfter(view *core.RestoreView) (note diag.Message, pen
 	s.Next.LastRestore = view.Restored
 	ref := s.Spec.EtcdRestore.BackupRef
 	s.Spec.EtcdBackup = &schema.EtcdBackupOperation{BackupRef: ref}
-	why := steps.BackupHold(s.Next, *s.In).Message
+	why := diag.New(steps.BackupHold(s.Next, *s.In).Message)
 	switch b, memory := s.backup(), s.In.State.Backups[ref.Name]; {
 	case memory != nil && memory.AfterRestore.Equal(view.Restored.At) && memory.Attempt == nil:
-		if why = memory.LastError.String(); why == "" {
+		if why = memory.LastError; why == diag.None {
 			return diag.New("; a snapshot of the restored etcd is stored"), false
 		}
 	case b == nil || b.Spec.Suspend:
-		why = "the backup is suspended or no longer in Git"
-	case why != "":
+		why = diag.New("the backup is suspended or no longer in Git")
+	case why != diag.None:
 	case s.Op.Step == stepRequested && s.timedOut(s.In.Timing.ComeBack):
-		why = "it did not finish within " + duration.Format(s.In.Timing.ComeBack)
+		why = diag.New("it did not finish within " + duration.Format(s.In.Timing.ComeBack))
 	default:
 		return diag.None, true
 	}

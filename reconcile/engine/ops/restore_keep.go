@@ -1,7 +1,6 @@
 package ops
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -134,22 +133,22 @@ func (s Situation) copyRequested() bool {
 }
 
 // copyNote tells at the end of a restore what became of the data that it replaced.
-func (s Situation) copyNote() string {
+func (s Situation) copyNote() diag.Message {
 	r := s.preRestoreRequest()
 	if r == nil {
-		return ""
+		return diag.None
 	}
 	for _, snapshot := range s.In.State.Backups[s.Spec.EtcdRestore.BackupRef.Name].Available() {
 		if snapshot.PreRestore && !snapshot.Time.Before(s.Op.StartedAt.Truncate(time.Second)) {
-			return "; " + backup.ReplacedNote(snapshot.Name, snapshot.Time)
+			return diag.New("; " + backup.ReplacedNote(snapshot.Name, snapshot.Time))
 		}
 	}
 	if len(r.Survivors) == 0 {
-		return ""
+		return diag.None
 	}
-	why := "its backup did not start in time"
+	why := diag.New("its backup did not start in time")
 	if !r.Done.IsZero() && !r.Stored {
-		why = r.Outcome.String()
+		why = r.Outcome
 	}
-	return fmt.Sprintf("; the replaced database was not kept (%s)", why)
+	return diag.Newf("; the replaced database was not kept (%s)", why)
 }

@@ -312,7 +312,7 @@ func beginOnce(d *steps.Decision, op *clusterstate.OperationState, spec schema.O
 		why, wait := proc.Check(NewSituation(d, op, spec))
 		switch {
 		case why != diag.None && readsAgain(d, op):
-			op.Message = diag.Newf("checking again: %s", why.Cause())
+			op.Message = diag.Newf("checking again: %s", why.Bare())
 			return false
 		case why != diag.None:
 			Pause(d, op, why)
@@ -392,7 +392,7 @@ func ApplyMove(d *steps.Decision, op *clusterstate.OperationState, proc Procedur
 		if op.Shutdown == nil { // Its calls go to different machines.
 			act.Attempt = max(act.Attempt, op.Sent[string(act.Kind)]+1)
 		}
-		op.Message = diag.New(act.Why + steps.AgentNodeNote(d.Next, act))
+		op.Message = diag.Newf("%s%s", act.Why, steps.AgentNodeNote(d.Next, act))
 		if d.Signed.Action == nil {
 			d.Signed = steps.Result{Action: &act, More: m.more}
 		}

@@ -73,7 +73,7 @@ func nextShutdown(s Situation) move {
 	s.Op.BootID = seen.BootID
 	// Force only skips Talos's own drain, which powers the machine off even if it fails.
 	return move{Step: stepShutdown, act: &core.Action{Kind: core.ActShutdown, Machine: name, UUID: seen.UUID, Boot: seen.BootID, Attempt: 1, Force: true,
-		Facts: map[string]string{"boot": seen.BootID, "force": "yes"}, Why: fmt.Sprintf("shutting down %s for operation %s", name, s.Op.Name)}}
+		Facts: map[string]string{"boot": seen.BootID, "force": "yes"}, Why: diag.Newf("shutting down %s for operation %s", name, s.Op.Name)}}
 }
 
 // resting waits, without any lock, until a machine that was shut down is back.

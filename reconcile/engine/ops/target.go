@@ -38,7 +38,7 @@ func awaitPausedTarget(d *steps.Decision, op *clusterstate.OperationState, why d
 		op.Message = named(d.Next, op, why)
 		return
 	}
-	Pause(d, op, diag.Newf("it gave way to the cluster shutdown %s, because %s", shutdown.Name, why.Cause()).With(core.Unpause.Then(remedy.Resume)))
+	Pause(d, op, diag.Newf("it gave way to the cluster shutdown %s, because %s", shutdown.Name, why.Bare()).With(core.Unpause.Then(remedy.Resume)))
 }
 
 // CheckTarget checks that the machine in the applied revision is the one that the signer saw.

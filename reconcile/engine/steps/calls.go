@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/talos"
 )
@@ -12,13 +13,13 @@ import (
 
 // RebootAction returns the call that ends the observed boot.
 func RebootAction(name string, seen core.Seen, why string) *core.Action {
-	return &core.Action{Kind: core.ActReboot, Machine: name, UUID: seen.UUID, Boot: seen.BootID, Attempt: 1, Facts: map[string]string{"boot": seen.BootID}, Why: why}
+	return &core.Action{Kind: core.ActReboot, Machine: name, UUID: seen.UUID, Boot: seen.BootID, Attempt: 1, Facts: map[string]string{"boot": seen.BootID}, Why: diag.New(why)}
 }
 
 // RestartAction returns the call that restarts the observed process of a service.
 func RestartAction(name string, seen core.Seen, service, why string) *core.Action {
 	return &core.Action{Kind: core.ActRestartService, Machine: name, UUID: seen.UUID, Boot: seen.BootID, Attempt: 1, Service: service,
-		Facts: map[string]string{"started": core.StartedFact(seen.Services, service), "service": service}, Why: why}
+		Facts: map[string]string{"started": core.StartedFact(seen.Services, service), "service": service}, Why: diag.New(why)}
 }
 
 // RemoveMemberAction returns the call that removes a machine's member through another joined,
@@ -27,7 +28,7 @@ func RemoveMemberAction(in *core.Input, etcd core.EtcdView, eligible func(string
 	for _, via := range slices.Sorted(maps.Keys(etcd.Joined)) {
 		if seen, _ := in.Observed(via); etcd.Joined[via] && via != name && eligible(via) {
 			return &core.Action{Kind: core.ActRemoveMember, Machine: name, Via: via, UUID: seen.UUID, Boot: seen.BootID, Member: member.ID,
-				Facts: map[string]string{"member": core.DescribeMember(member)}, Why: why}
+				Facts: map[string]string{"member": core.DescribeMember(member)}, Why: diag.New(why)}
 		}
 	}
 	return nil

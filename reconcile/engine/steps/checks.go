@@ -31,7 +31,7 @@ func (d *Decision) Excluded(m *schema.TalosMachine) core.Verdict {
 	}
 	if why, is := d.Held[name]; is {
 		if d.TakenOut() == name {
-			why = diag.New(why.Cause()).With(d.FinishReplacement()...)
+			why = why.Bare().With(d.FinishReplacement()...)
 		}
 		return core.Verdict{Reason: "ControlPlaneOverCap", Message: why}
 	}

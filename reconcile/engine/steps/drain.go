@@ -66,11 +66,11 @@ func SkipDrain(in *core.Input, machine, owner string, kept **clusterstate.Evacua
 }
 
 // DrainNote returns the suffix for a result message if the machine was not drained.
-func DrainNote(e *clusterstate.Evacuation) string {
+func DrainNote(e *clusterstate.Evacuation) diag.Message {
 	if e == nil || e.Undrained == diag.None && e.Skipped == diag.None {
-		return ""
+		return diag.None
 	}
-	return "; " + cmp.Or(e.Undrained, e.Skipped).String()
+	return diag.Newf("; %s", cmp.Or(e.Undrained, e.Skipped))
 }
 
 // DrainNode cordons a machine for owner and evicts its pods until none is left and its volumes are
@@ -125,7 +125,7 @@ func DrainNode(in *core.Input, machine, owner string, kept **clusterstate.Evacua
 	case drain.Cordon:
 		e.Cordoned, e.Lifted = true, false
 		return Progress{Act: &core.Action{Kind: core.ActCordon, Machine: machine, Node: node.Name, NodeUID: node.UID, Holder: owner,
-			Why: fmt.Sprintf("cordoning %s", machine)}}
+			Why: diag.Newf("cordoning %s", machine)}}
 	case drain.CordonTimedOut:
 		return Progress{Stuck: diag.Newf("could not cordon %s within %s", machine, limit).
 			With(remedy.Do("check the Node"), remedy.Edit("raise spec.rollout.drain.timeout"))}
@@ -137,7 +137,7 @@ func DrainNode(in *core.Input, machine, owner string, kept **clusterstate.Evacua
 			machine, duration.Format(since.Round(time.Second)), duration.Format(limit), drain.Remaining(last)).With(adviceRemedies(last.Advice())...)}
 	}
 	return Progress{Act: &core.Action{Kind: core.ActEvict, Machine: machine, Node: e.Node, NodeUID: e.NodeUID, Holder: e.Owner, Drain: core.DrainKey(machine, e),
-		LastRound: last, Force: in.Cluster.Object.Spec.Rollout.Drain.Force, Why: fmt.Sprintf("draining %s: %s", machine, drain.Remaining(last))}}
+		LastRound: last, Force: in.Cluster.Object.Spec.Rollout.Drain.Force, Why: diag.Newf("draining %s: %s", machine, drain.Remaining(last))}}
 }
 
 // Uncordon removes the cordon that a drain set.
@@ -157,5 +157,5 @@ func Uncordon(in *core.Input, machine string, e *clusterstate.Evacuation) Progre
 		return Progress{}
 	}
 	return Progress{Act: &core.Action{Kind: core.ActUncordon, Machine: name, Node: node.Name, NodeUID: node.UID, Holder: e.Owner,
-		Why: fmt.Sprintf("uncordoning %s", machine)}}
+		Why: diag.Newf("uncordoning %s", machine)}}
 }

@@ -85,7 +85,7 @@ func dryRun(d *Decision, machine string) core.Action {
 	failed := d.Next.Machines[machine].FailedDrain
 	return core.Action{
 		Kind: core.ActPreviewDrain, Machine: machine, Attempt: failed.Attempts, Digest: failed.Settings,
-		Force: d.In.Cluster.Object.Spec.Rollout.Drain.Force, Why: "testing the drain of " + machine,
+		Force: d.In.Cluster.Object.Spec.Rollout.Drain.Force, Why: diag.New("testing the drain of " + machine),
 	}
 }
 

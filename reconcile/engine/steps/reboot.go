@@ -121,21 +121,6 @@ func DescribeBoot(in *core.Input, intent clusterstate.Intent) string {
 	return fmt.Sprintf("its boot ID is unchanged, and it is %s", cmp.Or(seen.Stage, "in an unknown stage"))
 }
 
-// ResponseNote returns a message suffix with what became of a call that takes a machine down.
-func ResponseNote(in *core.Input, intent clusterstate.Intent) string {
-	switch seen, responds := in.Observed(intent.Machine); {
-	case GoingDown(seen.Stage):
-		return "; Talos is still stopping it, and waits up to 20 minutes for a kubelet that hangs"
-	case intent.Outcome == clusterstate.OutcomeOK && !responds:
-		return "; it accepted the request"
-	case intent.Outcome == clusterstate.OutcomeOK:
-		return "; it accepted the request, but Talos drops requests while another sequence is running"
-	case intent.Message != diag.None:
-		return "; its response was: " + intent.Message.String()
-	}
-	return "; the request may not have reached it"
-}
-
 // YieldsToReturn reports whether work that has only been waiting for its machine must let another machine
 // return to its previous config, which may be what ends the wait. A return that needs a reboot keeps its
 // place, because the awaited machine may just be slow.
@@ -144,4 +129,19 @@ func YieldsToReturn(d *Decision, awaited string, waited time.Duration) bool {
 		return false
 	}
 	return waited >= d.In.Timing.Patience && core.RecordedDown(d.Next, awaited)
+}
+
+// ResponseNote returns a message suffix with what became of a call that takes a machine down.
+func ResponseNote(in *core.Input, intent clusterstate.Intent) diag.Message {
+	switch seen, responds := in.Observed(intent.Machine); {
+	case GoingDown(seen.Stage):
+		return diag.New("; Talos is still stopping it, and waits up to 20 minutes for a kubelet that hangs")
+	case intent.Outcome == clusterstate.OutcomeOK && !responds:
+		return diag.New("; it accepted the request")
+	case intent.Outcome == clusterstate.OutcomeOK:
+		return diag.New("; it accepted the request, but Talos drops requests while another sequence is running")
+	case intent.Message != diag.None:
+		return diag.Newf("; its response was: %s", intent.Message)
+	}
+	return diag.New("; the request may not have reached it")
 }

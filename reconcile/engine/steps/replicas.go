@@ -101,7 +101,7 @@ func syncEviction(d *Decision, e clusterstate.ReplicaEviction, r *Result) (finis
 		patch, why = node.Patch(false, true), "moving Longhorn's replicas off "
 	}
 	if patch != nil && r.Action == nil && d.Queued(activity.Upkeep) == diag.None {
-		r.Action = &core.Action{Kind: core.ActPatchStorage, Machine: e.Machine, Node: e.Node, Patch: patch, Why: why + e.Machine}
+		r.Action = &core.Action{Kind: core.ActPatchStorage, Machine: e.Machine, Node: e.Node, Patch: patch, Why: diag.New(why + e.Machine)}
 	}
 	return patch == nil && !needed
 }

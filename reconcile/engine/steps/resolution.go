@@ -67,18 +67,18 @@ type Outcome struct {
 // Waiting, Done, Ineffective and TimedOut return an outcome for each Resolution.
 func Waiting(message diag.Message) Outcome { return Outcome{Result: ResolveWait, Message: message} }
 func Done(message diag.Message) Outcome    { return Outcome{Result: ResolveDone, Message: message} }
-func Ineffective(message string) Outcome {
-	return Outcome{Result: ResolveNoEffect, Message: diag.New(message)}
+func Ineffective(format string, args ...any) Outcome {
+	return Outcome{Result: ResolveNoEffect, Message: diag.Newf(format, args...)}
 }
-func TimedOut(message string) Outcome {
-	return Outcome{Result: ResolveTimedOut, Message: diag.New(message)}
+func TimedOut(format string, args ...any) Outcome {
+	return Outcome{Result: ResolveTimedOut, Message: diag.Newf(format, args...)}
 }
 
 // RefusedByMachine returns the outcome of a call that was rejected or never sent.
 func RefusedByMachine(intent clusterstate.Intent) Outcome {
 	if intent.Withdrawn {
-		return Ineffective(intent.Message.String())
+		return Ineffective("%s", intent.Message)
 	}
-	return Outcome{Result: ResolveNoEffect, Message: diag.New("the machine refused it: " + intent.Message.String()),
+	return Outcome{Result: ResolveNoEffect, Message: diag.Newf("the machine refused it: %s", intent.Message),
 		Failure: diag.Newf("%s refused the %s call: %s", intent.Machine, intent.Action, cmp.Or(intent.Message, diag.New("no reason given")))}
 }

@@ -2,9 +2,7 @@ package trial
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
-	"strings"
 
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/text/duration"
@@ -113,12 +111,12 @@ func hasFailed(f clusterstate.Finding) bool {
 }
 
 // Describe names the first few findings.
-func Describe(findings []clusterstate.Finding) string {
-	texts := xslices.Map(findings[:min(len(findings), maxNamed)], func(f clusterstate.Finding) string { return f.Message.String() })
+func Describe(findings []clusterstate.Finding) diag.Message {
+	texts := xslices.Map(findings[:min(len(findings), maxNamed)], func(f clusterstate.Finding) diag.Message { return f.Message })
 	if more := len(findings) - maxNamed; more > 0 {
-		texts = append(texts, fmt.Sprintf("%d more are worse", more))
+		texts = append(texts, diag.Newf("%d more are worse", more))
 	}
-	return strings.Join(texts, "; ")
+	return diag.Join(texts...)
 }
 
 // MachineVerdict returns the status of a machine that is otherwise Ready, or the zero Verdict.
@@ -137,9 +135,9 @@ func MachineVerdict(d *steps.Decision, name string) core.Verdict {
 	if v := UnreadVerdict(d); !v.None() {
 		return v
 	}
-	detail := cmp.Or(Describe(findingsOf(t, name)), "they are being compared")
+	detail := cmp.Or(Describe(findingsOf(t, name)), diag.New("they are being compared"))
 	if t.Unread != nil {
-		detail = t.Unread.Problem.String()
+		detail = t.Unread.Problem
 	}
 	return core.Verdictf(core.ReasonCheckingWorkloads, "waiting for the workloads of %s to recover from its change: %s", name, detail)
 }

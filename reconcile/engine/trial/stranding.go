@@ -189,19 +189,6 @@ func predictStranding(d *steps.Decision, previous *clusterstate.Stranding, scene
 	return next
 }
 
-// PreviewStranding returns why Git would leave a workload without a Node, or "". Like [Compare], it
-// may first request the workloads.
-func PreviewStranding(d *steps.Decision) string {
-	if !Checks(d) || !anyRelabelingEvicts(d) {
-		return ""
-	}
-	Compare(d)
-	if !Compared(d) || !Strands(d.Next.Trial) {
-		return ""
-	}
-	return d.Next.Trial.Stranding.Message.String()
-}
-
 // Strands reports whether no machine can take the pods that a change would evict. t may be nil.
 func Strands(t *clusterstate.Trial) bool {
 	return t != nil && t.Stranding != nil && t.Stranding.Phase == clusterstate.StrandingNoNode
@@ -228,4 +215,17 @@ func StrandingVerdict(d *steps.Decision) core.Verdict {
 			remedy.Do("change their selector or tolerations"),
 			remedy.Edit("add the workload's name to spec.rollout.workloads.ignore"),
 		)
+}
+
+// PreviewStranding returns why Git would leave a workload without a Node, or diag.None. Like [Compare], it
+// may first request the workloads.
+func PreviewStranding(d *steps.Decision) diag.Message {
+	if !Checks(d) || !anyRelabelingEvicts(d) {
+		return diag.None
+	}
+	Compare(d)
+	if !Compared(d) || !Strands(d.Next.Trial) {
+		return diag.None
+	}
+	return d.Next.Trial.Stranding.Message
 }

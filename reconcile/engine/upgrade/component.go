@@ -160,7 +160,7 @@ func setImages(d *steps.Decision, c *clusterstate.ComponentUpgrade, seen core.Se
 		set.With = set.With.With(with.Component, with.To)
 	}
 	set.Scheduler = set.With.Scheduler
-	set.Why = describeStep(c)
+	set.Why = diag.New(describeStep(c))
 	if string(set.Component) != c.Lead().Component {
 		set.Facts["component"] = string(set.Component)
 	}

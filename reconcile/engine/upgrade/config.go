@@ -68,7 +68,7 @@ func stageCall(d *steps.Decision, m *schema.TalosMachine) *core.Action {
 	name := m.Metadata.Name
 	seen, _ := d.In.Observed(name)
 	call := withConfig(action(d, core.ActStage, name, render.Talos, seen.Config.Installer.Image), seen)
-	call.Digest, call.Why = seen.Config.Wanted, fmt.Sprintf("staging the new config on %s for the boot of its new image", name)
+	call.Digest, call.Why = seen.Config.Wanted, diag.Newf("staging the new config on %s for the boot of its new image", name)
 	call.Repair = core.NeedsRepair(d.In, d.Next, name) || trial.PodsFail(d.Next.Trial, name)
 	if !call.Repair {
 		call.Change = canary.CountedChange(d, m, true)

@@ -120,7 +120,7 @@ func resolveRefusal(d *steps.Decision, intent clusterstate.Intent) steps.Outcome
 		n.setPhase(clusterstate.UpgradeInstalled)
 	case core.ActStage:
 		if refused {
-			n.stageFailed(intent.Message.String())
+			n.stageFailed(intent.Message)
 		}
 		return outcome
 	default:

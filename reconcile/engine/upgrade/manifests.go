@@ -33,7 +33,7 @@ func SyncManifests(d *steps.Decision) steps.Result {
 	}
 	cluster := d.In.Cluster.Object
 	policy, acknowledged := cluster.Spec.Rollout.ManifestPolicy(), cluster.Metadata.Annotations[schema.AnnotationAcknowledged]
-	if policy == schema.ManifestsNone || !d.Next.Manifests.Pending() && Unsynced(d) == "" {
+	if policy == schema.ManifestsNone || !d.Next.Manifests.Pending() && Unsynced(d) == diag.None {
 		d.Next.Manifests = nil
 	}
 	followsConfig := slices.ContainsFunc(d.Wanted, func(name string) bool { return AwaitsSync(d, name) })
@@ -117,14 +117,6 @@ func syncJob(d *steps.Decision, policy string, checkOnly bool) core.JobResult {
 	return result
 }
 
-// Unsynced lists the objects that the last sync left alone, until they are acknowledged.
-func Unsynced(d *steps.Decision) string {
-	if m := d.Next.Manifests; m != nil && m.Acknowledged == d.In.Cluster.Object.Metadata.Annotations[schema.AnnotationAcknowledged] {
-		return m.Unsynced.String()
-	}
-	return ""
-}
-
 // manifestChanged reports whether the policy selects a field that is recorded as not in effect. That
 // covers a widened policy, a change that was applied without a record, and unreadable manifests.
 func manifestChanged(d *steps.Decision, policy string) bool {
@@ -171,4 +163,12 @@ func manifestsUnsettled(d *steps.Decision, withUser bool) string {
 		}
 	}
 	return ""
+}
+
+// Unsynced lists the objects that the last sync left alone, until they are acknowledged.
+func Unsynced(d *steps.Decision) diag.Message {
+	if m := d.Next.Manifests; m != nil && m.Acknowledged == d.In.Cluster.Object.Metadata.Annotations[schema.AnnotationAcknowledged] {
+		return m.Unsynced
+	}
+	return diag.None
 }

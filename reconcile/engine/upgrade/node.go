@@ -2,7 +2,6 @@ package upgrade
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"time"
 
@@ -97,7 +96,7 @@ func (n node) queued() diag.Message {
 
 func (n node) call(kind core.ActionKind, format string, args ...any) *core.Action {
 	a := action(n.Decision, kind, n.Machine, render.Talos, n.Image)
-	a.Why = fmt.Sprintf(format, args...)
+	a.Why = diag.Newf(format, args...)
 	a.Exceptions = n.exceptions()
 	return a
 }

@@ -49,7 +49,7 @@ func (n node) install() steps.Result {
 	install := n.call(core.ActInstall, "installing Talos %s on %s", withDigest(n.Version, name), n.Machine)
 	if seen.NeedsLegacyUpgrade() {
 		install.Kind = core.ActLegacyUpgrade
-		install.Why = install.Why + " and rebooting it"
+		install.Why = diag.Newf("%s and rebooting it", install.Why)
 	}
 	install.Pulled = name
 	return sending(n.queued(), withConfig(install, seen))
@@ -82,7 +82,7 @@ func (n node) reboot() steps.Result {
 	}
 	call := n.call(core.ActReboot, "rebooting %s", n.Machine)
 	if rebootsBeforeInstall(n.Next, n.Machine) {
-		call.Why = call.Why + " before a second install"
+		call.Why = diag.Newf("%s before a second install", call.Why)
 		call.Facts[FactBeforeInstall] = "yes"
 	}
 	return sending(n.queued(), call)

@@ -43,7 +43,7 @@ func (n node) restageConfig() steps.Result {
 		call.Digest = view.Active
 		call.Change = ""
 		call.Facts[canary.FactUnstage] = "yes"
-		call.Why = fmt.Sprintf("removing the staged config from %s, because %s", n.Machine, why)
+		call.Why = diag.Newf("removing the staged config from %s, because %s", n.Machine, why)
 		return sending(n.queued(), call)
 	}
 	switch digest, _ := configToStage(n.Decision, m, n.signed != nil); {
@@ -103,14 +103,14 @@ func resolveStage(d *steps.Decision, intent clusterstate.Intent) steps.Outcome {
 		return steps.Done(diag.New("the config is staged for the next boot"))
 	case steps.Elapsed(d.In, d.Next, intent, d.In.Timing.Call):
 		if intent.Outcome != "" { // Without one, the agent died and the machine is not at fault.
-			n.stageFailed(cmp.Or(intent.Message, diag.New("no response")).String())
+			n.stageFailed(cmp.Or(intent.Message, diag.New("no response")))
 		}
 		return steps.TimedOut("the machine does not show the config")
 	}
 	return steps.Waiting(diag.New("staging the new config on " + n.Machine))
 }
 
-func (n node) stageFailed(why string) {
+func (n node) stageFailed(why diag.Message) {
 	n.Failures++
 	if n.Failures >= maxFailures && n.Phase != clusterstate.UpgradeInstalled {
 		n.stop(core.Verdictf(reasonInstallFailed, "%s did not store the config for its new image (%s), so nothing was installed", n.Machine, why).

@@ -18,20 +18,20 @@ func (n node) failure() steps.Result {
 		return steps.Result{Verdict: core.Verdict{Reason: string(n.Failure), Message: message}}
 	}
 	if n.phase() == fellBack || n.phase() == installFailed {
-		message = n.withWaysOut(message.Cause())
+		message = n.withWaysOut(message.Bare())
 	}
 	return steps.Result{Verdict: core.Verdict{Reason: string(n.Failure), Message: diag.Join(message, diag.New(n.describeRunning()))}}
 }
 
 // withWaysOut adds the remedies for a machine that is left on its previous system.
-func (n node) withWaysOut(cause string) diag.Message {
+func (n node) withWaysOut(cause diag.Message) diag.Message {
 	seen := n.seen()
 	doubt := core.BootEntryDoubt(n.In, n.Machine, n.Next.Machines[n.Machine], seen)
 	correct := remedy.Correct
 	if seen.RunsDefaultEntry() == fact.No && !core.InstallKeepsRunning(n.Next.Machines[n.Machine], seen) {
 		correct = core.MakeRunningDefault(n.Machine, seen).Then(correct)
 	}
-	message := diag.Join(diag.New(cause).With(remedy.Revert, correct), diag.New(doubt.Cause()))
+	message := diag.Join(cause.With(remedy.Revert, correct), doubt.Bare())
 	retry := remedy.Do("repair the image or the disk").Then(core.Upgrade(n.Machine))
 	switch {
 	case doubt == diag.None:

@@ -73,9 +73,9 @@ func ResolveMove(d *steps.Decision, intent clusterstate.Intent) steps.Outcome {
 	case released && len(holders) > 0:
 		return steps.Done(diag.Newf("%s holds the virtual IP %s", holders[0], vip))
 	case late && len(holders) > 1:
-		return steps.TimedOut(fmt.Sprintf("%s has not released the virtual IP %s, so the endpoint may be interrupted", intent.Machine, vip))
+		return steps.TimedOut("%s has not released the virtual IP %s, so the endpoint may be interrupted", intent.Machine, vip)
 	case late:
-		return steps.TimedOut(fmt.Sprintf("no other machine has taken the virtual IP %s, so the endpoint may be interrupted", vip))
+		return steps.TimedOut("no other machine has taken the virtual IP %s, so the endpoint may be interrupted", vip)
 	case len(holders) > 1:
 		return steps.Waiting(diag.Newf("waiting for %s to release the virtual IP %s", intent.Machine, vip))
 	}

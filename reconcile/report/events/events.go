@@ -43,7 +43,7 @@ func Between(prev, next *clusterstate.State, resolved ...*core.ResolvedIntent) [
 		if r == nil {
 			continue
 		}
-		events = append(events, audited(statefile.Event{Action: Resolved, Machine: r.Intent.Machine, Operation: r.Intent.Operation, Message: r.Outcome,
+		events = append(events, audited(statefile.Event{Action: Resolved, Machine: r.Intent.Machine, Operation: r.Intent.Operation, Message: r.Outcome.String(),
 			Details: map[string]string{"call": r.Intent.Action, "nonce": r.Intent.Nonce}}))
 	}
 	if prev.Origin != next.Origin {

@@ -33,7 +33,7 @@ func busyState() *clusterstate.State {
 	}
 }
 
-var resolved = &core.ResolvedIntent{Intent: clusterstate.Intent{Action: "Reboot", Machine: "w-1", Operation: "d1", Nonce: "n"}, Outcome: "it rebooted"}
+var resolved = &core.ResolvedIntent{Intent: clusterstate.Intent{Action: "Reboot", Machine: "w-1", Operation: "d1", Nonce: "n"}, Outcome: diag.New("it rebooted")}
 
 func TestAudit_KeepsReleasedFormat(t *testing.T) {
 	var got []string

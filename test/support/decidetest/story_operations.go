@@ -179,6 +179,7 @@ func (s *Story) DoOperation(command string, arguments []string, options map[stri
 		s.Drive.Model.Now = s.Drive.Model.Now.Add(length(s.T, arguments[0]))
 	case "backup": // backup hourly stored etcd-... | failed because: what the keeper of the backups says
 		request := s.Drive.State.Backups[arguments[0]].Request
+		request.Stored = arguments[1] == "stored"
 		request.Started, request.Done, request.Outcome = s.Drive.Model.Now, s.Drive.Model.Now, diag.New(strings.Join(arguments[1:], " "))
 	case "operations":
 		s.showOperations()
