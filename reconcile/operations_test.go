@@ -16,7 +16,7 @@ import (
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/intake"
-	"ichor.maesh.dev/reconcile/engine/opplan"
+	"ichor.maesh.dev/reconcile/report/opplan"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"

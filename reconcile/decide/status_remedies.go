@@ -11,10 +11,10 @@ import (
 	"ichor.maesh.dev/reconcile/engine/admit"
 	"ichor.maesh.dev/reconcile/engine/converge"
 	"ichor.maesh.dev/reconcile/engine/core"
-	"ichor.maesh.dev/reconcile/engine/opplan"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/reconcile/engine/trial"
 	"ichor.maesh.dev/reconcile/engine/upgrade"
+	"ichor.maesh.dev/reconcile/report/opplan"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
 )

@@ -8,10 +8,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/reconcile/engine/opplan"
 	"ichor.maesh.dev/reconcile/forecast"
 	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/reconcile/plan"
+	"ichor.maesh.dev/reconcile/report/opplan"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/secretbundle"

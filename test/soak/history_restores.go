@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"ichor.maesh.dev/backup"
-	"ichor.maesh.dev/reconcile/engine/opplan"
 	"ichor.maesh.dev/reconcile/forecast"
+	"ichor.maesh.dev/reconcile/report/opplan"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"

@@ -7,8 +7,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/reconcile/engine/opplan"
 	"ichor.maesh.dev/reconcile/forecast"
+	"ichor.maesh.dev/reconcile/report/opplan"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/secretbundle"

@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/internal/helper/failure"
-	"ichor.maesh.dev/reconcile/engine/opplan"
+	"ichor.maesh.dev/reconcile/report/opplan"
 	"ichor.maesh.dev/test/support/browser"
 )
 

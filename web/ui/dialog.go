@@ -9,7 +9,7 @@ import (
 
 	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/helper/xslices"
-	"ichor.maesh.dev/reconcile/engine/opplan"
+	"ichor.maesh.dev/reconcile/report/opplan"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/schema"
 )

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/cmd/ichor/internal/command/cli"
-	"ichor.maesh.dev/reconcile/engine/opplan"
+	"ichor.maesh.dev/reconcile/report/opplan"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/schema"
 )

@@ -7,7 +7,7 @@ import (
 
 	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/problem/remedy"
-	"ichor.maesh.dev/reconcile/engine/opplan"
+	"ichor.maesh.dev/reconcile/report/opplan"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/schema"

@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/kube/storage"
-	"ichor.maesh.dev/reconcile/engine/opplan"
+	"ichor.maesh.dev/reconcile/report/opplan"
 )
 
 func mirrored(extent storage.Extent) wipeFacts {

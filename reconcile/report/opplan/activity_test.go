@@ -32,7 +32,7 @@ func emptySpec(typ schema.OperationType) schema.OperationSpec {
 // For every activity and operation, the plan objects exactly if the agent does not go ahead, and
 // only warns if the operation merely awaits its turn in the agent's own work, or is a cluster shutdown.
 func TestActivities_AgentAndPlanAgree(t *testing.T) {
-	data, err := os.ReadFile("../activity/testdata/conditions.yaml")
+	data, err := os.ReadFile("../../engine/activity/testdata/conditions.yaml")
 	require.NoError(t, err)
 	var conditions []struct {
 		Name  string

@@ -12,8 +12,8 @@ import (
 
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile/engine/core"
-	"ichor.maesh.dev/reconcile/engine/opplan"
 	"ichor.maesh.dev/reconcile/engine/steps"
+	"ichor.maesh.dev/reconcile/report/opplan"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
 )
