@@ -22,7 +22,7 @@ func (rd *restoreDriver) endSuperseded(ctx context.Context, desired core.Cluster
 	}
 	for _, b := range desired.Backups {
 		name := b.Metadata.Name
-		if memory := state.Backups[name]; memory == nil || memory.Ready.Reason != "RestoreInProgress" {
+		if memory := state.Backups[name]; memory == nil || !memory.SeesRestore {
 			continue
 		}
 		if err := rd.endMarker(ctx, desired, name, state.RebuiltAt()); err != nil {

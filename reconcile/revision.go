@@ -147,6 +147,7 @@ func (sr *selectedRevision) refuse(ctx context.Context, state *clusterstate.Stat
 	next.Revision.Observed, next.Revision.Refused = head.Commit, &clusterstate.RefusedRevision{Commit: head.Commit, Findings: findings,
 		Rewound: why.Reason == "RevisionRewound"}
 	if !core.WasSplit(next) { // which suspends backups
+		next.Standing = clusterstate.StandingOther
 		next.Ready = sr.notReady(state, why.Reason, why.Error())
 	}
 	if err := sr.writer.store(ctx, state, core.Plan{Next: next}); err != nil {
@@ -166,6 +167,7 @@ func (sr *selectedRevision) reportForcePush(state, next *clusterstate.State) {
 	if core.WasSplit(next) {
 		return // more urgent, and it suspends backups
 	}
+	next.Standing = clusterstate.StandingOther
 	next.Ready = sr.notReady(state, "RevisionRewound", fmt.Sprintf("%s, so new commits are not applied; at the applied revision: %s", forcePushed, readout.Show(next.Ready, sr.name).Message))
 }
 
@@ -224,6 +226,7 @@ func (sr *selectedRevision) gone(ctx context.Context, state *clusterstate.State,
 		next.Revision.Observed = head.Commit
 		next.Revision.Refused = sr.refusal(head)
 	}
+	next.Standing = clusterstate.StandingOther
 	if next.Ready.Reason != "NoCluster" {
 		next.Ready = clusterstate.Condition{Type: "Ready", Reason: "NoCluster", Message: diag.New(why.Error()), Since: core.Stamp(sr.clock.Now())}
 	}

@@ -61,7 +61,7 @@ var unredacted = map[string]string{
 	"FailedDrain":      "Settings",
 	"LeftCordon":       "Machine",
 	"Lock":             "Holder",
-	"MachineState": "UUID Role Address Hostname BootID MemberID TalosVersion Kubernetes ConfigDigest ConfigSentFor ConfigSentTo " +
+	"MachineState": "Standing UUID Role Address Hostname BootID MemberID TalosVersion Kubernetes ConfigDigest ConfigSentFor ConfigSentTo " +
 		"TakenFrom StaleMember PersistentDigest StagedDigest Withheld RebootHold PreviousSettings PreviousSchematic FailedVolumes PreviousAddress InstalledOn HeldCommit HeldImages",
 	"ManifestSync": "Acknowledged",
 	"NodeMetadata": "Owned",
@@ -81,7 +81,7 @@ var unredacted = map[string]string{
 	"ShutdownMachine":  "Name BootID",
 	"SnapshotCAs":      "Talos Kubernetes",
 	"Soak":             "Version",
-	"State":            "AgentOn Origin OperationsFrom StateID FirstWorker InitialNetworks",
+	"State":            "Standing AgentOn Origin OperationsFrom StateID FirstWorker InitialNetworks",
 	"StoredSnapshot":   "Name SHA256 Member TalosVersion KubernetesVersion",
 	"Unhealthy":        "Instance",
 	"UnlistedRefusals": "Signers",

@@ -45,7 +45,7 @@ func (sw *stateWriter) store(ctx context.Context, state *clusterstate.State, pla
 // timestamp causes no write of its own.
 func stampReconciled(before, next *clusterstate.State, now time.Time) {
 	for name, m := range next.Machines {
-		if m.Ready.Status && (before.Machines[name] == nil || !reflect.DeepEqual(before.Machines[name], m)) {
+		if m.Standing == clusterstate.StandingReady && (before.Machines[name] == nil || !reflect.DeepEqual(before.Machines[name], m)) {
 			m.LastReconciled = now
 		}
 	}

@@ -228,7 +228,9 @@ func (t *tender) write(ctx context.Context, change func(*clusterstate.State, *cl
 		if change != nil {
 			change(s, m)
 		}
-		m.Ready = t.judge(s, m)
+		ready := t.judge(s, m)
+		m.Ready = ready
+		m.SeesRestore = ready.Reason == "RestoreInProgress"
 		return nil
 	}, events...)
 	if err == nil {

@@ -71,6 +71,7 @@ func trackDifference(d *steps.Decision, m *schema.TalosMachine, memory *clusters
 	if view.Active == "" || view.Wanted == "" {
 		return
 	}
+	memory.BehindGit = false
 	for _, kind := range []string{core.ConditionUpgradePending, conditionAhead, conditionNotInEffect} {
 		core.DropCondition(memory, kind)
 	}

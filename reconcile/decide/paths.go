@@ -43,7 +43,7 @@ func noteUntested(d *steps.Decision, name string) {
 	memory := d.Next.Machines[name]
 	active := d.In.Seen[name].Config.Active
 	if memory.Paths.IsZero() || active == "" {
-		if d.In.Previous() != nil && d.In.State.Ready.Status {
+		if d.In.Previous() != nil && core.WasReady(d.In.State) {
 			core.DropCondition(memory, core.ConditionPathUntested)
 		}
 		return

@@ -63,6 +63,7 @@ func writeStatus(d *steps.Decision) {
 			v = v.With(configRemedy(d, name, v.Reason), repairRemedy(d, m, v))
 		}
 		setReady(d, &memory.Ready, v.Reason == "Ready", v)
+		memory.Standing = v.Standing()
 		if v.Reason == "NotApproved" || v.Reason == "Removed" {
 			continue
 		}
@@ -76,9 +77,11 @@ func writeStatus(d *steps.Decision) {
 	for name, memory := range d.Next.Machines {
 		if d.In.Cluster.Machine(name) == nil {
 			setReady(d, &memory.Ready, false, converge.Unmanaged(d.In, name, memory))
+			memory.Standing = clusterstate.StandingOther
 		}
 	}
 	if u := d.Next.Upgrade; u != nil && (d.Next.LoneIntent() == nil || !d.Upgrade.None()) {
+		u.Active = !d.Upgrade.None()
 		u.Reason = d.Upgrade.Reason
 	}
 	d.Plan.Held = len(d.Held) > 0
@@ -86,8 +89,9 @@ func writeStatus(d *steps.Decision) {
 	quorum := quorumFault(d, planned)
 	recordDownMachines(d, planned)
 	recordClusterFaults(d, planned, quorum)
-	setReady(d, &d.Next.Ready, false, withAlarm(d, clusterStatus(d, ready, total, notReady, quorum), notReady))
-	d.Next.Ready.Status = d.Next.Ready.Reason == "Ready"
+	cluster := withAlarm(d, clusterStatus(d, ready, total, notReady, quorum), notReady)
+	setReady(d, &d.Next.Ready, cluster.Reason == "Ready", cluster)
+	d.Next.Standing = cluster.Standing()
 	settleRemedies(d)
 	d.Plan.Next = d.Next
 }

@@ -74,9 +74,13 @@ func updateConditions(d *steps.Decision, m *schema.TalosMachine, memory *cluster
 	}
 	set(conditionAhead, newer)
 	set(core.ConditionKubeletTooNew, upgrade.KubeletTooNew(d, m.Metadata.Name, seen))
-	set(core.ConditionBootEntryUnknown, core.BootEntryDoubt(d.In, m.Metadata.Name, memory, seen))
+	doubt := core.BootEntryDoubt(d.In, m.Metadata.Name, memory, seen)
+	memory.BootEntryInDoubt = doubt != diag.None
+	set(core.ConditionBootEntryUnknown, doubt)
 	pending = diag.Join(pending, pendingArgs, install.Pending(), acknowledgeable(effect.Explain(effect.AtUpgrade, applied)))
-	set(core.ConditionUpgradePending, upgrade.ForVersion(seen, pending))
+	pending = upgrade.ForVersion(seen, pending)
+	memory.BehindGit = pending != diag.None
+	set(core.ConditionUpgradePending, pending)
 	awaitsSync := upgrade.AwaitsSync(d, m.Metadata.Name)
 	for _, r := range memory.Deferred {
 		if n := slices.Index(applied, r.Field); n >= 0 && r.Sync && effect.Synced(d.In.Cluster.Object.Spec.Rollout.ManifestPolicy(), seen.Active, r.Field) {

@@ -1,6 +1,9 @@
 package decide
 
 import (
+	"cmp"
+	"time"
+
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/problem/remedy"
@@ -32,7 +35,7 @@ func recordDownMachines(d *steps.Decision, planned core.Downtime) {
 	for name, memory := range d.Next.Machines {
 		m, before := d.In.Cluster.Machine(name), d.In.Record(name)
 		if m == nil || !m.Spec.Approved || memory.Removed {
-			core.DropCondition(memory, core.ConditionDown)
+			endDown(memory)
 			continue
 		}
 		seen, responds := d.In.Observed(name)
@@ -41,27 +44,34 @@ func recordDownMachines(d *steps.Decision, planned core.Downtime) {
 		rebooted := newBoot && before.Unhealthy == nil && !ending.Explains(name)
 		wasHealthy := before.Managed && before.Unhealthy == nil
 		failsAgain := ending.Returned(name) && !core.RunsReady(seen)
-		switch down := core.FindCondition(memory, core.ConditionDown); {
-		case down != nil && failing:
-			v := downVerdict(d, m, seen, responds)
-			down.Reason = v.Reason
-			down.Message = v.Message
-		case down != nil && (memory.Unhealthy == nil || seen.Mode == talos.ModeMaintenance):
-			core.DropCondition(memory, core.ConditionDown)
-		case down != nil:
-			down.Reason = "Stabilizing"
-			down.Message = diag.New(name + " is recovering: " + core.Unhealthy(d.In, d.Next, name))
+		switch down := !memory.DownSince.IsZero(); {
+		case down && failing:
+			recordDown(d, memory, downVerdict(d, m, seen, responds))
+		case down && (memory.Unhealthy == nil || seen.Mode == talos.ModeMaintenance):
+			endDown(memory)
+		case down:
+			recordDown(d, memory, core.Verdictf("Stabilizing", "%s is recovering: %s", name, core.Unhealthy(d.In, d.Next, name)))
 		case failing && upgradeCrashLoops(d, name, seen):
-			raise(d, memory, core.ConditionDown, downVerdict(d, m, seen, responds))
+			recordDown(d, memory, downVerdict(d, m, seen, responds))
 		case failing && newBoot && ending.OnlyRestarts(name):
-			raise(d, memory, core.ConditionDown, downVerdict(d, m, seen, responds))
+			recordDown(d, memory, downVerdict(d, m, seen, responds))
 		case planned.ExplainsFailure(name, seen) && !failsAgain, planned.Starting(name) && !wasHealthy:
 		case failing:
-			raise(d, memory, core.ConditionDown, downVerdict(d, m, seen, responds))
+			recordDown(d, memory, downVerdict(d, m, seen, responds))
 		case rebooted && memory.Unhealthy != nil: // A single observation has no quiet period to wait for.
-			raise(d, memory, core.ConditionDown, core.Verdictf("Stabilizing", "%s has rebooted, and Ichor did not request that", name))
+			recordDown(d, memory, core.Verdictf("Stabilizing", "%s has rebooted, and Ichor did not request that", name))
 		}
 	}
+}
+
+func recordDown(d *steps.Decision, memory *clusterstate.MachineState, v core.Verdict) {
+	memory.DownSince = cmp.Or(memory.DownSince, d.In.Timestamp())
+	raise(d, memory, core.ConditionDown, v)
+}
+
+func endDown(memory *clusterstate.MachineState) {
+	memory.DownSince = time.Time{}
+	core.DropCondition(memory, core.ConditionDown)
 }
 
 // downVerdict says why a machine is down, also if its Ready condition reports something else.

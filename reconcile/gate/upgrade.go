@@ -90,8 +90,8 @@ func refuseUnknownEntry(a Attempt) diag.Message {
 	if memory == nil || !slices.Contains(core.EndsBoot, a.Action.Kind) || core.IsOperationLock(a.State.Lock) {
 		return diag.None
 	}
-	if doubt := core.FindCondition(memory, core.ConditionBootEntryUnknown); doubt != nil {
-		return doubt.Message
+	if memory.BootEntryInDoubt {
+		return diag.Newf("the next boot of %s may start a system that has not worked", a.Action.Machine).With(core.SeeStatus)
 	}
 	return diag.None
 }

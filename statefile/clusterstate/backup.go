@@ -10,6 +10,8 @@ import (
 // BackupState is the persisted state of a TalosEtcdBackup.
 type BackupState struct {
 	Ready Condition `json:"ready"`
+	// SeesRestore is set while the destination has the marker of an unfinished restore.
+	SeesRestore bool `json:"seesRestore,omitempty"`
 	// Destination is where the snapshots are, without credentials.
 	Destination string `json:"destination,omitempty"`
 	// LastAttempt is when the last attempt started, regardless of its outcome.

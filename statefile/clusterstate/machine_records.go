@@ -1,6 +1,10 @@
 package clusterstate
 
-import "time"
+import (
+	"time"
+
+	"ichor.maesh.dev/problem/diag"
+)
 
 // Unhealthy tracks a machine from when it stops being healthy until it has been ready for the
 // quiet period. The zero value is a machine that does not respond with a config.
@@ -50,3 +54,23 @@ const (
 	HoldForBootEntry RebootHold = "bootEntry"
 	HoldForFreeze    RebootHold = "freeze"
 )
+
+// DiskKeys follows a machine's encryption keys. Talos opens STATE with the keys of the config that
+// was active in the previous boot, so a change of those takes two boots.
+type DiskKeys struct {
+	// State and Others identify the keys of STATE and of the other volumes, as last seen active in Boot.
+	State  string `json:"state,omitempty"`
+	Others string `json:"others,omitempty"`
+	Boot   string `json:"boot"`
+	// Opened identifies the keys with which Boot opened STATE. It is empty if that is not known.
+	Opened string `json:"opened,omitempty"`
+	// Unverified is set while changed keys are active, and the machine has not shown them on disk.
+	Unverified bool `json:"unverified,omitempty"`
+}
+
+// ConfigRefusal is a machine's rejection of the first config that has MachineState.ConfigDigest.
+type ConfigRefusal struct {
+	// At starts the wait for the next attempt.
+	At      time.Time    `json:"at"`
+	Message diag.Message `json:"message"`
+}

@@ -37,6 +37,8 @@ type Upgrade struct {
 	Stage UpgradeStage `json:"stage,omitempty"`
 	Done  int          `json:"done,omitempty"`
 	Left  int          `json:"left,omitempty"`
+	// Active is set while the upgrade runs or has stopped, and not while it is postponed.
+	Active bool `json:"active,omitempty"`
 	// Reason is "Upgrading" or why the upgrade has stopped. It is empty while it is postponed.
 	Reason string `json:"reason,omitempty"`
 	// Snapshot is the last BackupRequest.Digest of this upgrade that succeeded, and SnapshotOccasion

@@ -23,7 +23,7 @@ func Is(c clusterstate.Condition) bool { return c.Type == Condition }
 
 // Recorded reports whether a machine is excluded. The record may be nil.
 func Recorded(m *clusterstate.MachineState) bool {
-	return m != nil && slices.ContainsFunc(m.Conditions, Is)
+	return m != nil && m.Excluded
 }
 
 // Record notes that a restore, which began at a time, has put etcd on the machines with the given UUIDs. It marks
@@ -43,9 +43,11 @@ func Record(s *clusterstate.State, restored, without []string, at time.Time) {
 		switch {
 		case slices.ContainsFunc(restored, func(uuid string) bool { return uuid != "" && strings.EqualFold(uuid, m.UUID) }):
 			Clear(m)
-		case slices.ContainsFunc(m.Conditions, func(c clusterstate.Condition) bool { return Is(c) && !c.Since.Before(at) }):
+		case m.Excluded && !m.ExcludedAt.Before(at):
 		case Recorded(m) || installed || slices.Contains(without, name):
 			Clear(m) // It may have joined unseen since an earlier restore, with another ID.
+			m.Excluded = true
+			m.ExcludedAt = at
 			m.StaleMember = m.MemberID
 			m.MemberID = ""
 			m.Conditions = append(m.Conditions, raised(Condition, "a restore excluded it, so its etcd data is stale", at))
@@ -60,6 +62,8 @@ func raised(condition, message string, since time.Time) clusterstate.Condition {
 
 // Clear ends a machine's exclusion.
 func Clear(m *clusterstate.MachineState) {
+	m.Excluded = false
+	m.ExcludedAt = time.Time{}
 	m.StaleMember = ""
 	m.Conditions = slices.DeleteFunc(slices.Clone(m.Conditions), Is)
 	if len(m.Conditions) == 0 {

@@ -225,7 +225,7 @@ func takingSnapshot(s *clusterstate.State) Conflict {
 
 // upgrading and rolloutLeft keep a rotation from starting, but not from being continued.
 func upgrading(s *clusterstate.State) Conflict {
-	if u := cmp.Or(s.Upgrade, &clusterstate.Upgrade{}); s.Rotation != nil || u.Reason == "" && len(core.Upgrades(s)) == 0 {
+	if u := cmp.Or(s.Upgrade, &clusterstate.Upgrade{}); s.Rotation != nil || !u.Active && len(core.Upgrades(s)) == 0 {
 		return Conflict{}
 	}
 	return conflict(nil, "an upgrade is in progress").With(remedy.Do("wait until it has finished"), remedy.Edit("revert it"))

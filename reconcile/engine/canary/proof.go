@@ -103,7 +103,7 @@ func ForgetProof(d *steps.Decision) {
 	regressed := s.Trial != nil && slices.ContainsFunc(s.Trial.Findings, func(f clusterstate.Finding) bool {
 		return f.Phase == clusterstate.FindingFailed || f.Phase == clusterstate.FindingRetrying
 	})
-	if len(s.Proved) == 0 || regressed || slices.ContainsFunc(s.Flights, core.Failed) || s.Ready.Status && s.Upgrade == nil {
+	if len(s.Proved) == 0 || regressed || slices.ContainsFunc(s.Flights, core.Failed) || core.WasReady(s) && s.Upgrade == nil {
 		s.Proved = nil
 	}
 }

@@ -6,9 +6,10 @@ import (
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
-// TrackDrift keeps the condition Drifted from the first sight of a config that Ichor neither sent
+// TrackDrift marks a machine as drifted from the first sight of a config that Ichor neither sent
 // nor adopted, until the machine has the config in Git again. It must run before the boot ID is recorded.
 func TrackDrift(d *steps.Decision, name string, seen core.Seen) {
 	s, memory, view := d.Next, d.Next.Machines[name], seen.Config
@@ -16,7 +17,7 @@ func TrackDrift(d *steps.Decision, name string, seen core.Seen) {
 		return
 	}
 	if !core.Marked(d.In, memory, view.Owner) { // Another Ichor has changed it, and nothing undoes that.
-		core.DropCondition(memory, core.ConditionDrifted)
+		endDrift(memory)
 		return
 	}
 	own := []string{memory.ConfigDigest, memory.PersistentDigest, memory.StagedDigest}
@@ -36,11 +37,17 @@ func TrackDrift(d *steps.Decision, name string, seen core.Seen) {
 	switch state := CompareConfigs(s, name, view); {
 	case changing:
 	case state == ConfigSame:
-		core.DropCondition(memory, core.ConditionDrifted)
+		endDrift(memory)
 	case view.Active == memory.ConfigDigest && memory.StagedDigest == "":
-		core.DropCondition(memory, core.ConditionDrifted) // Someone else has undone it.
+		endDrift(memory) // Someone else has undone it.
 	case state == configChange && stored && view.Fields != "" && !slices.Contains(own, view.Active):
+		memory.Drifted = true
 		core.RaiseConditionAbout(d.In, memory, core.ConditionDrifted, view.Fields,
 			diag.Newf("its config was changed outside Ichor, and differs from Git in %s", view.Fields))
 	}
+}
+
+func endDrift(memory *clusterstate.MachineState) {
+	memory.Drifted = false
+	core.DropCondition(memory, core.ConditionDrifted)
 }

@@ -119,7 +119,7 @@ func awaitNewApproval(d *steps.Decision, m *schema.TalosMachine, seen core.Seen)
 func manage(d *steps.Decision, m *schema.TalosMachine, seen core.Seen) (managed bool) {
 	name := m.Metadata.Name
 	if seen.EphemeralMounted == fact.Yes {
-		core.DropCondition(d.Next.Machines[name], conditionInstallFailed)
+		endInstallFailure(d.Next.Machines[name])
 	}
 	if v := Adopt(d.In, d.Next, m, seen); !v.None() {
 		d.Verdicts[name] = v

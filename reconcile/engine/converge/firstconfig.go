@@ -184,7 +184,7 @@ func Trusted(m *schema.TalosMachine, fingerprint string, networks []netip.Prefix
 func recordFirstConfig(s *clusterstate.State, a core.Action, intent clusterstate.Intent) {
 	m := s.Machines[a.Machine]
 	if m.ConfigDigest != a.Digest { // A refusal stays in the status while the same config is retried.
-		core.DropCondition(m, conditionRefused)
+		endRefusal(m)
 	}
 	m.ConfigSentFor = a.Approval
 	m.ConfigSentTo = a.Boot
@@ -198,7 +198,7 @@ func recordFirstConfig(s *clusterstate.State, a core.Action, intent clusterstate
 	m.InstallSequence = a.EmptyDisk && !m.Installs
 	m.Keys = nil
 	m.BeforeUpgrade = clusterstate.BootIdentity{}
-	core.DropCondition(m, conditionInstallFailed)
+	endInstallFailure(m)
 }
 
 func resolveFirstConfig(d *steps.Decision, intent clusterstate.Intent) (outcome steps.Outcome) {
@@ -206,7 +206,7 @@ func resolveFirstConfig(d *steps.Decision, intent clusterstate.Intent) (outcome 
 	defer func() {
 		// An earlier refusal ends once a retry may have been accepted.
 		if memory != nil && (outcome.Result == steps.ResolveDone || outcome.Result == steps.ResolveTimedOut) {
-			core.DropCondition(memory, conditionRefused)
+			endRefusal(memory)
 		}
 	}()
 	seen, ok := d.In.Observed(intent.Machine)
@@ -225,8 +225,7 @@ func resolveFirstConfig(d *steps.Decision, intent clusterstate.Intent) (outcome 
 		memory.ConfigSentTo = ""
 		memory.ConfigSentAt = time.Time{}
 		if intent.Outcome == clusterstate.OutcomeRefused && !intent.Withdrawn {
-			core.DropCondition(memory, conditionRefused) // Its time starts the wait for the next retry.
-			core.RaiseCondition(d.In, memory, conditionRefused,
+			recordRefusal(d.In, memory,
 				diag.Newf("%s refused its config: %s", intent.Machine, intent.Message).With(upgrade.FirstConfigRemedies(seen)...))
 			return steps.Ineffective("the machine refused it: %s", intent.Message)
 		}

@@ -100,12 +100,6 @@ func awaitInstall(name string, memory *clusterstate.MachineState) core.Action {
 	return core.Action{Kind: core.ActAwaitFirstInstall, Machine: name, UUID: memory.UUID, Boot: memory.BootID}
 }
 
-func recordInstallFailure(in *core.Input, memory *clusterstate.MachineState, failure string) {
-	if failure != "" {
-		core.SetCondition(memory, clusterstate.Condition{Type: conditionInstallFailed, Status: true, Reason: conditionInstallFailed, Message: diag.New(failure), Since: in.Timestamp()})
-	}
-}
-
 // installNote describes the install of a machine that is back in maintenance mode, as the start of a
 // message. It returns diag.None if the machine ran before.
 func installNote(name string, memory *clusterstate.MachineState) diag.Message {

@@ -134,7 +134,7 @@ func TestRepairPhase(t *testing.T) {
 
 func TestRemovalPhase(t *testing.T) {
 	member := clusterstate.MachineState{MemberID: core.HexID(2)}
-	removed := clusterstate.MachineState{Conditions: []clusterstate.Condition{{Type: core.ConditionMemberRemoved}}}
+	removed := clusterstate.MachineState{MemberRemoved: true}
 	for name, c := range map[string]struct {
 		memory clusterstate.MachineState
 		data   fact.Fact

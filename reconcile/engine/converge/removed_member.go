@@ -32,8 +32,10 @@ func TrackRemovedMembers(d *steps.Decision) {
 		switch removalPhaseOf(d, name) {
 		case removalNoticed:
 			id, _ := core.MemberKey(d.In.Record(name).MemberID)
+			memory.MemberRemoved = true
 			core.RaiseCondition(d.In, memory, core.ConditionMemberRemoved, diag.Newf("its etcd member %s was removed", core.HexID(id)))
 		case notRemoved, removalSettled, etcdReplaced:
+			memory.MemberRemoved = false
 			core.DropCondition(memory, core.ConditionMemberRemoved)
 		}
 	}
@@ -60,7 +62,7 @@ const (
 func removalPhaseOf(d *steps.Decision, name string) removalPhase {
 	memory := d.Next.Machines[name]
 	id, hadMember := core.MemberKey(d.In.Record(name).MemberID)
-	recorded := core.MemberWasRemoved(memory)
+	recorded := memory.MemberRemoved
 	seen, _ := d.In.Observed(name)
 	switch {
 	case d.Etcd.Holds(name), !hadMember && !recorded:
@@ -218,7 +220,7 @@ func RemovedMember(d *steps.Decision, name string) core.Verdict {
 		return core.Verdictf("Removing", "%s has left etcd for operation %s", name, removal.Name)
 	}
 	message := fmt.Sprintf("%s is not an etcd member, and cannot join with the etcd data that it has", name)
-	if core.MemberWasRemoved(d.Next.Machines[name]) {
+	if d.Next.Machines[name].MemberRemoved {
 		message = fmt.Sprintf("the etcd member of %s was removed, and it cannot join with its old data", name)
 	}
 	if exclusion.Recorded(d.Next.Machines[name]) {

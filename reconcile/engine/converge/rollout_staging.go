@@ -43,7 +43,7 @@ func TrackWithheld(d *steps.Decision, name string, seen core.Seen) {
 	memory, view := d.Next.Machines[name], seen.Config
 	switch {
 	case view.Wanted == "":
-	case view.Wanted == view.Active || !view.NeedsReboot || hasDrifted(memory):
+	case view.Wanted == view.Active || !view.NeedsReboot || memory.Drifted:
 		memory.Withheld = ""
 	case memory.Managed && memory.Unhealthy == nil && core.RunsReady(seen) && holdsRebootOf(d, name):
 		memory.Withheld = view.Wanted

@@ -124,7 +124,7 @@ func IsCheckConsole(r remedy.Remedy, name string) bool {
 func ConsoleAfterUpgrade(s *clusterstate.State, name string) remedy.Remedy {
 	n := s.FlightOf(name).Node
 	stoppedInBoot := n != nil && n.Phase == clusterstate.UpgradeReboot && n.Stopped != diag.None
-	suspect := s.Machines[name].FailedEntry != nil || FindCondition(s.Machines[name], ConditionBootEntryUnknown) != nil
+	suspect := s.Machines[name].FailedEntry != nil || s.Machines[name].BootEntryInDoubt
 	if !stoppedInBoot && !suspect {
 		return remedy.Remedy{}
 	}

@@ -93,7 +93,7 @@ func (d *Downtime) addNodeShutdown(op *clusterstate.OperationState) {
 		d.changing = append(d.changing, op.Target)
 	case m.Unhealthy == nil:
 		d.returned = append(d.returned, op.Target)
-	case starting && !wentDownAfter(m, op.StepSince):
+	case starting && !m.DownSince.After(op.StepSince):
 		d.changing = append(d.changing, op.Target)
 	}
 }
@@ -207,7 +207,7 @@ func (d *Downtime) addRecentReboot(name, boot string, since time.Time) {
 // outlast the machine's return, for example while it cannot uncordon the Node.
 func (d *Downtime) addReboot(name, boot string, since time.Time) {
 	if m := d.state.Machines[name]; m != nil {
-		if wentDownAfter(m, since) {
+		if m.DownSince.After(since) {
 			return // It failed again after it had returned.
 		}
 		if boot != "" && m.BootID != boot && m.Unhealthy == nil {

@@ -11,6 +11,7 @@ import (
 	"ichor.maesh.dev/internal/text/bytesize"
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/problem/remedy"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/health"
 )
@@ -155,7 +156,7 @@ func quotaRemedy(in *Input, v EtcdView, over []string) diag.Message {
 			return diag.Newf("%s; Ichor changes only approved machines", fact).
 				With(remedy.Edit("approve %s until etcd is repaired (set spec.approved: true in %s)", name, m.Source.File))
 		}
-		if in.Record(name).Ready.Reason == "ControlPlaneOverCap" {
+		if in.Record(name).Standing == clusterstate.StandingOverCap {
 			return diag.Newf("%s; %s is held", fact, name).With(remedy.Edit("raise spec.controlPlane.count until etcd is repaired"))
 		}
 	}

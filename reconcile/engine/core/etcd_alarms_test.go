@@ -21,10 +21,10 @@ func TestQuotaRemedy_MemberThatIchorMayNotChange(t *testing.T) {
 	m.Spec.Approved = true
 	require.Contains(t, remedy(), "ichor etcd defrag cp-4")
 
-	in.State.Machines = map[string]*clusterstate.MachineState{"cp-4": {Ready: clusterstate.Condition{Reason: "ControlPlaneOverCap"}}}
+	in.State.Machines = map[string]*clusterstate.MachineState{"cp-4": {Standing: clusterstate.StandingOverCap}}
 	require.Contains(t, remedy(), "cp-4 is held; raise spec.controlPlane.count")
 
-	in.State.Machines["cp-4"].Ready.Reason = ""
+	in.State.Machines["cp-4"].Standing = clusterstate.StandingOther
 	in.Cluster.Machines = nil // A member may be known only from the state.
 	require.NotContains(t, remedy(), "approve")
 }

@@ -62,7 +62,7 @@ func restoredMembers(in *Input) []talos.EtcdMember {
 
 // HasStaleData reports whether a machine's etcd data is known not to be the only copy.
 func HasStaleData(m *clusterstate.MachineState) bool {
-	return MemberWasRemoved(m) || exclusion.Recorded(m)
+	return m.MemberRemoved || exclusion.Recorded(m)
 }
 
 // noteStale records the machines that were signed out and serve an etcd of their own. If the other

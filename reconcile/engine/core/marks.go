@@ -15,8 +15,14 @@ func Marked(in *Input, memory *clusterstate.MachineState, owner string) bool {
 // AdoptFirst returns the remedies for an operation on a machine that this state does not manage.
 func AdoptFirst(memory *clusterstate.MachineState, name string) []remedy.Remedy {
 	adopt := remedy.Run("ichor node adopt %s", name).As("adopt it first")
-	if memory != nil && WasManagedElsewhere(memory) {
+	if memory != nil && memory.Standing == clusterstate.StandingManagedElsewhere {
 		return []remedy.Remedy{remedy.UseOtherState, adopt}
 	}
 	return []remedy.Remedy{adopt}
+}
+
+// ObserveElsewhere are the remedies for a machine of another instance in observe mode, which refuses an adoption.
+var ObserveElsewhere = []remedy.Remedy{
+	remedy.UseOtherState,
+	remedy.Do("stop that instance").Then(remedy.Edit("remove spec.mode")).Then(remedy.Run("ichor cluster adopt CLUSTER")).When("to take the cluster over"),
 }

@@ -5,6 +5,7 @@ import (
 
 	"golang.org/x/mod/semver"
 
+	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
@@ -67,7 +68,7 @@ func obsolete(d *steps.Decision, h *clusterstate.Handover) bool {
 	if h.Failed && slices.ContainsFunc(d.Wanted, func(name string) bool { return mayBeAhead(d, name) }) {
 		return false
 	}
-	return d.In.State.Ready.Status && d.In.State.Upgrade == nil
+	return core.WasReady(d.In.State) && d.In.State.Upgrade == nil
 }
 
 // mayBeAhead reports whether a machine may run a newer Talos or controller manager than Git declares.

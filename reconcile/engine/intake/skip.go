@@ -84,7 +84,7 @@ func TrackOwnership(d *steps.Decision) {
 	for _, m := range d.In.Cluster.Machines {
 		name := m.Metadata.Name
 		memory := d.Next.Machines[name]
-		if d.Next.StateID != "" || ops.NamesAnotherState(d, m) || core.AwaitedAdoption(memory) {
+		if d.Next.StateID != "" || ops.NamesAnotherState(d, m) || memory.Standing == clusterstate.StandingAdopting {
 			d.Next.StateID = d.In.Mark
 		}
 		// TakenFrom is set by the adoption, and cleared once the machine has this state's ID.

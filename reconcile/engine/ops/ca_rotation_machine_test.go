@@ -5,7 +5,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/statefile/clusterstate"
 )
 
@@ -13,7 +12,7 @@ func TestStagedConfig_NoRebootForRemovedMember(t *testing.T) {
 	memory := &clusterstate.MachineState{}
 	state := &clusterstate.State{Machines: map[string]*clusterstate.MachineState{"cp-3": memory}}
 	require.Contains(t, stagedConfig(state, "cp-3").String(), "'ichor node reboot cp-3'")
-	memory.Conditions = []clusterstate.Condition{{Type: core.ConditionMemberRemoved, Status: true}}
+	memory.MemberRemoved = true
 	require.Contains(t, stagedConfig(state, "cp-3").String(), "let it rejoin first")
 	require.NotContains(t, stagedConfig(state, "cp-3").String(), "reboot")
 }

@@ -104,7 +104,7 @@ func (c clusterShutdown) awaitRest(progress diag.Message) move {
 func ReportReturn(in *core.Input, s *clusterstate.State) {
 	reportObsoleteShutdowns(in, s)
 	op := core.ShuttingDown(s)
-	if op == nil || op.Shutdown == nil || s.Ready.Reason != "ShutDown" {
+	if op == nil || op.Shutdown == nil || s.Standing != clusterstate.StandingShutDown {
 		return
 	}
 	var stopped, back int

@@ -256,6 +256,7 @@ func ShutdownSent(s *clusterstate.State, intent clusterstate.Intent) {
 		op.Message = offMessage(op.Shutdown)
 		recordStep(op, clusterstate.ShutdownOff, intent.At)
 		core.ReleaseLock(s, core.OperationLock(op.Digest))
+		s.Standing = clusterstate.StandingShutDown
 		s.Ready = clusterstate.Condition{Type: "Ready", Reason: "ShutDown", Message: diag.Newf("%s: %s", op.Name, op.Message), Since: intent.At}
 	}
 }

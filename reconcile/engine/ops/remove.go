@@ -81,7 +81,7 @@ func RefuseRemove(s Situation) (refuse, wait diag.Message) {
 			With(remedy.Cancel.Then(core.RemoveDisplaced(r.name))), diag.None
 	case !node.Gone && !r.answers:
 		return diag.Newf("%s is unreachable and cannot be wiped", r.name).With(remedy.Do("start it"), core.RemoveIfDown(s.In, r.name)), diag.None
-	case r.seen.Mode == talos.ModeMaintenance && memory.ConfigSentTo != "" && memory.ConfigSentTo == r.seen.Fingerprint && memory.Ready.Reason == "Configuring":
+	case r.seen.Mode == talos.ModeMaintenance && memory.ConfigSentTo != "" && memory.ConfigSentTo == r.seen.Fingerprint && memory.Standing == clusterstate.StandingInstalling:
 		return diag.None, diag.Newf("waiting for %s to finish its install, so that it can be wiped", r.name)
 	case !r.controlPlane && steps.RunningRole(s.In, r.name) == schema.RoleControlPlane:
 		return diag.Newf("%s runs as a control plane, but is known as a worker, so etcd's quorum cannot be checked", r.name).

@@ -35,7 +35,7 @@ func (s Situation) snapshotOfNow() move {
 
 func (s Situation) backupSeesMarker() bool {
 	memory := s.Next.Backups[s.Spec.EtcdRestore.BackupRef.Name]
-	return memory != nil && memory.Ready.Reason == "RestoreInProgress"
+	return memory != nil && memory.SeesRestore
 }
 
 // preRestoreExpired reports whether an earlier process took the pre-restore snapshot. etcd may have

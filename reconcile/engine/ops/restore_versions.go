@@ -1,7 +1,6 @@
 package ops
 
 import (
-	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
@@ -17,7 +16,7 @@ func recordDowngradedConfigs(d *steps.Decision, op *clusterstate.OperationState)
 	for name, memory := range d.Next.Machines {
 		seen, _ := d.In.Observed(name)
 		downgraded := imagename.ReleaseOf(seen.Config.Images.Kubelet) == spec.EtcdRestore.KubernetesVersion
-		if !downgraded || !memory.Managed || steps.HasStaged(seen) || core.FindCondition(memory, core.ConditionDrifted) != nil {
+		if !downgraded || !memory.Managed || steps.HasStaged(seen) || memory.Drifted {
 			continue
 		}
 		memory.ConfigDigest = seen.Config.Active

@@ -16,7 +16,7 @@ func TestBackupsStandStillWhereTheyAreNotOurs(t *testing.T) {
 	cluster := core.Cluster{Object: &schema.TalosCluster{Metadata: schema.ObjectMeta{Name: "prod"}}}
 	state := func(reason string) *clusterstate.State {
 		return &clusterstate.State{Bootstrap: &clusterstate.BootstrapRecord{Done: done}, Machines: map[string]*clusterstate.MachineState{
-			"cp-1": {Ready: clusterstate.Condition{Status: true, Reason: "Ready"}}, "cp-2": {Ready: clusterstate.Condition{Reason: reason}}}}
+			"cp-1": {Standing: clusterstate.StandingReady}, "cp-2": {Standing: core.Verdict{Reason: reason}.Standing()}}}
 	}
 	in := core.Input{Cluster: cluster, Now: done.Add(FirstBackupPatience), State: &clusterstate.State{}}
 	held := BackupHold(state("ManagedElsewhere"), in)

@@ -42,7 +42,7 @@ func attempted(state *clusterstate.State) bool {
 func Elsewhere(state *clusterstate.State) string {
 	for _, name := range slices.Sorted(maps.Keys(state.Machines)) {
 		memory := state.Machines[name]
-		if core.WasManagedElsewhere(memory) && !exclusion.Recorded(memory) {
+		if memory.Standing == clusterstate.StandingManagedElsewhere && !exclusion.Recorded(memory) {
 			return name
 		}
 	}

@@ -12,7 +12,7 @@ import (
 func TestIsMember_WithoutAMemberList(t *testing.T) {
 	in := &core.Input{State: &clusterstate.State{Machines: map[string]*clusterstate.MachineState{
 		"kept":    {MemberID: "a1"},
-		"removed": {MemberID: "a2", Conditions: []clusterstate.Condition{{Type: core.ConditionMemberRemoved, Status: true}}},
+		"removed": {MemberID: "a2", MemberRemoved: true},
 	}}}
 	require.True(t, isMember(in, core.EtcdView{}, "kept"))
 	require.False(t, isMember(in, core.EtcdView{}, "removed"), "stale data must not take a member's slot")

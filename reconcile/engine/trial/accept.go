@@ -69,7 +69,7 @@ func acceptLosses(d *steps.Decision, t *clusterstate.Trial) {
 
 // forgetAcceptedLosses keeps a later outcome from repeating the losses that a successful commit has named.
 func forgetAcceptedLosses(d *steps.Decision) {
-	if d.In.Previous() == nil || !d.In.State.Ready.Status {
+	if d.In.Previous() == nil || !core.WasReady(d.In.State) {
 		return
 	}
 	for _, memory := range d.Next.Machines {

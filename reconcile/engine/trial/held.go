@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/internal/helper/xslices"
-	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/statefile/clusterstate"
 )
 
@@ -41,7 +40,7 @@ func ShownFindings(s *clusterstate.State) []clusterstate.Finding {
 func shown(s *clusterstate.State, findings []clusterstate.Finding) []clusterstate.Finding {
 	return xslices.Filter(findings, func(f clusterstate.Finding) bool {
 		m := s.Machines[f.Machine]
-		warned := m != nil && core.FindCondition(m, core.WorkloadsWorse) != nil
+		warned := m != nil && !m.WorkloadsWarned.IsZero()
 		return isReported(f) || warned && f.Phase == clusterstate.FindingOpen
 	})
 }

@@ -3,6 +3,7 @@ package trial
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/text/duration"
@@ -61,9 +62,11 @@ func reportWarning(d *steps.Decision, name string, memory *clusterstate.MachineS
 		lasting = alreadyWarned(memory, findings)
 	}
 	if len(lasting) == 0 || slices.ContainsFunc(findings, isReported) {
+		memory.WorkloadsWarned = time.Time{}
 		core.DropCondition(memory, core.WorkloadsWorse)
 		return
 	}
+	memory.WorkloadsWarned = cmp.Or(memory.WorkloadsWarned, d.In.Timestamp())
 	core.RaiseCondition(d.In, memory, core.WorkloadsWorse, diag.Newf("%s; %s", Describe(lasting), advice(d, name, lasting)))
 }
 
@@ -94,12 +97,8 @@ func warrantsWarning(d *steps.Decision, f clusterstate.Finding) bool {
 // alreadyWarned returns the open findings that are older than a machine's warning. Another process may
 // measure their age differently, and must not end a warning whose cause remains.
 func alreadyWarned(memory *clusterstate.MachineState, findings []clusterstate.Finding) []clusterstate.Finding {
-	warning := core.FindCondition(memory, core.WorkloadsWorse)
-	if warning == nil {
-		return nil
-	}
 	return xslices.Filter(findings, func(f clusterstate.Finding) bool {
-		return f.Phase == clusterstate.FindingOpen && f.Since.Before(warning.Since)
+		return f.Phase == clusterstate.FindingOpen && f.Since.Before(memory.WorkloadsWarned)
 	})
 }
 

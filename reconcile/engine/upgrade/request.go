@@ -87,7 +87,7 @@ func requestChanges(d *steps.Decision, previous *core.Previous) {
 			restart(d).Kubernetes = true
 		}
 		// A patch can change an image too. That shows as a difference that is new with this commit.
-		if previous.Compared(name) && !wasBehindGit(memory) {
+		if previous.Compared(name) && !memory.BehindGit {
 			Request(d, name)
 		}
 	}

@@ -23,7 +23,7 @@ func mergeMessage(record object, textKey, diagnosisKey string) {
 	record.drop(diagnosisKey)
 }
 
-// convertMessages stores each message once. It comes last, because the other steps read the texts.
+// convertMessages stores each message once. It must follow the steps that read a text.
 func convertMessages(state object) {
 	mergeMessage(state.child("ready"), "message", "diagnosis")
 	convertFindings(state.child("revision").child("refused"))

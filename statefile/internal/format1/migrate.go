@@ -57,6 +57,7 @@ func Migrate(content []byte) ([]byte, error) {
 		convertMachine(machine)
 	}
 	convertMessages(state)
+	extractMemory(state)
 
 	// The hashes of the audit's chain cover the bytes of the pending events, including the order of their keys.
 	state["audit"] = raw.Audit

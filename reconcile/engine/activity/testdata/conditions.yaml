@@ -58,7 +58,7 @@
 - name: upgrade, changing a machine
   state:
     lock: {holder: upgrade, reason: the upgrade of w-1}
-    upgrade: {reason: Upgrading}
+    upgrade: {active: true}
     flights: [node: {machine: w-1}]
 - name: upgrade, waiting or stopped
   state:
