@@ -9,7 +9,7 @@ import (
 
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/network/nodeproxy"
-	"ichor.maesh.dev/reconcile/decide"
+	"ichor.maesh.dev/reconcile/verdicts"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/validate"
 )
@@ -40,7 +40,7 @@ func (a *Agent) pollOnce(ctx context.Context) {
 	var rewound *gitsource.RewoundError
 	errors.As(err, &rewound)
 	if err != nil {
-		problem = decide.Stable(a.scrubber.Text(err.Error()))
+		problem = verdicts.Stable(a.scrubber.Text(err.Error()))
 		if revision, err = a.source.Seen(); err != nil {
 			revision = nil
 		}

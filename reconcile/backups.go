@@ -7,11 +7,11 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/backup/keeper"
-	"ichor.maesh.dev/reconcile/decide"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/ops"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/reconcile/revisions"
+	"ichor.maesh.dev/reconcile/verdicts"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/exclusion"
@@ -41,7 +41,7 @@ func (b *Backups) list(ctx context.Context, fleet *schema.Fleet, backups []*sche
 				err = contents.IndexProblem
 			}
 			if err != nil {
-				listing.Problem[name] = decide.Stable(err.Error())
+				listing.Problem[name] = verdicts.Stable(err.Error())
 			}
 			for _, s := range contents.Snapshots {
 				listing.Snapshots[name] = append(listing.Snapshots[name], s.Name)

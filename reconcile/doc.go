@@ -29,6 +29,7 @@
 //	opplan     the plan that is shown before an operation is signed
 //	events     what changed between two states, for the audit and the log
 //	status     the status that commands and the web API show
+//	verdicts   how each machine and the cluster stand after a decision
 //	decide     one decision from start to end
 //	gate       the checks, intent and delivery of a mutating call
 //	forecast   repeated decisions on modelled machines, for plans

@@ -8,10 +8,10 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/internal/secret/sealed"
-	"ichor.maesh.dev/reconcile/decide"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/reconcile/revisions"
+	"ichor.maesh.dev/reconcile/verdicts"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/clusterstate"
@@ -75,7 +75,7 @@ func (pw *promotionWatch) observe(ctx context.Context, in *core.Input, identitie
 			pw.upstream.Standstill = status.Standstill(state)
 			pw.upstream.Halt = status.HaltOf(state)
 		} else if pw.state = nil; !errors.Is(err, objectstore.ErrNotFound) {
-			pw.upstream.Problem = "cannot read its state: " + decide.Stable(err.Error())
+			pw.upstream.Problem = "cannot read its state: " + verdicts.Stable(err.Error())
 		}
 	}
 	pw.upstream.Object = fleet.Cluster(after.Cluster)

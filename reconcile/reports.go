@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"ichor.maesh.dev/problem/diag"
-	"ichor.maesh.dev/reconcile/decide"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/report/events"
 	"ichor.maesh.dev/reconcile/report/status"
+	"ichor.maesh.dev/reconcile/verdicts"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/contract"
@@ -139,8 +139,8 @@ func (rb *reportBoard) noteFailure(why readout.Shown) {
 	if rb.observed || why.Reason == "Standby" {
 		return
 	}
-	rb.failure = fmt.Sprintf("%s: %.300s", why.Reason, decide.Stable(why.Message))
-	why.Message = decide.Stable(why.Message)
+	rb.failure = fmt.Sprintf("%s: %.300s", why.Reason, verdicts.Stable(why.Message))
+	why.Message = verdicts.Stable(why.Message)
 	rb.blocked = status.BlockedBy(why, rb.head, !rb.observedAt.IsZero())
 }
 

@@ -16,10 +16,10 @@ import (
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/problem/remedy"
-	"ichor.maesh.dev/reconcile/decide"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/ops"
 	"ichor.maesh.dev/reconcile/gate"
+	"ichor.maesh.dev/reconcile/verdicts"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/recovery/restorecheck"
 	"ichor.maesh.dev/schema"
@@ -300,7 +300,7 @@ func (rd *restoreDriver) watch(ctx context.Context, desired core.Cluster, r *res
 	view := core.RestoreView{Digest: r.order.Digest, Pause: r.order.Pause}
 	switch op := core.AcceptedOperation(in.State, r.order.Digest); {
 	case err != nil:
-		rd.logOnce("marker", decide.Stable(err.Error()), func() {
+		rd.logOnce("marker", verdicts.Stable(err.Error()), func() {
 			rd.log.Warn("cannot read the marker of a paused restore", "error", rd.scrubber.Error(err))
 		})
 	case found == nil || found.Phase != recovery.PhaseDone:

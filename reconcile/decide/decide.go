@@ -19,6 +19,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/upgrade"
 	"ichor.maesh.dev/reconcile/engine/virtualip"
 	"ichor.maesh.dev/reconcile/report/status"
+	"ichor.maesh.dev/reconcile/verdicts"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/render"
@@ -42,12 +43,12 @@ func Decide(in core.Input) core.Plan {
 	trackKernel(d)
 	trackPaths(d)
 	trackPreviousSettings(d)
-	reportCordons(d)
+	verdicts.ReportCordons(d)
 	d.Plan.NeedKubernetes = d.Plan.NeedKubernetes || d.In.KubernetesRequested() && d.In.Kubernetes == nil
 	d.Plan.Jobs = d.In.RequestedJobs()
-	writeStatus(d)
+	verdicts.Write(d)
 	intake.TrackOwnership(d)
-	noteWaits(d)
+	verdicts.NoteWaits(d)
 	upgrade.TrackSoaks(d, status.Soaking)
 	trackSucceededFiles(d)
 	return d.Plan
@@ -139,13 +140,13 @@ func recordObservations(d *steps.Decision) {
 	d.Next.Freeze = d.In.CurrentFreeze(d.Next)
 	converge.TrackRemovedMembers(d)
 	converge.TrackExclusions(d)
-	recordNodes(d)
+	verdicts.RecordNodes(d)
 	for name, memory := range d.Next.Machines {
 		memory.FailedVolumes = core.ToleratedVolumes(d.In, name)
 		core.TrackHealth(d.In, name, memory)
 		if m := d.In.Cluster.Machine(name); m != nil {
-			updateConditions(d, m, memory)
-			trackDifference(d, m, memory)
+			verdicts.UpdateConditions(d, m, memory)
+			verdicts.TrackDifference(d, m, memory)
 		}
 		seen, ok := d.In.Observed(name)
 		if !ok || seen.Mode != talos.ModeConfigured {

@@ -10,6 +10,7 @@ import (
 	"ichor.maesh.dev/reconcile/decide"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/forecast"
+	"ichor.maesh.dev/reconcile/verdicts"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
@@ -205,6 +206,6 @@ func TestTheMachineThatTheAgentRunsOnIsRememberedWhileItIsAway(t *testing.T) {
 }
 
 func TestTextsThatDifferEachTimeAreMadeStable(t *testing.T) {
-	require.Equal(t, "read tcp 127.0.41.1:50000: connection reset", decide.Stable("read tcp 127.0.0.1:45482->127.0.41.1:50000: connection reset"))
-	require.Equal(t, "read tcp [::2]:50000: connection reset", decide.Stable("read tcp [::1]:45482->[::2]:50000: connection reset"))
+	require.Equal(t, "read tcp 127.0.41.1:50000: connection reset", verdicts.Stable("read tcp 127.0.0.1:45482->127.0.41.1:50000: connection reset"))
+	require.Equal(t, "read tcp [::2]:50000: connection reset", verdicts.Stable("read tcp [::1]:45482->[::2]:50000: connection reset"))
 }

@@ -8,13 +8,13 @@ import (
 // restartPausedDrains gives each drain a new timeout when the pause of its cluster or machine ends,
 // because nothing evicted its pods meanwhile. The cluster must not be paused.
 func restartPausedDrains(d *steps.Decision) {
-	for name, cordon := range heldCordons(d.Next) {
-		if cordon.why != "" || cordon.drain.Drained {
+	for name, cordon := range steps.HeldCordons(d.Next) {
+		if cordon.Why != "" || cordon.Drain.Drained {
 			continue
 		}
 		wasPaused := d.In.State.Standing == clusterstate.StandingPaused || d.In.Record(name).Standing == clusterstate.StandingPaused
-		if wasPaused && !machinePaused(d, name) {
-			cordon.drain.Since = d.In.Timestamp()
+		if wasPaused && !steps.MachinePaused(d, name) {
+			cordon.Drain.Since = d.In.Timestamp()
 		}
 	}
 }

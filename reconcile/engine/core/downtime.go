@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"ichor.maesh.dev/problem/diag"
-	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/health"
@@ -20,17 +19,8 @@ const (
 	ConditionNoQuorum = "EtcdNoQuorum"
 )
 
-// startup is how long a new machine or a restarted kubelet may fail before it counts as down.
-const startup = 5 * time.Minute
-
-// Failing reports whether a machine that should be running was not when the state was written.
-func Failing(s *clusterstate.State, name string) bool {
-	m := s.Machines[name]
-	if reason.Status.Of(m.Ready.Reason).Is(reason.Down) {
-		return !m.Removed
-	}
-	return RecordedDown(s, name) && (m.Managed || m.BootID != "")
-}
+// Startup is how long a new machine or a restarted kubelet may fail before it counts as down.
+const Startup = 5 * time.Minute
 
 // Downtime tells which machines may be down because of the agent's own work.
 type Downtime struct {
@@ -87,7 +77,7 @@ func (d *Downtime) addNodeShutdown(op *clusterstate.OperationState) {
 		return
 	}
 	off := op.BootID == "" || m.BootID == op.BootID
-	starting := m.Unhealthy != nil && responds(m) && d.now.Sub(m.Unhealthy.Since) < DefaultTiming().Return
+	starting := m.Unhealthy != nil && Responds(m) && d.now.Sub(m.Unhealthy.Since) < DefaultTiming().Return
 	switch {
 	case off:
 		d.changing = append(d.changing, op.Target)
@@ -108,7 +98,7 @@ func (d *Downtime) addShutdown(op *clusterstate.OperationState) {
 		if m == nil || !stopped.Sent {
 			continue
 		}
-		ranSince := responds(m) || m.BootID != stopped.BootID
+		ranSince := Responds(m) || m.BootID != stopped.BootID
 		if op.Phase == clusterstate.OperationPaused && ranSince {
 			continue
 		}
@@ -125,9 +115,9 @@ func (d *Downtime) addRunningWork() {
 		}
 	}
 	// A call that only restarts components does not explain why a machine is silent.
-	answers := func(name string) bool { return s.Machines[name] != nil && responds(s.Machines[name]) }
+	answers := func(name string) bool { return s.Machines[name] != nil && Responds(s.Machines[name]) }
 	for name, m := range s.Machines { // The API server returns only a while after the kubelet restart that moves a virtual IP.
-		add(name, m.VIPMoves > 0 && m.Unhealthy != nil && responds(m) && d.now.Sub(m.Unhealthy.Since) < 3*reportDelay)
+		add(name, m.VIPMoves > 0 && m.Unhealthy != nil && Responds(m) && d.now.Sub(m.Unhealthy.Since) < 3*reportDelay)
 	}
 	if h := s.Handover; h != nil { // A controller manager exits when its lease is released.
 		add(h.Machine, answers(h.Machine) && d.now.Sub(h.ReleasedAt) < 3*reportDelay)
@@ -165,7 +155,7 @@ func (d *Downtime) addRunningWork() {
 			}
 		case op.Kind == string(schema.OperationCARotation):
 			if r := s.Rotation; r != nil && s.Machines[r.Machine] != nil {
-				add(r.Machine, (responds(s.Machines[r.Machine]) || Trying(s, r.Machine)) && d.now.Sub(r.Since) < DefaultTiming().ComeBack)
+				add(r.Machine, (Responds(s.Machines[r.Machine]) || Trying(s, r.Machine)) && d.now.Sub(r.Since) < DefaultTiming().ComeBack)
 			}
 		case op.Failure != diag.None: // It has stopped, and only uncordons its machine before it pauses.
 		case slices.ContainsFunc(disruptive, func(k ActionKind) bool { return op.Sent[string(k)] > 0 }):
@@ -189,7 +179,7 @@ func (d *Downtime) interrupts(i *clusterstate.Intent) bool {
 		return i.Outcome != clusterstate.OutcomeOK || d.now.Sub(i.OutcomeAt) < reportDelay
 	case ActRestartService: // Restarting containerd also restarts the Talos API.
 		m := d.state.Machines[i.Machine]
-		return m != nil && responds(m) || i.Outcome == "" || d.now.Sub(i.OutcomeAt) < reportDelay
+		return m != nil && Responds(m) || i.Outcome == "" || d.now.Sub(i.OutcomeAt) < reportDelay
 	default:
 		return slices.Contains(disruptive, kind)
 	}
@@ -245,12 +235,12 @@ func (d Downtime) Etcd() bool { return d.api }
 // Explains reports whether the machine may be down on purpose.
 func (d Downtime) Explains(name string) bool {
 	m := d.state.Machines[name]
-	movedVIP := m.VIPMoves > 0 && m.Unhealthy != nil && d.now.Sub(m.Unhealthy.Since) < startup
+	movedVIP := m.VIPMoves > 0 && m.Unhealthy != nil && d.now.Sub(m.Unhealthy.Since) < Startup
 	switch {
 	case d.interrupted(name), d.controlPlanes && d.isControlPlane(name):
 		return true
 	default:
-		return responds(m) && (d.api || movedVIP)
+		return Responds(m) && (d.api || movedVIP)
 	}
 }
 
@@ -271,44 +261,7 @@ func (d Downtime) ExplainsFailure(name string, seen Seen) bool {
 	return true
 }
 
-// Starting reports whether a machine is within the normal course of its first install.
-func (d Downtime) Starting(name string) bool {
-	m := d.state.Machines[name]
-	switch {
-	case m.ConfigSentTo == "" || !m.LastReconciled.IsZero():
-		return false
-	case bootedFromDisk(m) && !responds(m):
-		return false
-	case m.Unproved != nil, !Stopped(d.state.FlightOf(name)).None():
-		return false // A later change explains its failure.
-	case responds(m) && d.state.InitialManifests != nil:
-		return true // Its Node waits for the CNI, which has its own status.
-	case d.failsToStart(name):
-		return d.now.Sub(m.Unhealthy.Since) < startup
-	case reason.Status.Of(m.Ready.Reason).Is(reason.Down):
-		return d.now.Sub(m.Ready.Since) < startup
-	}
-	return d.now.Sub(m.Ready.Since) < DefaultTiming().Return
-}
-
-// bootedFromDisk reports whether a new machine has been seen to run its installed system. It also answers
-// for a moment before its install, but then shows the config that it has received as the persistent one.
-func bootedFromDisk(m *clusterstate.MachineState) bool {
-	return m.Managed && m.PersistentDigest != m.ConfigDigest
-}
-
-// failsToStart reports whether a new machine responds and does not start.
-func (d Downtime) failsToStart(name string) bool {
-	m := d.state.Machines[name]
-	if m.Unhealthy == nil || !responds(m) {
-		return false
-	}
-	if d.isControlPlane(name) && m.MemberID == "" {
-		return false // It may be waiting for its turn to join etcd.
-	}
-	return m.Ready.Reason == "ChangePending" || m.Ready.Reason == "RebootRequired" || reason.Status.Of(m.Ready.Reason).Is(reason.Down)
-}
-
-func responds(m *clusterstate.MachineState) bool {
+// Responds reports whether a machine answered with a config when the state was written.
+func Responds(m *clusterstate.MachineState) bool {
 	return m.Unhealthy == nil || !m.Unhealthy.Since.IsZero()
 }

@@ -383,7 +383,7 @@ func machineStatus(s *clusterstate.State, name string, planned core.Downtime) Ma
 	}
 	status := MachineStatus{Name: name, Role: m.Role, Address: m.Address, Ready: ready.Status, Reason: ready.Reason, Message: ready.Message,
 		Conditions: conditions, TalosVersion: m.TalosVersion, BootID: m.BootID, UUID: m.UUID, Hostname: m.Hostname,
-		KubernetesVersion: m.Kubernetes, EtcdMember: m.MemberID, Managed: m.Managed, Removed: m.Removed, starting: planned.Starting(name)}
+		KubernetesVersion: m.Kubernetes, EtcdMember: m.MemberID, Managed: m.Managed, Removed: m.Removed, starting: Starting(s, name, time.Time{})}
 	status.Cordoned, status.Work = cordoned(s, name), workOf(s.FlightOf(name))
 	flight := s.FlightOf(name)
 	status.rolledBack = flight.Rollback != nil || flight.Rollout != nil && flight.Rollout.Digest != m.ConfigDigest

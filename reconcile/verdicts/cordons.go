@@ -1,8 +1,7 @@
-package decide
+package verdicts
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -19,41 +18,9 @@ import (
 // conditionCordoned marks a machine that keeps a cordon of Ichor although no work advances on it.
 const conditionCordoned = "Cordoned"
 
-// heldCordon is a cordon of Ichor. why is what keeps it, or "" while its work advances.
-type heldCordon struct {
-	drain *clusterstate.Evacuation
-	why   string
-}
-
-// heldCordons returns the cordons that a state records, by machine. A machine that was shut down
-// on request is meant to have one.
-func heldCordons(s *clusterstate.State) map[string]heldCordon {
-	held := map[string]heldCordon{}
-	add := func(name string, e *clusterstate.Evacuation, stalled bool, why string) {
-		if !stalled {
-			why = ""
-		}
-		if drain.CordonPending(e) {
-			held[name] = heldCordon{e, why}
-		}
-	}
-	for n, left := range s.Cordons {
-		add(left.Machine, &s.Cordons[n].Evacuation, true, "Ichor could not remove the cordon yet")
-	}
-	for _, op := range s.Operations {
-		if op.Phase != clusterstate.OperationShutDown {
-			add(op.Target, op.Evacuation, op.Phase != clusterstate.OperationRunning, fmt.Sprintf("operation %s is %s", op.Name, op.Phase))
-		}
-	}
-	for _, f := range s.Flights {
-		add(f.Machine(), core.DrainOf(f), !core.Stopped(f).None(), "its change has stopped")
-	}
-	return held
-}
-
 // pausedAfterShutdown returns the cordons of the machines that are back from a shutdown, which a pause keeps from completing.
-func pausedAfterShutdown(d *steps.Decision) map[string]heldCordon {
-	held := map[string]heldCordon{}
+func pausedAfterShutdown(d *steps.Decision) map[string]steps.HeldCordon {
+	held := map[string]steps.HeldCordon{}
 	for _, op := range d.Next.Operations {
 		if op.Phase != clusterstate.OperationShutDown || !drain.CordonPending(op.Evacuation) {
 			continue
@@ -62,16 +29,16 @@ func pausedAfterShutdown(d *steps.Decision) map[string]heldCordon {
 		if memory == nil || memory.BootID == op.BootID {
 			continue
 		}
-		if d.Cluster.Reason == "Paused" || machinePaused(d, op.Target) {
-			held[op.Target] = heldCordon{drain: op.Evacuation}
+		if d.Cluster.Reason == "Paused" || steps.MachinePaused(d, op.Target) {
+			held[op.Target] = steps.HeldCordon{Drain: op.Evacuation}
 		}
 	}
 	return held
 }
 
-// reportCordons keeps conditionCordoned up to date. It must run after the calls are planned.
-func reportCordons(d *steps.Decision) {
-	held, before := heldCordons(d.Next), heldCordons(d.In.State)
+// ReportCordons keeps conditionCordoned up to date. It must run after the calls are planned.
+func ReportCordons(d *steps.Decision) {
+	held, before := steps.HeldCordons(d.Next), steps.HeldCordons(d.In.State)
 	maps.Copy(held, pausedAfterShutdown(d))
 	longest := d.In.Cluster.Object.Spec.Rollout.Drain.Limit() + core.InstallTimeout(d.In.Timing) + d.In.Timing.Return
 	for name, memory := range d.Next.Machines {
@@ -90,18 +57,18 @@ func reportCordons(d *steps.Decision) {
 			core.DropCondition(memory, conditionCordoned)
 			continue
 		}
-		limit, why := d.In.Timing.Patience, c.why
+		limit, why := d.In.Timing.Patience, c.Why
 		switch {
 		case d.Cluster.Reason == "Paused":
 			why = "the cluster is paused"
-		case machinePaused(d, name):
+		case steps.MachinePaused(d, name):
 			why = "the machine is paused"
-		case why == "" || before[name].why == "": // Work that has just stopped uncordons next.
+		case why == "" || before[name].Why == "": // Work that has just stopped uncordons next.
 			limit, why = longest, "its change has not finished"
 		}
-		if core.FindCondition(memory, conditionCordoned) != nil || cordonAge(d, c.drain) >= limit {
-			core.RaiseCondition(d.In, memory, conditionCordoned, diag.Newf("Ichor cordoned %s at %s, and %s", name, c.drain.Since.Format(core.MinuteFormat), why).
-				With(remedy.Run("kubectl uncordon %s", c.drain.Node).When("once the machine can run pods")))
+		if core.FindCondition(memory, conditionCordoned) != nil || cordonAge(d, c.Drain) >= limit {
+			core.RaiseCondition(d.In, memory, conditionCordoned, diag.Newf("Ichor cordoned %s at %s, and %s", name, c.Drain.Since.Format(core.MinuteFormat), why).
+				With(remedy.Run("kubectl uncordon %s", c.Drain.Node).When("once the machine can run pods")))
 		}
 	}
 }
@@ -122,13 +89,6 @@ func reportOrphanedCordon(d *steps.Decision, name string) {
 		core.RaiseCondition(d.In, memory, conditionCordoned, diag.Newf("Ichor cordoned %s, and could not remove the cordon yet", name).
 			With(remedy.Run("kubectl uncordon %s", cmp.Or(node.Name, d.In.Hostname(name))).When("once the machine can run pods")))
 	}
-}
-
-func machinePaused(d *steps.Decision, name string) (paused bool) {
-	if m := d.In.Cluster.Machine(name); m != nil {
-		_, paused = core.Paused(m.Metadata)
-	}
-	return paused
 }
 
 // cordonAge uses the wall clock, because it only starts a report.

@@ -1,4 +1,4 @@
-package decide
+package verdicts
 
 import (
 	"cmp"
@@ -11,6 +11,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/reconcile/engine/upgrade"
+	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
@@ -39,7 +40,7 @@ func recordDownMachines(d *steps.Decision, planned core.Downtime) {
 			continue
 		}
 		seen, responds := d.In.Observed(name)
-		failing := core.Failing(d.Next, name) || !responds
+		failing := status.Failing(d.Next, name) || !responds
 		newBoot := before.BootID != "" && before.BootID != memory.BootID
 		rebooted := newBoot && before.Unhealthy == nil && !ending.Explains(name)
 		wasHealthy := before.Managed && before.Unhealthy == nil
@@ -55,7 +56,7 @@ func recordDownMachines(d *steps.Decision, planned core.Downtime) {
 			recordDown(d, memory, downVerdict(d, m, seen, responds))
 		case failing && newBoot && ending.OnlyRestarts(name):
 			recordDown(d, memory, downVerdict(d, m, seen, responds))
-		case planned.ExplainsFailure(name, seen) && !failsAgain, planned.Starting(name) && !wasHealthy:
+		case planned.ExplainsFailure(name, seen) && !failsAgain, status.Starting(d.Next, name, d.In.Now) && !wasHealthy:
 		case failing:
 			recordDown(d, memory, downVerdict(d, m, seen, responds))
 		case rebooted && memory.Unhealthy != nil: // A single observation has no quiet period to wait for.

@@ -1,4 +1,4 @@
-package decide
+package verdicts
 
 import (
 	"slices"
@@ -16,9 +16,9 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
-// noteWaits adds the waits of the work that does not ask for admission, and sets the polling rate.
+// NoteWaits adds the waits of the work that does not ask for admission, and sets the polling rate.
 // It needs the machines' statuses.
-func noteWaits(d *steps.Decision) {
+func NoteWaits(d *steps.Decision) {
 	waits := &d.Plan.Waits
 	waits.Preparing = d.Results[activity.Upgrade].Active
 	waits.EtcdNeedsPerson = etcdNeedsPerson(d)

@@ -1,4 +1,4 @@
-package core
+package status
 
 import (
 	"testing"
@@ -15,9 +15,9 @@ func TestStarting_ExcusesTheRebootAfterTheInstall(t *testing.T) {
 	silent := &clusterstate.MachineState{Managed: true, ConfigSentTo: "fingerprint", ConfigDigest: "a", PersistentDigest: "a",
 		Unhealthy: &clusterstate.Unhealthy{}, Ready: clusterstate.Condition{Reason: "Unreachable", Since: now}}
 	state := &clusterstate.State{Machines: map[string]*clusterstate.MachineState{"w-1": silent}}
-	require.True(t, PlannedDowntime(state, now.Add(time.Minute), false).Starting("w-1"))
-	require.False(t, PlannedDowntime(state, now.Add(6*time.Minute), false).Starting("w-1"))
+	require.True(t, Starting(state, "w-1", now.Add(time.Minute)))
+	require.False(t, Starting(state, "w-1", now.Add(6*time.Minute)))
 
 	silent.PersistentDigest = ""
-	require.False(t, PlannedDowntime(state, now.Add(time.Minute), false).Starting("w-1"), "it had booted from its disk")
+	require.False(t, Starting(state, "w-1", now.Add(time.Minute)), "it had booted from its disk")
 }

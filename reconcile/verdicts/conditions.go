@@ -1,8 +1,6 @@
-package decide
+package verdicts
 
 import (
-	"crypto/sha256"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -34,8 +32,8 @@ const (
 	conditionReadyzUnreachable = "ReadyzUnreachable"
 )
 
-// updateConditions refreshes them. Without the facts, the last known conditions remain.
-func updateConditions(d *steps.Decision, m *schema.TalosMachine, memory *clusterstate.MachineState) {
+// UpdateConditions refreshes them. Without the facts, the last known conditions remain.
+func UpdateConditions(d *steps.Decision, m *schema.TalosMachine, memory *clusterstate.MachineState) {
 	set := func(condition string, message diag.Message) {
 		if message == diag.None {
 			core.DropCondition(memory, condition)
@@ -49,7 +47,7 @@ func updateConditions(d *steps.Decision, m *schema.TalosMachine, memory *cluster
 	} else if seen.Config.Active == "" || seen.Config.Wanted == "" {
 		return
 	}
-	applied := trackDeferred(d, memory, seen)
+	applied := upgrade.TrackDeferred(d, memory, seen)
 	upgrade.TrackManifests(d, m.Metadata.Name)
 	pending, newer := upgrade.Conditions(d, m.Metadata.Name, seen)
 	blocked := diag.None
@@ -165,53 +163,6 @@ func acknowledgeable(message diag.Message) diag.Message {
 	}
 	return message.
 		With(remedy.Edit("set the cluster annotation %s to a new value", schema.AnnotationAcknowledged).When("to clear this condition"))
-}
-
-// trackDeferred records the changes that Talos accepts but does not act on, and returns the fields
-// of those that the machine has accepted. Once it has, no difference from Git reveals them.
-func trackDeferred(d *steps.Decision, memory *clusterstate.MachineState, seen core.Seen) (applied []string) {
-	pending := strings.Fields(seen.Config.Deferred)
-	if len(pending)+len(memory.Deferred) == 0 || seen.Active == nil || !memory.Managed {
-		return nil
-	}
-	records := slices.DeleteFunc(slices.Clone(memory.Deferred), func(r clusterstate.DeferredChange) bool {
-		now := circumstances(d, r.Field, seen)
-		return r.While != "" && now != "" && now != r.While
-	})
-	for _, field := range pending {
-		if !slices.ContainsFunc(records, func(r clusterstate.DeferredChange) bool { return r.Field == field }) {
-			records = append(records, clusterstate.DeferredChange{Field: field, InEffect: effect.Hash(seen.Active, field)})
-		}
-	}
-	memory.Deferred = nil
-	for _, record := range records {
-		if upgrade.IsRendered(record) {
-			memory.Deferred = append(memory.Deferred, record)
-			continue
-		}
-		keep(&record.While, circumstances(d, record.Field, seen))
-		record.Sync = record.Sync || effect.IsManifest(record.Field) && slices.Contains(pending, record.Field)
-		differs := effect.Hash(seen.Active, record.Field) != record.InEffect
-		if differs {
-			applied = append(applied, record.Field)
-		}
-		if differs || slices.Contains(pending, record.Field) {
-			memory.Deferred = append(memory.Deferred, record)
-		}
-	}
-	return applied
-}
-
-// circumstances hashes what ends a deferred change. It returns "" if that is not known.
-func circumstances(d *steps.Decision, field string, seen core.Seen) string {
-	text := d.In.Cluster.Object.Metadata.Annotations[schema.AnnotationAcknowledged]
-	if effect.Of(field) == effect.AtUpgrade {
-		if seen.TalosVersion == "" || !seen.Installation.Known {
-			return ""
-		}
-		text += "\n" + seen.TalosVersion + "\n" + seen.Installation.Schematic
-	}
-	return fmt.Sprintf("%.6x", sha256.Sum256([]byte(text)))
 }
 
 // outstanding lists the conditions under which a Ready machine does not run all that Git declares.

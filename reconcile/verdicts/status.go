@@ -1,4 +1,4 @@
-package decide
+package verdicts
 
 import (
 	"cmp"
@@ -28,8 +28,8 @@ import (
 	"ichor.maesh.dev/talos/machineconfig/talosrelease"
 )
 
-// writeStatus sets the Ready condition of each machine and of the cluster.
-func writeStatus(d *steps.Decision) {
+// Write sets the Ready condition of each machine and of the cluster.
+func Write(d *steps.Decision) {
 	ready, total := 0, 0
 	var notReady []string
 	for _, m := range d.In.Cluster.Machines {
@@ -339,7 +339,7 @@ func configStatus(d *steps.Decision, m *schema.TalosMachine, seen core.Seen) cor
 	defer func() { *memory = kept }()
 	switch v := converge.Adopt(d.In, d.Next, m, seen); {
 	case d.In.Observes() && v.Reason != "ManagedElsewhere":
-		return core.Verdict{} // trackDifference reports it.
+		return core.Verdict{} // TrackDifference reports it.
 	case !v.None():
 		return v
 	}

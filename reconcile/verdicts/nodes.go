@@ -1,4 +1,4 @@
-package decide
+package verdicts
 
 import (
 	"slices"
@@ -16,8 +16,8 @@ const (
 	conditionNodesOutsideGit = "NodesOutsideGit"
 )
 
-// recordNodes updates the conditions that come from the list of Nodes. Without it, they remain.
-func recordNodes(d *steps.Decision) {
+// RecordNodes updates the conditions that come from the list of Nodes. Without it, they remain.
+func RecordNodes(d *steps.Decision) {
 	view := d.In.ListedNodes()
 	if view == nil {
 		return

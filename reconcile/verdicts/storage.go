@@ -1,4 +1,4 @@
-package decide
+package verdicts
 
 import (
 	"ichor.maesh.dev/kube/storage/live"
