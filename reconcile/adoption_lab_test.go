@@ -15,6 +15,7 @@ import (
 	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/render"
 	"ichor.maesh.dev/test/support/decidetest"
@@ -44,7 +45,7 @@ func saysOf(r Report, machine string) clusterstate.Condition {
 	if len(r.Clusters) == 0 || r.Clusters[0].State == nil || r.Clusters[0].State.Machines[machine] == nil {
 		return clusterstate.Condition{}
 	}
-	return r.Clusters[0].State.Machines[machine].Ready
+	return readout.Of(r.Clusters[0].State.Machines[machine].Ready)
 }
 
 // says is that each of these machines has its reason.

@@ -22,6 +22,7 @@ import (
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/objectstore"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/test/support/fleettest"
 	"ichor.maesh.dev/test/support/s3gateway"
 	"ichor.maesh.dev/test/support/statetest"
@@ -119,8 +120,8 @@ func TestASnapshotIsTakenStoredAndDrilledWithoutBeingAskedFor(t *testing.T) {
 	v := l.withBackups(t, fmt.Sprintf("  schedule: %q\n  drill: {schedule: %[1]q}\n", inHalfADay()))
 	report := l.run(l.config("agent-1"), func(r Report) bool { return allReady(r) && backupIn(r, "hourly").Drill != nil })
 	b := backupIn(report, "hourly")
-	require.True(t, b.Ready.Status, "%+v %v", b, report.Problems())
-	require.Equal(t, "Succeeded", b.Ready.Reason)
+	require.True(t, readout.Of(b.Ready).Status, "%+v %v", b, report.Problems())
+	require.Equal(t, "Succeeded", readout.Of(b.Ready).Reason)
 	require.True(t, b.Drill.Passed, b.Drill.Problem.String())
 	require.Positive(t, b.Drill.Revision)
 	left, err := os.ReadDir(v.spool)
@@ -179,7 +180,7 @@ func TestLong_EveryTroubleOfABackupNamesItsPartAndPasses(t *testing.T) {
 			k.process().Once(t.Context(), k.want(names...))
 			return k.memory()
 		}
-		require.Equal(t, "Succeeded", once("cp-1").Ready.Reason)
+		require.Equal(t, "Succeeded", readout.Of(once("cp-1").Ready).Reason)
 
 		on := func(call string, err error) func() func() {
 			return func() func() {
@@ -223,17 +224,17 @@ func TestLong_EveryTroubleOfABackupNamesItsPartAndPasses(t *testing.T) {
 				over := c.trouble()
 				m := once("cp-1")
 				over()
-				require.Equal(t, c.reason, m.Ready.Reason, statetest.Text(m.Ready.Message))
-				require.False(t, m.Ready.Status)
+				require.Equal(t, c.reason, readout.Of(m.Ready).Reason, statetest.Message(m.Ready))
+				require.False(t, readout.Of(m.Ready).Status)
 				for _, text := range c.says {
-					require.Contains(t, statetest.Text(m.Ready.Message), text)
+					require.Contains(t, statetest.Message(m.Ready), text)
 				}
 				require.Equal(t, before.Failures+1, m.Failures)
 				require.Nil(t, m.Attempt)
 				require.Equal(t, before.LastSuccess, m.LastSuccess)
 				k.clock.Step(5 * time.Minute)
 				m = once("cp-1")
-				require.True(t, m.Ready.Status, "%+v", m.Ready)
+				require.True(t, readout.Of(m.Ready).Status, "%+v", readout.Of(m.Ready))
 				require.Equal(t, before.Failures+1, m.Failures)
 				require.True(t, m.LastSuccess.After(before.LastSuccess))
 			})
@@ -277,8 +278,8 @@ func TestLong_EveryTroubleOfABackupNamesItsPartAndPasses(t *testing.T) {
 			close(ended)
 			k.fault = nil
 			<-cut
-			require.Equal(t, "Failed", m.Ready.Reason, statetest.Text(m.Ready.Message))
-			require.Regexp(t, `member: .*cp-1: (its stream was interrupted|its stream stalled for 2m0s|the stream is truncated)`, statetest.Text(m.Ready.Message))
+			require.Equal(t, "Failed", readout.Of(m.Ready).Reason, statetest.Message(m.Ready))
+			require.Regexp(t, `member: .*cp-1: (its stream was interrupted|its stream stalled for 2m0s|the stream is truncated)`, statetest.Message(m.Ready))
 			require.Equal(t, before.LastSuccess, m.LastSuccess)
 			require.Nil(t, m.Attempt)
 			left, err := os.ReadDir(k.vault.spool)
@@ -294,14 +295,14 @@ func TestLong_EveryTroubleOfABackupNamesItsPartAndPasses(t *testing.T) {
 			}, "etcd is back")
 			k.clock.Step(5 * time.Minute)
 			m = once("cp-1")
-			require.True(t, m.Ready.Status, "%+v", m.Ready)
+			require.True(t, readout.Of(m.Ready).Status, "%+v", readout.Of(m.Ready))
 			require.True(t, m.LastSuccess.After(before.LastSuccess))
 		})
 		step(t, "a torn stream of one member is made good by the next", func(t *testing.T) {
 			k.clock.Step(time.Hour)
 			defer node.Inject(talossim.Fault{Method: "EtcdSnapshot", Kind: talossim.EndEarly, Times: 1})()
 			m := once("cp-1", "cp-1-again")
-			require.True(t, m.Ready.Status, "%+v", m.Ready)
+			require.True(t, readout.Of(m.Ready).Status, "%+v", readout.Of(m.Ready))
 		})
 		step(t, "a lost acknowledgement stores nothing twice", func(t *testing.T) {
 			for _, call := range []string{"upload snapshot", "put etcd-index.json"} {
@@ -318,7 +319,7 @@ func TestLong_EveryTroubleOfABackupNamesItsPartAndPasses(t *testing.T) {
 				m := once("cp-1")
 				k.lost = nil
 				require.True(t, lost)
-				require.True(t, m.Ready.Status, "%+v", m.Ready)
+				require.True(t, readout.Of(m.Ready).Status, "%+v", readout.Of(m.Ready))
 				require.Equal(t, before.Failures, m.Failures, "it was there all the same")
 			}
 		})
@@ -340,7 +341,7 @@ func TestLong_EveryTroubleOfABackupNamesItsPartAndPasses(t *testing.T) {
 			require.Contains(t, m.Request.Outcome.String(), "failed: member: ")
 			require.False(t, m.Request.Done.IsZero())
 			k.clock.Step(5 * time.Minute)
-			require.True(t, once("cp-1").Ready.Status, "the schedule's own retry")
+			require.True(t, readout.Of(once("cp-1").Ready).Status, "the schedule's own retry")
 		})
 		step(t, "while a restore's marker stands nothing is taken, and nothing counts as failed", func(t *testing.T) {
 			bucket := k.vault.objects
@@ -349,11 +350,11 @@ func TestLong_EveryTroubleOfABackupNamesItsPartAndPasses(t *testing.T) {
 			k.clock.Step(time.Hour)
 			before := k.memory()
 			m := once("cp-1")
-			require.Equal(t, "RestoreInProgress", m.Ready.Reason)
+			require.Equal(t, "RestoreInProgress", readout.Of(m.Ready).Reason)
 			require.Equal(t, []any{before.Failures, before.LastSuccess, before.LastAttempt}, []any{m.Failures, m.LastSuccess, m.LastAttempt})
 			require.NoError(t, bucket.Delete(t.Context(), "etcd-restore.marker.json"))
 			k.clock.Step(time.Minute)
-			require.True(t, once("cp-1").Ready.Status)
+			require.True(t, readout.Of(once("cp-1").Ready).Status)
 		})
 		step(t, "a snapshot that vanished, one of another cluster, and an index of old are each noticed", func(t *testing.T) {
 			bucket := k.vault.objects
@@ -361,7 +362,7 @@ func TestLong_EveryTroubleOfABackupNamesItsPartAndPasses(t *testing.T) {
 			require.NoError(t, err)
 			k.clock.Step(time.Hour)
 			m := once("cp-1")
-			require.True(t, m.Ready.Status, "%+v", m.Ready)
+			require.True(t, readout.Of(m.Ready).Status, "%+v", readout.Of(m.Ready))
 
 			newest, err := bucket.Get(t.Context(), "etcd-index.json", "")
 			require.NoError(t, err)
@@ -369,20 +370,20 @@ func TestLong_EveryTroubleOfABackupNamesItsPartAndPasses(t *testing.T) {
 			require.NoError(t, err)
 			k.clock.Step(time.Minute)
 			m = once("cp-1")
-			require.Equal(t, "SnapshotsMissing", m.Ready.Reason)
-			require.Contains(t, statetest.Text(m.Ready.Message), "replaced by an older version")
+			require.Equal(t, "SnapshotsMissing", readout.Of(m.Ready).Reason)
+			require.Contains(t, statetest.Message(m.Ready), "replaced by an older version")
 			require.Equal(t, k.clock.Now().UTC().Truncate(time.Second), m.LastSuccess, "the lost snapshot is replaced at once")
 			for range 2 { // Retention keeps two.
 				k.clock.Step(time.Hour)
 				m = once("cp-1")
 			}
-			require.True(t, m.Ready.Status, "%+v", m.Ready)
+			require.True(t, readout.Of(m.Ready).Status, "%+v", readout.Of(m.Ready))
 
 			_, err = bucket.Put(t.Context(), "etcd-20250101T000000Z.snapshot.age", []byte("something"), objectstore.IfAbsent())
 			require.NoError(t, err)
 			k.clock.Step(time.Hour)
 			m = once("cp-1")
-			require.Equal(t, "ForeignSnapshots", m.Ready.Reason)
+			require.Equal(t, "ForeignSnapshots", readout.Of(m.Ready).Reason)
 			require.Equal(t, k.clock.Now().UTC().Truncate(time.Second), m.LastSuccess, "a snapshot is taken all the same")
 			require.NoError(t, bucket.Delete(t.Context(), "etcd-20250101T000000Z.snapshot.age"))
 
@@ -390,8 +391,8 @@ func TestLong_EveryTroubleOfABackupNamesItsPartAndPasses(t *testing.T) {
 			vanished := m.Snapshots[0].Name
 			k.clock.Step(time.Minute)
 			m = once("cp-1")
-			require.Equal(t, "SnapshotsMissing", m.Ready.Reason)
-			require.Contains(t, statetest.Text(m.Ready.Message), vanished)
+			require.Equal(t, "SnapshotsMissing", readout.Of(m.Ready).Reason)
+			require.Contains(t, statetest.Message(m.Ready), vanished)
 		})
 	})
 }

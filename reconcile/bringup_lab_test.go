@@ -20,6 +20,7 @@ import (
 	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/objectstore"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/support/decidetest"
@@ -62,7 +63,7 @@ func TestAgentsThatMakeOnePassEachBringAClusterUp(t *testing.T) {
 func TestFirstConfig_RefusalStaysDuringRetries(t *testing.T) {
 	withModelLab(t, 1, 0, func(t *testing.T, l *lab) {
 		l.farm[0].Inject(talossim.Fault{Method: "ApplyConfiguration", Kind: refusedOnce().Kind, Code: codes.InvalidArgument, Times: 4})
-		require.Nil(t, core.FindCondition(l.pushUntil("cp-1", "Ready"), "ConfigRefused"))
+		require.Nil(t, readout.Find(l.pushUntil("cp-1", "Ready"), "ConfigRefused"))
 		var reasons []string
 		for _, change := range regexp.MustCompile(`msg=machine .* reason=(Config\w+)`).FindAllStringSubmatch(l.log.String(), -1) {
 			reasons = append(reasons, change[1])
@@ -95,13 +96,13 @@ func TestAMachineThatCannotBeGivenItsConfigKeepsNobodyElseWaiting(t *testing.T) 
 				return false
 			}
 			machines := state[0].State.Machines
-			return machines["cp-1"] != nil && machines["cp-1"].Ready.Status && machines["w-2"].Ready.Status && machines["w-1"].Ready.Reason == "NotConfigured"
+			return machines["cp-1"] != nil && readout.Of(machines["cp-1"].Ready).Status && readout.Of(machines["w-2"].Ready).Status && readout.Of(machines["w-1"].Ready).Reason == "NotConfigured"
 		})
 		machines := report.Clusters[0].State.Machines
-		require.True(t, machines["cp-1"].Ready.Status, "%v", machines["cp-1"].Ready)
-		require.True(t, machines["w-2"].Ready.Status, "%v", machines["w-2"].Ready)
-		require.Equal(t, "NotConfigured", machines["w-1"].Ready.Reason)
-		require.Contains(t, statetest.Text(machines["w-1"].Ready.Message), "another at each connection")
+		require.True(t, readout.Of(machines["cp-1"].Ready).Status, "%v", readout.Of(machines["cp-1"].Ready))
+		require.True(t, readout.Of(machines["w-2"].Ready).Status, "%v", readout.Of(machines["w-2"].Ready))
+		require.Equal(t, "NotConfigured", readout.Of(machines["w-1"].Ready).Reason)
+		require.Contains(t, statetest.Message(machines["w-1"].Ready), "another at each connection")
 	})
 }
 
@@ -120,7 +121,7 @@ func TestABundleWithOtherAuthoritiesIsRefused(t *testing.T) {
 		state := report.Clusters[0].State
 		require.Contains(t, state.Revision.Refused.Findings[0], "the secrets bundle has different CAs than the machines")
 		require.Equal(t, l.fleet.bundle.CAs(), state.Cluster.CAs)
-		require.True(t, state.Machines["cp-1"].Ready.Status, "the machine is still managed")
+		require.True(t, readout.Of(state.Machines["cp-1"].Ready).Status, "the machine is still managed")
 	})
 }
 

@@ -26,6 +26,7 @@ import (
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/objectstore"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/crashmatrix"
@@ -348,7 +349,7 @@ func (k *keeping) endedRight(ever map[string]bool) {
 	t.Helper()
 	k.process().Once(t.Context(), k.want("cp-1")) // one that nobody kills finds nothing to mend
 	m := k.memory()
-	require.True(t, m.Ready.Status, "%+v", m.Ready)
+	require.True(t, readout.Of(m.Ready).Status, "%+v", readout.Of(m.Ready))
 	d := k.lab.destination()
 	contents, err := d.Contents(t.Context())
 	require.NoError(t, err)

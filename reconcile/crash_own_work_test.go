@@ -11,6 +11,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/test/support/crashmatrix"
 	"ichor.maesh.dev/test/support/statetest"
@@ -140,8 +141,8 @@ func (u unasked) stuck(s *clusterstate.State) string {
 		return statetest.Alone(s).Rollout.Stopped.String()
 	}
 	for _, m := range s.Machines {
-		if m.Ready.Reason == "MendFailed" {
-			return statetest.Text(m.Ready.Message)
+		if readout.Of(m.Ready).Reason == "MendFailed" {
+			return statetest.Message(m.Ready)
 		}
 	}
 	return ""
@@ -163,7 +164,7 @@ func (u unasked) kill(t *testing.T, m *mortals, point string, n int) (neededPers
 	if unsent {
 		require.Contains(t, stuck, "the request is not repeated; power-cycle the machine")
 		for name, m := range w.state().Machines {
-			if m.Ready.Reason == "MendFailed" {
+			if readout.Of(m.Ready).Reason == "MendFailed" {
 				w.model.Nodes[name].PowerCycle()
 			}
 		}

@@ -15,6 +15,7 @@ import (
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/objectstore"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/test/support/fleettest"
 )
 
@@ -197,12 +198,12 @@ func TestAnAgentOnAnotherStateTouchesNothing(t *testing.T) {
 		other.source.Push(other.fleet.files)
 		report = other.run(other.config("agent-2"), func(r Report) bool {
 			return len(r.Clusters) == 1 && r.Clusters[0].State != nil && r.Clusters[0].State.Machines["w-1"] != nil &&
-				r.Clusters[0].State.Machines["w-1"].Ready.Reason == "ManagedElsewhere"
+				readout.Of(r.Clusters[0].State.Machines["w-1"].Ready).Reason == "ManagedElsewhere"
 		})
 		state := report.Clusters[0].State
 		require.NotNil(t, state, "%v", report.Problems())
-		require.Equal(t, "ManagedElsewhere", state.Machines["cp-1"].Ready.Reason)
-		require.Equal(t, "ManagedElsewhere", state.Machines["w-1"].Ready.Reason)
+		require.Equal(t, "ManagedElsewhere", readout.Of(state.Machines["cp-1"].Ready).Reason)
+		require.Equal(t, "ManagedElsewhere", readout.Of(state.Machines["w-1"].Ready).Reason)
 		require.True(t, state.Bootstrap.Adopted)
 		require.Equal(t, calls, l.mutating(), "nothing was sent")
 	})

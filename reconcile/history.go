@@ -14,6 +14,7 @@ import (
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 )
 
 // journalTimeout bounds one request for the journal. It excludes describing commits, which can take longer.
@@ -102,7 +103,7 @@ func (hk *historyKeeper) revertText(ctx context.Context, state *clusterstate.Sta
 func (hk *historyKeeper) record(ctx context.Context) {
 	store, keeps := hk.secrets.journalStore()
 	state := hk.reports.report().State
-	if !keeps || !hk.writer.owns() || state == nil || !hk.reports.hasObserved() && state.Revision.Refused == nil && state.Ready.Reason != "NoCluster" {
+	if !keeps || !hk.writer.owns() || state == nil || !hk.reports.hasObserved() && state.Revision.Refused == nil && readout.Of(state.Ready).Reason != "NoCluster" {
 		return
 	}
 	err := hk.load(ctx, store)

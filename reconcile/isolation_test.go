@@ -17,6 +17,7 @@ import (
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/objectstore"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/support/statetest"
 )
@@ -65,7 +66,7 @@ func TestAClusterTakenOutOfGitIsLeftAloneAndSaysSo(t *testing.T) {
 		}
 	}
 	third := b.source.Push(b.files)
-	gone := b.until("staging", func(c ClusterReport) bool { return c.State != nil && c.State.Ready.Reason == "NoCluster" })
+	gone := b.until("staging", func(c ClusterReport) bool { return c.State != nil && readout.Of(c.State.Ready).Reason == "NoCluster" })
 	require.Equal(t, third, gone.State.Revision.Applied)
 	require.Contains(t, gone.State.Machines, "staging-cp", "what is known of its machines stays")
 	require.NotContains(t, strings.Join(b.agent.Report().Problems(), "\n"), "staging")
@@ -157,8 +158,8 @@ func TestEachTroubleIsOneSentenceAndPassesWithItsCause(t *testing.T) {
 	b.until("prod", func(c ClusterReport) bool { return c.State != nil && c.State.Revision.Problem == diag.None })
 
 	machine := b.cluster("prod").State.Machines["prod-cp"]
-	require.Equal(t, "Unreachable", machine.Ready.Reason)
-	require.Contains(t, statetest.Text(machine.Ready.Message), "connection refused")
+	require.Equal(t, "Unreachable", readout.Of(machine.Ready).Reason)
+	require.Contains(t, statetest.Message(machine.Ready), "connection refused")
 }
 
 func TestOneClustersTroubleDelaysNoOther(t *testing.T) {

@@ -25,6 +25,7 @@ import (
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/objectstore"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/decidetest"
@@ -65,7 +66,7 @@ func (l *lab) pushUntil(name, reason string) *clusterstate.MachineState {
 			return false
 		}
 		s := r.Clusters[0].State
-		return s.Revision.Applied == commit && s.Machines[name] != nil && s.Machines[name].Ready.Reason == reason && (reason != "Ready" || allReady(r))
+		return s.Revision.Applied == commit && s.Machines[name] != nil && readout.Of(s.Machines[name].Ready).Reason == reason && (reason != "Ready" || allReady(r))
 	}).Clusters[0].State.Machines[name]
 }
 
@@ -132,7 +133,7 @@ func TestAddress_PendingKeepsBackupsAndRestores(t *testing.T) {
 	withModelLab(t, 1, 0, func(t *testing.T, inner *lab) {
 		l := newRestoreLab(inner)
 		l.replace(machineFile("cp-1"), "127.50.0.1", staticAddress)
-		require.Contains(t, statetest.Text(l.pushUntil("cp-1", "AddressPending").Ready.Message), "127.50.0.1")
+		require.Contains(t, statetest.Message(l.pushUntil("cp-1", "AddressPending").Ready), "127.50.0.1")
 		l.backsUpAndRestores()
 	})
 }
@@ -145,7 +146,7 @@ func TestHostname_ChangeDrainsAndReportsOldNode(t *testing.T) {
 	renamed := l.pushUntil("w-1", "Ready")
 	require.Equal(t, map[string]int{"w-1": 1}, l.accepted("Reboot"))
 	require.Equal(t, "db-1", renamed.Hostname)
-	require.Contains(t, fmt.Sprint(renamed.Conditions), "kubectl delete node w-1")
+	require.Contains(t, fmt.Sprint(readout.All(renamed.Conditions)), "kubectl delete node w-1")
 
 	api, err := l.openKubernetes(l.fleet.bundle, []string{l.farm[0].Address()})
 	require.NoError(t, err)
@@ -153,7 +154,7 @@ func TestHostname_ChangeDrainsAndReportsOldNode(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, nodes, 3)
 	require.NoError(t, api.DeleteNode(t.Context(), "w-1", nodes[2].UID))
-	require.Nil(t, core.FindCondition(l.pushUntil("w-1", "Ready"), "StaleNode"))
+	require.Nil(t, readout.Find(l.pushUntil("w-1", "Ready"), "StaleNode"))
 }
 
 func TestFirstConfig_KeepsBootImage(t *testing.T) {
@@ -161,7 +162,7 @@ func TestFirstConfig_KeepsBootImage(t *testing.T) {
 		l.limit = 10 * time.Minute
 		id := strings.Repeat("ab", 32)
 		l.modelled("cp-1", func(m *model.Machine) { m.Schematic, m.SecureBoot = id, true })
-		require.Contains(t, statetest.Text(l.pushUntil("cp-1", "WouldLoseExtensions").Ready.Message), "factory.talos.dev/metal-installer-secureboot/"+id)
+		require.Contains(t, statetest.Message(l.pushUntil("cp-1", "WouldLoseExtensions").Ready), "factory.talos.dev/metal-installer-secureboot/"+id)
 		l.replace(labCluster, "{disk:", "{image: factory.talos.dev/metal-installer/"+id+", disk:")
 		l.pushUntil("cp-1", "WouldLoseSecureBoot")
 		require.Zero(t, l.mutating())

@@ -17,6 +17,7 @@ import (
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 	"ichor.maesh.dev/talos/render"
 	"ichor.maesh.dev/test/model"
@@ -74,7 +75,9 @@ func onTwoShardsFrom(t *testing.T, kubernetesVersion string, controlPlanes, work
 		l.startStaging(newTap(nil))
 		l.prod, l.stopProd = start(l.shardConfig(l.lab, "prod", newTap(nil)))
 		t.Cleanup(func() { l.stopProd(); l.stopStaging() })
-		l.await(func() bool { return l.state("prod").Ready.Status && l.state("staging").Ready.Status }, "a new cluster does not wait")
+		l.await(func() bool {
+			return readout.Of(l.state("prod").Ready).Status && readout.Of(l.state("staging").Ready).Status
+		}, "a new cluster does not wait")
 		scenario(t, l)
 	})
 }
@@ -156,7 +159,7 @@ func TestPromotion_RemedyOfAHeldConfigNamesTheSoak(t *testing.T) {
 		l.replace(labCluster, "  install:", patch+"  install:")
 		l.declare("v1.13.7", "v1.36.2", labCluster)
 		l.turn(2 * time.Minute)
-		require.Contains(t, statetest.Text(l.state("prod").Machines["cp-1"].Ready.Message),
+		require.Contains(t, statetest.Message(l.state("prod").Machines["cp-1"].Ready),
 			"'ichor node upgrade cp-1 --cluster prod' (once the version has soaked in staging)")
 	})
 }
@@ -349,7 +352,7 @@ func TestPromotion_DuringTheWait(t *testing.T) {
 			l.model.Unlock()
 			l.fleet.write(machineFile("w-3"), fleettest.Machine("prod", "w-3", ip, l.uuid("w-3"), fleettest.Approved(9)))
 			l.source.Push(l.fleet.files)
-			l.await(func() bool { m := l.state("prod").Machines["w-3"]; return m != nil && m.Ready.Status })
+			l.await(func() bool { m := l.state("prod").Machines["w-3"]; return m != nil && readout.Of(m.Ready).Status })
 			l.requireVersions("v1.13.6", "v1.36.2")
 		})
 		step(t, "a revert ends the wait", func(t *testing.T) {
@@ -414,7 +417,7 @@ func TestPromotion_ApplyEndsPending(t *testing.T) {
 		const key = "staging/state.json"
 		l.put(key, regexp.MustCompile(`"version":"v1.13.6"`).ReplaceAll(l.object(key), []byte(`"version":"v1.13.7"`)))
 		l.apply(l.shardConfig(l.lab, "prod", newTap(nil)))
-		require.Contains(t, statetest.Text(core.FindCondition(l.state("prod").Machines["w-1"], core.ConditionUpgradePending).Message), "cannot read its state")
+		require.Contains(t, statetest.Text(readout.Find(l.state("prod").Machines["w-1"], core.ConditionUpgradePending).Message), "cannot read its state")
 		require.Empty(t, l.accepted("Install"))
 	})
 }
@@ -473,7 +476,7 @@ func TestPromotion_SharedPatchWaitsForAnUnreadableState(t *testing.T) {
 		}
 		waitOfApply := func() string {
 			require.Equal(t, clusterstate.ResultPending, l.apply(l.shardConfig(l.lab, "prod", newTap(nil))).Result)
-			return statetest.Text(l.state("prod").Machines["cp-1"].Ready.Message)
+			return statetest.Message(l.state("prod").Machines["cp-1"].Ready)
 		}
 		require.Contains(t, waitOfApply(), "run 'ichor apply staging'")
 

@@ -111,7 +111,7 @@ func (rb *reportBoard) notePass(report ClusterReport, err error) {
 		report.Blocked = true
 		report.Ready = readout.Shown{Reason: "Failed", Message: rb.scrubber.Text(err.Error())}
 	case report.State != nil:
-		report.Ready = readout.Show(report.State.Ready, report.State.Cluster.Name)
+		report.Ready = readout.Show(readout.Of(report.State.Ready), report.State.Cluster.Name)
 	}
 	if report.Blocked {
 		rb.logOnce("pass", logKey(report.Ready, err), func() {

@@ -21,6 +21,7 @@ import (
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/test/support/decidetest"
 	"ichor.maesh.dev/test/talossim"
 )
@@ -49,7 +50,9 @@ func newRestoreLab(inner *lab) *restoreLab {
 	if l.model == nil { // The model checks this at every tick.
 		l.watchEtcds()
 	}
-	l.agent(func(r Report) bool { return allReady(r) && backupIn(r, "hourly").Ready.Reason == "Succeeded" })
+	l.agent(func(r Report) bool {
+		return allReady(r) && readout.Of(backupIn(r, "hourly").Ready).Reason == "Succeeded"
+	})
 	return l
 }
 

@@ -147,8 +147,7 @@ func (sr *selectedRevision) refuse(ctx context.Context, state *clusterstate.Stat
 	next.Revision.Observed, next.Revision.Refused = head.Commit, &clusterstate.RefusedRevision{Commit: head.Commit, Findings: findings,
 		Rewound: why.Reason == "RevisionRewound"}
 	if !core.WasSplit(next) { // which suspends backups
-		next.Standing = clusterstate.StandingOther
-		next.Ready = sr.notReady(state, why.Reason, why.Error())
+		sr.setNotReady(state, next, why.Reason, why.Error())
 	}
 	if err := sr.writer.store(ctx, state, core.Plan{Next: next}); err != nil {
 		return err
@@ -167,17 +166,14 @@ func (sr *selectedRevision) reportForcePush(state, next *clusterstate.State) {
 	if core.WasSplit(next) {
 		return // more urgent, and it suspends backups
 	}
-	next.Standing = clusterstate.StandingOther
-	next.Ready = sr.notReady(state, "RevisionRewound", fmt.Sprintf("%s, so new commits are not applied; at the applied revision: %s", forcePushed, readout.Show(next.Ready, sr.name).Message))
+	sr.setNotReady(state, next, "RevisionRewound", fmt.Sprintf("%s, so new commits are not applied; at the applied revision: %s", forcePushed, readout.Show(readout.Of(next.Ready), sr.name).Message))
 }
 
-// notReady returns a Ready condition that is false, and keeps its time while the reason stays.
-func (sr *selectedRevision) notReady(state *clusterstate.State, reason, message string) clusterstate.Condition {
-	since := state.Ready.Since
-	if state.Ready.Reason != reason {
-		since = core.Stamp(sr.clock.Now())
-	}
-	return clusterstate.Condition{Type: "Ready", Reason: reason, Message: diag.New(message), Since: since}
+// setNotReady replaces the decision's verdict on the cluster. Its time stays while the stored state has the same reason.
+func (sr *selectedRevision) setNotReady(state, next *clusterstate.State, reason, message string) {
+	next.Standing = clusterstate.StandingOther
+	next.Ready = state.Ready
+	next.Ready.Set(false, reason, diag.New(message), core.Stamp(sr.clock.Now()))
 }
 
 // desired returns the cluster at the selected revision, and the next state with its revision and
@@ -226,9 +222,8 @@ func (sr *selectedRevision) gone(ctx context.Context, state *clusterstate.State,
 		next.Revision.Observed = head.Commit
 		next.Revision.Refused = sr.refusal(head)
 	}
-	next.Standing = clusterstate.StandingOther
-	if next.Ready.Reason != "NoCluster" {
-		next.Ready = clusterstate.Condition{Type: "Ready", Reason: "NoCluster", Message: diag.New(why.Error()), Since: core.Stamp(sr.clock.Now())}
+	if readout.Of(next.Ready).Reason != "NoCluster" {
+		sr.setNotReady(state, next, "NoCluster", why.Error())
 	}
 	if err := sr.writer.store(ctx, state, core.Plan{Next: next}); err != nil {
 		return err

@@ -22,6 +22,7 @@ import (
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/health"
 	"ichor.maesh.dev/talos/secretbundle"
@@ -351,7 +352,7 @@ func TestLong_Rollout_KeepsTwoAPIServersReady(t *testing.T) {
 	var stopped string
 	runUntil("the invalid flag is rolled back", func(r Report) bool {
 		for name, m := range r.Clusters[0].State.Machines {
-			if broken[name] && m.Ready.Reason == "RolloutStopped" && strings.Contains(statetest.Text(m.Ready.Message), "kube-apiserver") {
+			if broken[name] && readout.Of(m.Ready).Reason == "RolloutStopped" && strings.Contains(statetest.Message(m.Ready), "kube-apiserver") {
 				stopped = name
 				return !allReady(r) && serving("--event-ttl=2h")
 			}
@@ -417,7 +418,7 @@ func TestLong_Rollout_ReportsUnknownFlagAfterRollback(t *testing.T) {
 	require.NoError(t, l.simulator.Node("cp-1").WriteLog("kube-apiserver", raw+" "+canary))
 	state := pushAndRun(l, config, withPatches("{file: secret.yaml.age}, {inline: {cluster: {apiServer: {extraArgs: {event-tll: 3h}}}}}"), rolloutStopped)
 
-	require.Regexp(t, "was rolled back: kube-apiserver [^;]*: unknown flag --event-tll", statetest.Text(state.Machines["cp-1"].Ready.Message))
+	require.Regexp(t, "was rolled back: kube-apiserver [^;]*: unknown flag --event-tll", statetest.Message(state.Machines["cp-1"].Ready))
 	require.Regexp(t, `log=kube-apiserver line=".*Error: unknown flag: --event-tll`, l.log.String())
 	require.Contains(t, l.log.String(), raw+" (hidden)")
 	require.NotContains(t, l.log.String(), canary)
@@ -454,7 +455,7 @@ func TestRollout_LogsLastLinesOnce(t *testing.T) {
 	} {
 		onModel(t, 1, 0, func(t *testing.T, l *lab) {
 			state := pushAndRun(l, configWithLog(t, l, "raw-panic"), withPatches("{inline: "+patch+"}"), rolloutStopped)
-			require.Regexp(t, "was rolled back: "+component+`.*; revert the commit`, statetest.Text(state.Machines["cp-1"].Ready.Message))
+			require.Regexp(t, "was rolled back: "+component+`.*; revert the commit`, statetest.Message(state.Machines["cp-1"].Ready))
 			requireNotStored(t, state, "raw-")
 			log := l.log.String()
 			require.Equal(t, 1, strings.Count(log, `msg="component failed"`))
@@ -477,7 +478,7 @@ func TestRollout_RollsBackWithoutLog(t *testing.T) {
 func TestRollout_LogsNoFailureWhenHealthy(t *testing.T) {
 	onModel(t, 3, 0, func(t *testing.T, l *lab) {
 		config := configWithLog(t, l, "unknown flag: --old")
-		pushAndRun(l, config, withPatches("{inline: {cluster: {apiServer: {extraArgs: {event-ttl: 2h}}}}}"), func(s *clusterstate.State) bool { return s.Ready.Status })
+		pushAndRun(l, config, withPatches("{inline: {cluster: {apiServer: {extraArgs: {event-ttl: 2h}}}}}"), func(s *clusterstate.State) bool { return readout.Of(s.Ready).Status })
 		require.NotContains(t, l.log.String(), componentFailed)
 	})
 }
@@ -490,7 +491,7 @@ func TestUpgrade_ReportsWhyComponentExited(t *testing.T) {
 		l.model.Images = map[string]model.ImageFault{"kube-apiserver:v1.36.3": model.ImageNeverReady}
 		l.model.Unlock()
 		state := pushAndRun(l, config, func(cluster string) string { return strings.Replace(cluster, "v1.36.2", "v1.36.3", 1) },
-			func(s *clusterstate.State) bool { return s.Ready.Reason == "UpgradeStopped" })
-		require.Regexp(t, "kube-apiserver [^;]*: unknown feature gate Removed", statetest.Text(state.Ready.Message))
+			func(s *clusterstate.State) bool { return readout.Of(s.Ready).Reason == "UpgradeStopped" })
+		require.Regexp(t, "kube-apiserver [^;]*: unknown feature gate Removed", statetest.Message(state.Ready))
 	})
 }

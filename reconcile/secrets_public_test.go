@@ -42,9 +42,9 @@ func TestWorker_HidesByOrigin(t *testing.T) {
 	stored := func(host string) string {
 		message := diag.New("kube-system/coredns cannot reach vpn.example or private.example").With(remedy.Run("talosctl -n %s rollback", host))
 		state := &clusterstate.State{}
-		state.Ready.Message = message
+		statetest.SetMessage(&state.Ready, message)
 		redact.Messages(state, scrubber)
-		return statetest.Text(state.Ready.Message)
+		return statetest.Message(state.Ready)
 	}
 
 	commit("machine: {certSANs: [vpn.example, " + token + "]}")

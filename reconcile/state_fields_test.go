@@ -85,7 +85,7 @@ var unredacted = map[string]string{
 	"StoredSnapshot":   "Name SHA256 Member TalosVersion KubernetesVersion",
 	"Unhealthy":        "Instance",
 	"UnlistedRefusals": "Signers",
-	"Upgrade":          "Stage Reason Snapshot SnapshotOccasion Order",
+	"Upgrade":          "Stage Snapshot SnapshotOccasion Order",
 	"Stranding":        "Phase Commit Machines",
 	"Trial":            "Phase Absent Present Commit Last Sync Pulled Probed",
 	"TrialMachine":     "Phase Commit BootID Placement",
@@ -129,6 +129,17 @@ func filledState(t *testing.T) *clusterstate.State {
 				r := remedy.Run("ichor %s", fieldSecret).As(fieldSecret).When(fieldSecret)
 				r.Awaits = fieldSecret
 				*m = diag.New(fieldSecret).With(r)
+				return
+			}
+			var condition clusterstate.Condition
+			switch holder := v.Addr().Interface().(type) {
+			case *clusterstate.Readiness:
+				fill(reflect.ValueOf(&condition).Elem())
+				*holder = clusterstate.NewReadiness(condition)
+				return
+			case *clusterstate.Conditions:
+				fill(reflect.ValueOf(&condition).Elem())
+				holder.Set(condition)
 				return
 			}
 			for n := 0; n < v.NumField() && v.Type() != reflect.TypeFor[time.Time](); n++ {
@@ -200,7 +211,7 @@ func TestAgent_RedactsStoredMessages(t *testing.T) {
 	b.run(func(c *Config) { c.Scrubber.Add(secret, "hidden") })
 	b.until("prod", reason("OriginUnknown"))
 	state := b.morePasses("prod").State
-	require.Contains(t, statetest.Text(state.Machines["prod-cp"].Ready.Message), ": (hidden)")
+	require.Contains(t, statetest.Message(state.Machines["prod-cp"].Ready), ": (hidden)")
 
 	writes := b.store.writes()
 	b.morePasses("prod")

@@ -20,7 +20,7 @@ func TestStatus_ObservesOnlyWhileTheAgentIsDown(t *testing.T) {
 		reader.Observe = func(_ context.Context, s *clusterstate.State) (*clusterstate.State, *clusterstate.Details, error) {
 			s.Backups = map[string]*clusterstate.BackupState{}
 			for _, name := range []string{"daily", "hourly", "suspended"} {
-				s.Backups[name] = &clusterstate.BackupState{Ready: clusterstate.Condition{Status: true, Reason: "Succeeded"}, LastSuccess: b.began}
+				s.Backups[name] = &clusterstate.BackupState{Ready: clusterstate.NewReadiness(clusterstate.Condition{Status: true, Reason: "Succeeded"}), LastSuccess: b.began}
 			}
 			return s, &clusterstate.Details{Backups: map[string]clusterstate.BackupSettings{
 				"daily": {Schedule: "0 0 * * *"}, "hourly": {Schedule: "0 * * * *"}, "suspended": {Schedule: "0 * * * *", Suspended: true},

@@ -22,6 +22,7 @@ import (
 	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/reconcile/revisions"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/support/fleettest"
@@ -146,7 +147,7 @@ func TestAgent_ReportsForcePush(t *testing.T) {
 	}
 	poll(&gitsource.RewoundError{Branch: "main", Seen: "0ld", Tip: "f0rced"})
 	state := b.until("prod", func(c ClusterReport) bool { return c.State.Revision.Problem != diag.None }).State
-	require.Equal(t, "RevisionRewound", state.Ready.Reason)
+	require.Equal(t, "RevisionRewound", readout.Of(state.Ready).Reason)
 	require.Equal(t, "f0rced", state.Revision.Refused.Commit)
 	require.NotEqual(t, "f0rced", state.Revision.Observed, "this tells plans that the agent has a revision to work from")
 	b.morePasses("prod") // The history is written after the report.

@@ -162,26 +162,26 @@ func ready(name string) clusterstate.Condition {
 func prod() reconcile.ClusterReport {
 	s := &clusterstate.State{SchemaVersion: clusterstate.SchemaVersion, Cluster: clusterstate.ClusterIdentity{Name: "prod", ID: "1f3a9c0d2b4e6f78"},
 		Revision: clusterstate.RevisionState{Observed: "7d1e5ca0c0ffee", Applied: "7d1e5ca0c0ffee"},
-		Ready:    clusterstate.Condition{Type: "Ready", Reason: "MachinesNotReady", Message: diag.New("3 of 4 machines are Ready; not: w-1")},
+		Ready:    clusterstate.NewReadiness(clusterstate.Condition{Type: "Ready", Reason: "MachinesNotReady", Message: diag.New("3 of 4 machines are Ready; not: w-1")}),
 		Machines: map[string]*clusterstate.MachineState{}}
 	for n := range 3 {
 		name := fmt.Sprintf("cp-%d", n+1)
 		s.Machines[name] = &clusterstate.MachineState{Role: "controlplane", Address: fmt.Sprintf("10.0.0.1%d", n+1), TalosVersion: "v1.13.6",
-			Ready: ready(name), LastReconciled: noon.Add(-time.Hour)}
+			Ready: clusterstate.NewReadiness(ready(name)), LastReconciled: noon.Add(-time.Hour)}
 	}
 	s.Machines["w-1"] = &clusterstate.MachineState{Role: "worker", Address: "10.0.0.21",
-		Ready: clusterstate.Condition{Type: "Ready", Reason: "Unreachable", Message: diag.New("w-1 does not answer on 10.0.0.21:50000")}}
+		Ready: clusterstate.NewReadiness(clusterstate.Condition{Type: "Ready", Reason: "Unreachable", Message: diag.New("w-1 does not answer on 10.0.0.21:50000")})}
 	s.Backups = map[string]*clusterstate.BackupState{
-		"hourly": {Ready: clusterstate.Condition{Status: true, Reason: "Ready", Message: diag.New("the newest snapshot is of 11:00")}, LastAttempt: noon.Add(-time.Hour),
+		"hourly": {Ready: clusterstate.NewReadiness(clusterstate.Condition{Status: true, Reason: "Ready", Message: diag.New("the newest snapshot is of 11:00")}), LastAttempt: noon.Add(-time.Hour),
 			LastSuccess: noon.Add(-time.Hour), LastDuration: "12.5s", Failures: 3,
 			Drill: &clusterstate.BackupDrill{Snapshot: "etcd-20261130T040000Z.snapshot.age", At: noon.Add(-8 * time.Hour), Passed: true, Keys: 1204, Revision: 88000},
 			Snapshots: []clusterstate.BackupSnapshot{
 				{Name: "etcd-20261130T110000Z.snapshot.age", Time: noon.Add(-time.Hour), Size: 48 << 20, Revision: 90210},
 				{Name: "etcd-20261130T040000Z.snapshot.age", Time: noon.Add(-8 * time.Hour), Size: 47 << 20, Revision: 88000, Drill: "passed"}}},
-		"offsite": {Ready: clusterstate.Condition{Reason: "StoreFailed", Message: diag.New("the bucket offsite refuses to be written: access denied")}, Failures: 7,
+		"offsite": {Ready: clusterstate.NewReadiness(clusterstate.Condition{Reason: "StoreFailed", Message: diag.New("the bucket offsite refuses to be written: access denied")}), Failures: 7,
 			LastError: diag.New("access denied"), Drill: &clusterstate.BackupDrill{At: noon.Add(-50 * time.Hour), Problem: diag.New("the snapshot is cut")}},
 	}
-	return reconcile.ClusterReport{Name: "prod", Ready: readout.Show(s.Ready, "prod"), State: s,
+	return reconcile.ClusterReport{Name: "prod", Ready: readout.Show(readout.Of(s.Ready), "prod"), State: s,
 		Passes:   reconcile.PassCount{Count: 12, Spent: 6 * time.Second, LastWhole: noon.Add(-3 * time.Second)},
 		Compared: map[string]time.Time{"cp-1": noon.Add(-3 * time.Second)}}
 }

@@ -11,6 +11,7 @@ import (
 
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/test/support/statetest"
 	"ichor.maesh.dev/test/support/tier"
 )
 
@@ -25,7 +26,8 @@ func busyMetrics(t *testing.T) string {
 	for _, m := range c.State.Machines {
 		m.Managed, m.MemberID = true, "1"
 	}
-	c.State.Machines["w-1"].Unhealthy, c.State.Machines["w-1"].Ready.Reason = &clusterstate.Unhealthy{}, "UpgradeStopped"
+	c.State.Machines["w-1"].Unhealthy = &clusterstate.Unhealthy{}
+	statetest.SetReason(&c.State.Machines["w-1"].Ready, "UpgradeStopped")
 	return b.get("/metrics").Body.String()
 }
 

@@ -14,6 +14,7 @@ import (
 	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 )
 
 // metricsHandler is /metrics. Each scrape is made from the agent's report alone, so it reads no store and no repository, and
@@ -158,12 +159,12 @@ func (c *collector) cluster(out output, r reconcile.ClusterReport) {
 	collectLifecycle(out, r.Name, r.State)
 	for name, b := range r.State.Backups {
 		c.backup(out, b, r.Name, name)
-		c.attention(out, reason.Backup.Of(b.Ready.Reason), r.Name, "backup", name)
+		c.attention(out, reason.Backup.Of(readout.Of(b.Ready).Reason), r.Name, "backup", name)
 	}
 	for name, m := range r.State.Machines {
-		out.truth(machineReadyMetric, m.Ready.Status && !stale, r.Name, name)
-		c.attention(out, reason.Status.Of(m.Ready.Reason), r.Name, "machine", name)
-		for _, condition := range m.Conditions {
+		out.truth(machineReadyMetric, readout.Of(m.Ready).Status && !stale, r.Name, name)
+		c.attention(out, reason.Status.Of(readout.Of(m.Ready).Reason), r.Name, "machine", name)
+		for _, condition := range readout.All(m.Conditions) {
 			if condition.Status {
 				out.gauge(machineConditionMetric, 1, r.Name, name, condition.Type)
 				c.attention(out, reason.Condition.Of(condition.Type), r.Name, "condition", name)
@@ -201,7 +202,7 @@ func (c *collector) operationsOf(out output, r reconcile.ClusterReport) {
 
 // backup gives the metrics of one TalosEtcdBackup. What never was is left out.
 func (c *collector) backup(out output, b *clusterstate.BackupState, labels ...string) {
-	out.truth(backupReadyMetric, b.Ready.Status, labels...)
+	out.truth(backupReadyMetric, readout.Of(b.Ready).Status, labels...)
 	out.moment(backupSuccessMetric, b.LastSuccess, labels...)
 	out.counter(backupFailuresMetric, float64(b.Failures), labels...)
 	if took, err := time.ParseDuration(b.LastDuration); err == nil {

@@ -7,16 +7,17 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 func TestMetrics_NeedsOperator(t *testing.T) {
 	b := newBench(t, nil)
 	cluster := &b.agent.report.Clusters[0]
 	cluster.Ready.Reason = "StateForged"
-	cluster.State.Machines["cp-1"].Conditions = []clusterstate.Condition{{Type: "StaleNode", Status: true}, {Type: "Ahead", Status: true}}
-	cluster.State.Machines["cp-2"].Ready.Reason = "RollingOut"
-	cluster.State.Machines["w-1"].Ready.Reason = "RolloutStopped"
-	cluster.State.Backups["offsite"].Ready.Reason = "DrillFailed"
+	cluster.State.Machines["cp-1"].Conditions = clusterstate.NewConditions([]clusterstate.Condition{{Type: "StaleNode", Status: true}, {Type: "Ahead", Status: true}})
+	statetest.SetReason(&cluster.State.Machines["cp-2"].Ready, "RollingOut")
+	statetest.SetReason(&cluster.State.Machines["w-1"].Ready, "RolloutStopped")
+	statetest.SetReason(&cluster.State.Backups["offsite"].Ready, "DrillFailed")
 	require.ElementsMatch(t, []string{
 		`ichor_needs_operator{cluster="prod",kind="cluster",name="prod",reason="StateForged",severity="fault"} 1`,
 		`ichor_needs_operator{cluster="prod",kind="condition",name="cp-1",reason="StaleNode",severity="notice"} 1`,

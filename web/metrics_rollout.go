@@ -5,6 +5,7 @@ import (
 
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 )
 
 // The metrics of upgrades and health gates.
@@ -20,15 +21,16 @@ var (
 
 func collectUpgrade(out output, cluster string, s *clusterstate.State) {
 	u := cmp.Or(s.Upgrade, &clusterstate.Upgrade{})
-	running := u.Reason == "Upgrading"
+	reason := readout.Of(u.Ready).Reason
+	running := reason == "Upgrading"
 	out.truth(upgradingMetric, running, cluster)
-	out.truth(upgradeStoppedMetric, u.Reason != "" && !running, cluster)
+	out.truth(upgradeStoppedMetric, reason != "" && !running, cluster)
 	if u.Stage != "" {
 		out.gauge(upgradeStepsMetric, float64(u.Done), cluster, string(u.Stage), "done")
 		out.gauge(upgradeStepsMetric, float64(u.Left), cluster, string(u.Stage), "left")
 	}
 	for name, machine := range s.Machines {
-		if reason := machine.Ready.Reason; running && (reason == "Upgrading" || reason == "ChangePending") {
+		if reason := readout.Of(machine.Ready).Reason; running && (reason == "Upgrading" || reason == "ChangePending") {
 			out.gauge(machinePendingMetric, 1, cluster, name)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 func TestMetrics_UpgradesAndGates(t *testing.T) {
@@ -20,8 +21,9 @@ func TestMetrics_UpgradesAndGates(t *testing.T) {
 	expect(`upgrade_in_progress{cluster="prod"} 0`, `upgrade_stopped{cluster="prod"} 0`)
 
 	state := b.agent.report.Clusters[0].State
-	state.Upgrade = &clusterstate.Upgrade{Stage: "Talos", Done: 2, Left: 3, Reason: "Upgrading"}
-	state.Machines["w-1"].Ready.Reason = "ChangePending"
+	state.Upgrade = &clusterstate.Upgrade{Stage: "Talos", Done: 2, Left: 3}
+	statetest.SetReason(&state.Upgrade.Ready, "Upgrading")
+	statetest.SetReason(&state.Machines["w-1"].Ready, "ChangePending")
 	state.GateWaits = []*clusterstate.GateWait{
 		{Gates: []clusterstate.GateStatus{{Name: "db", Message: diag.New("fails"), Error: true, Blocked: true}}},
 		{Gates: []clusterstate.GateStatus{{Name: "db"}, {Name: "web"}}},
@@ -30,7 +32,7 @@ func TestMetrics_UpgradesAndGates(t *testing.T) {
 		`upgrade_steps{cluster="prod",stage="Talos",state="done"} 2`, `upgrade_machine_pending{cluster="prod",machine="w-1"} 1`,
 		`gate_error{cluster="prod",gate="db"} 1`, `gate_blocked{cluster="prod",gate="db"} 1`, `gate_waiting{cluster="prod",gate="web"} 0`)
 
-	state.Upgrade.Reason = "ImagePullFailed"
+	statetest.SetReason(&state.Upgrade.Ready, "ImagePullFailed")
 	expect(`upgrade_in_progress{cluster="prod"} 0`, `upgrade_stopped{cluster="prod"} 1`)
 	require.NotContains(t, b.get("/metrics").Body.String(), "upgrade_machine_pending")
 }

@@ -26,13 +26,13 @@ func hostileReport() reconcile.Report {
 	s := &clusterstate.State{SchemaVersion: clusterstate.SchemaVersion, Cluster: clusterstate.ClusterIdentity{Name: hostile("prod"), ID: hostile("id")},
 		Revision: clusterstate.RevisionState{Observed: hostile("observed"), Applied: hostile("applied"), Problem: diag.New(hostile("problem")),
 			NotYet: []string{hostile("notyet")}, Refused: &clusterstate.RefusedRevision{Commit: hostile("commit"), Findings: []diag.Message{diag.New(hostile("finding"))}}},
-		Ready:   clusterstate.Condition{Reason: hostile("reason"), Message: diag.New(hostile("message"))},
+		Ready:   clusterstate.NewReadiness(clusterstate.Condition{Reason: hostile("reason"), Message: diag.New(hostile("message"))}),
 		Flights: statetest.Calling(&clusterstate.Intent{Action: hostile("action"), Machine: hostile("target"), Outcome: clusterstate.Outcome(hostile("outcome")), At: noon.Add(-time.Minute)}),
 		Lock:    &clusterstate.Lock{Holder: hostile("holder"), Reason: diag.New(hostile("lock")), Since: noon.Add(-time.Hour)},
 		Machines: map[string]*clusterstate.MachineState{hostile("cp"): {Role: hostile("role"), Address: hostile("address"), TalosVersion: hostile("talos"),
-			Ready: clusterstate.Condition{Reason: hostile("down"), Message: diag.New(hostile("why"))}}},
+			Ready: clusterstate.NewReadiness(clusterstate.Condition{Reason: hostile("down"), Message: diag.New(hostile("why"))})}},
 	}
-	s.Backups = map[string]*clusterstate.BackupState{hostile("backup"): {Ready: clusterstate.Condition{Reason: hostile("stale"), Message: diag.New(hostile("message"))},
+	s.Backups = map[string]*clusterstate.BackupState{hostile("backup"): {Ready: clusterstate.NewReadiness(clusterstate.Condition{Reason: hostile("stale"), Message: diag.New(hostile("message"))}),
 		LastError: diag.New(hostile("error")), Drill: &clusterstate.BackupDrill{Snapshot: hostile("snapshot"), At: noon.Add(-time.Hour), Problem: diag.New(hostile("drill")),
 			Resources: map[string]int64{hostile("resource"): 1}},
 		Snapshots: []clusterstate.BackupSnapshot{{Name: hostile("snapshot"), Time: noon.Add(-time.Hour), Size: 1, Drill: clusterstate.DrillResult(hostile("failed"))}}}}
@@ -40,7 +40,7 @@ func hostileReport() reconcile.Report {
 		Phase: clusterstate.OperationPaused, Pause: 1, Step: hostile("step"), Steps: []clusterstate.OperationStep{{Name: hostile("step"), At: noon.Add(-time.Minute)}},
 		Signer: hostile("signer"), Message: diag.New(hostile("says")), Failure: diag.New(hostile("failure")), FirstSeen: noon.Add(-time.Hour), StartedAt: noon.Add(-time.Hour)}}
 	s.RefusedMore = 3
-	r := working(reconcile.ClusterReport{Name: s.Cluster.Name, Ready: readout.Show(s.Ready, "prod"), State: s})
+	r := working(reconcile.ClusterReport{Name: s.Cluster.Name, Ready: readout.Show(readout.Of(s.Ready), "prod"), State: s})
 	r.Newest = &gitsource.Revision{Commit: hostile("newest"), Subject: hostile("subject"), Author: hostile("author")}
 	r.Git = hostile("git")
 	r.Leases = append(r.Leases, statefile.LeaseStatus{Holder: hostile("other"), Problem: hostile("lease")})
@@ -85,8 +85,8 @@ func TestNoSecretStandsOnAnyPage(t *testing.T) {
 	b.config.Scrubber.Add(known)
 	b.agent.report.Git = "https://user:" + known + "@git.example.com: denied"
 	said := "the node said: " + known[:5] + "\x00" + known[5:] + " and " + known
-	b.agent.report.Clusters[0].State.Ready.Message = diag.New(said)
-	b.agent.report.Clusters[0].State.Machines["w-1"].Ready.Message = diag.New(said)
+	statetest.SetMessage(&b.agent.report.Clusters[0].State.Ready, diag.New(said))
+	statetest.SetMessage(&b.agent.report.Clusters[0].State.Machines["w-1"].Ready, diag.New(said))
 	b.agent.report.Leases[0].Problem = "access denied for " + known
 	for _, path := range append([]string{pathReady}, everything...) {
 		require.NotContains(t, b.get(path).Body.String(), known, path)

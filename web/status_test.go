@@ -357,11 +357,11 @@ func TestOddPathsAreAnsweredWithASentence(t *testing.T) {
 func TestStatus_ShowsAgeAndConditions(t *testing.T) {
 	b := newBench(t, nil)
 	report := prod()
-	report.State.Ready = ready("prod")
+	report.State.Ready = clusterstate.NewReadiness(ready("prod"))
 	report.Ready = readout.Show(ready("prod"), "prod")
 	report.Heartbeat = &statefile.Heartbeat{Progress: statefile.Progress{ObservedAt: noon.Add(-50 * time.Second)}}
 	for _, name := range []string{"cp-1", "cp-2"} {
-		report.State.Machines[name].Conditions = []clusterstate.Condition{{Type: "UpgradePending", Status: true, Message: diag.New("Talos v1.13.7 is desired")}}
+		report.State.Machines[name].Conditions = clusterstate.NewConditions([]clusterstate.Condition{{Type: "UpgradePending", Status: true, Message: diag.New("Talos v1.13.7 is desired")}})
 	}
 	b.agent.report = working(report)
 	require.Contains(t, b.get("/").Body.String(), "50s ago")

@@ -9,6 +9,7 @@ import (
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/test/support/statetest"
 )
 
@@ -88,7 +89,7 @@ func TestKeeper_RetriesWhenCredentialsChange(t *testing.T) {
 	}
 	h.typo, k.want.Fleet = "", fleetOf("prod")
 	k.keeper.Once(t.Context(), k.want)
-	require.True(t, k.memory().Ready.Status, statetest.Text(k.memory().Ready.Message))
+	require.True(t, readout.Of(k.memory().Ready).Status, statetest.Message(k.memory().Ready))
 }
 
 func TestKeeper_KeepsMarkedSnapshotsForSevenDays(t *testing.T) {

@@ -13,6 +13,7 @@ import (
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/objectstore"
+	"ichor.maesh.dev/statefile/readout"
 )
 
 func TestTheCopyOfARestoreThatNeverBeganIsTakenAwayADayAfterItsEnd(t *testing.T) {
@@ -138,7 +139,7 @@ func TestASnapshotThatIsAskedForInTheSecondOfTheNewestWaitsForTheNextSecond(t *t
 	h.clock.Step(time.Second)
 	<-done
 	second := k.memory()
-	require.True(t, second.Ready.Status, "%+v", second.Ready)
+	require.True(t, readout.Of(second.Ready).Status, "%+v", readout.Of(second.Ready))
 	require.NotNil(t, second.Request)
 	require.Equal(t, h.clock.Now(), second.Request.Done)
 	require.Contains(t, second.Request.Outcome.String(), "etcd-20261129T100001Z.snapshot.age")

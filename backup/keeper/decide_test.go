@@ -199,7 +199,7 @@ func TestTheVerdictNamesWhatIsWrongAndTheWayOut(t *testing.T) {
 			[]string{"refuses to list"}},
 		{"a clock behind", situation{Memory: good, Clock: at("09:00:00")}, "ClockBehind", []string{"2026-11-29T09:00:00Z"}},
 		{"before the first look nothing that was seen there is forgotten", situation{Memory: with(good, func(m *clusterstate.BackupState) {
-			m.Ready = clusterstate.Condition{Reason: "ForeignSnapshots", Message: diag.New("as before")}
+			m.Ready = clusterstate.NewReadiness(clusterstate.Condition{Reason: "ForeignSnapshots", Message: diag.New("as before")})
 		}), Seen: Seen{Looked: time.Unix(0, 0)}}, "ForeignSnapshots", []string{"as before"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {

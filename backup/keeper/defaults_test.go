@@ -11,6 +11,7 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/backup/keyspace"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/test/support/statetest"
 )
 
@@ -29,7 +30,7 @@ func TestKeeper_MinimalBackupDrillsAndKeepsWeeks(t *testing.T) {
 	for range 32 {
 		h.clock.Step(6 * time.Hour)
 		k.keeper.Once(t.Context(), k.want)
-		require.True(t, k.memory().Ready.Status, statetest.Text(k.memory().Ready.Message))
+		require.True(t, readout.Of(k.memory().Ready).Status, statetest.Message(k.memory().Ready))
 	}
 	snapshots := k.memory().Snapshots
 	require.Equal(t, first, snapshots[len(snapshots)-1].Name)
@@ -48,8 +49,8 @@ func TestKeeper_SnapshotsContinueWithoutDrillOrCopy(t *testing.T) {
 	for hour := range 3 {
 		k.keeper.Once(t.Context(), k.want)
 		require.Len(t, k.memory().Snapshots, hour+1)
-		require.True(t, k.memory().Ready.Status, statetest.Text(k.memory().Ready.Message))
-		require.Contains(t, statetest.Text(k.memory().Ready.Message), "the last drill could not run: the spool is too small")
+		require.True(t, readout.Of(k.memory().Ready).Status, statetest.Message(k.memory().Ready))
+		require.Contains(t, statetest.Message(k.memory().Ready), "the last drill could not run: the spool is too small")
 		h.clock.Step(time.Hour)
 	}
 	exists, err := h.destination(t, k).HasFiles(t.Context())

@@ -11,6 +11,7 @@ import (
 
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/objectstore"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/test/support/s3gateway"
 	"ichor.maesh.dev/test/support/statetest"
 )
@@ -76,10 +77,10 @@ func TestDestination_NewOneGetsASnapshotAtOnce(t *testing.T) {
 	k.moveTo("new")
 	k.keeper.Once(t.Context(), k.want)
 
-	require.Equal(t, "NoSnapshot", meanwhile.Ready.Reason)
+	require.Equal(t, "NoSnapshot", readout.Of(meanwhile.Ready).Reason)
 	require.True(t, meanwhile.LastSuccess.IsZero())
 	m := k.memory()
-	require.Equal(t, "Succeeded", m.Ready.Reason)
+	require.Equal(t, "Succeeded", readout.Of(m.Ready).Reason)
 	require.Equal(t, h.clock.Now(), m.LastSuccess)
 	require.Len(t, m.Snapshots, 1)
 }
@@ -92,13 +93,13 @@ func TestDestination_EmptiedOneGetsASnapshotAndCountsOnlyThat(t *testing.T) {
 	m := k.memory()
 	require.Len(t, m.Available(), 1)
 	require.Equal(t, h.clock.Now(), m.LastSuccess)
-	require.Equal(t, "SnapshotsMissing", m.Ready.Reason)
+	require.Equal(t, "SnapshotsMissing", readout.Of(m.Ready).Reason)
 
 	// A destination that keeps nothing gets a snapshot only every five minutes.
 	h.clock.Step(2 * time.Minute)
 	h.empty(t, "prod")
 	k.keeper.Once(t.Context(), k.want)
-	require.Equal(t, "NoSnapshot", k.memory().Ready.Reason)
+	require.Equal(t, "NoSnapshot", readout.Of(k.memory().Ready).Reason)
 	h.clock.Step(3 * time.Minute)
 	k.keeper.Once(t.Context(), k.want)
 	require.Equal(t, h.clock.Now(), k.memory().LastSuccess)
@@ -112,7 +113,7 @@ func TestDestination_MovedOneContinues(t *testing.T) {
 	k.moveTo("moved")
 	k.keeper.Once(t.Context(), k.want)
 	m := k.memory()
-	require.Equal(t, "Succeeded", m.Ready.Reason, statetest.Text(m.Ready.Message))
+	require.Equal(t, "Succeeded", readout.Of(m.Ready).Reason, statetest.Message(m.Ready))
 	require.Equal(t, first, m.Available()[0].Name)
 
 	h.clock.Step(24 * time.Hour)
@@ -124,7 +125,7 @@ func TestDestination_MovedOneContinues(t *testing.T) {
 	h.clock.Step(2 * time.Minute)
 	h.copyObjects(t, "prod", "moved")
 	k.keeper.Once(t.Context(), k.want)
-	require.Equal(t, "SnapshotsMissing", k.memory().Ready.Reason)
+	require.Equal(t, "SnapshotsMissing", readout.Of(k.memory().Ready).Reason)
 }
 
 func TestKeeper_RetakesAnInterruptedSnapshot(t *testing.T) {
@@ -169,7 +170,7 @@ func TestDestination_UnusableNewOneShowsNoOldSnapshots(t *testing.T) {
 	k.moveTo("prod")
 	k.want.Backups[0].Spec.Schedule = "0 1 * * *"
 	k.keeper.Once(t.Context(), k.want)
-	require.False(t, k.memory().Ready.Status)
+	require.False(t, readout.Of(k.memory().Ready).Status)
 	require.Len(t, new(k.memory()).Available(), 1, "the same destination only cannot be read")
 
 	k.moveTo("new")
@@ -180,5 +181,5 @@ func TestDestination_UnusableNewOneShowsNoOldSnapshots(t *testing.T) {
 	h.empty(t, "prod")
 	k.moveTo("prod")
 	k.keeper.Once(t.Context(), k.want)
-	require.Equal(t, "SnapshotsMissing", k.memory().Ready.Reason, "the old destination is remembered")
+	require.Equal(t, "SnapshotsMissing", readout.Of(k.memory().Ready).Reason, "the old destination is remembered")
 }

@@ -24,6 +24,7 @@ import (
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/objectstore"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/test/support/fleettest"
 	"ichor.maesh.dev/test/support/statetest"
 )
@@ -81,7 +82,7 @@ func inDirectory(t *testing.T, opener keeper.Opener, identities func() *sealed.I
 		h.clock.Step(after)
 		keeper.New(keeper.Options{State: k.state, Opener: opener, Spool: h.spool, Limits: h.limits, Clock: h.clock, Log: slog.New(slog.DiscardHandler), Scrubber: scrub.New(),
 			Identities: func() (*sealed.Identities, error) { return identities(), nil }}).Once(t.Context(), k.want)
-		return k.memory().Ready
+		return readout.Of(k.memory().Ready)
 	}
 }
 

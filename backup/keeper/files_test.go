@@ -22,6 +22,7 @@ import (
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/objectstore"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/test/support/fleettest"
 	"ichor.maesh.dev/test/support/statetest"
 )
@@ -98,7 +99,7 @@ func (f *copyFixture) run() clusterstate.Condition {
 	keeper.New(keeper.Options{State: f.kept.state, Opener: f, History: f, Spool: f.host.spool, Limits: f.host.limits, Clock: f.host.clock,
 		Log: slog.New(slog.DiscardHandler), Scrubber: scrub.New(), Identities: func() (*sealed.Identities, error) { return f.key.Identities, nil },
 	}).Once(f.t.Context(), f.kept.want)
-	return f.kept.memory().Ready
+	return readout.Of(f.kept.memory().Ready)
 }
 
 func (f *copyFixture) requireCopy(key, commit string, want clustercopy.Freshness) {

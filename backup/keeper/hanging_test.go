@@ -24,6 +24,7 @@ import (
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/objectstore"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/test/support/etcdfile"
 	"ichor.maesh.dev/test/support/fleettest"
 	"ichor.maesh.dev/test/support/s3gateway"
@@ -163,7 +164,7 @@ func TestANodeThatHangsDelaysNoOtherClustersBackup(t *testing.T) {
 
 	other.keeper.Once(t.Context(), other.want)
 	m := other.memory()
-	require.True(t, m.Ready.Status, "%+v", m.Ready)
+	require.True(t, readout.Of(m.Ready).Status, "%+v", readout.Of(m.Ready))
 	require.Equal(t, h.clock.Now(), m.LastSuccess)
 	m = hanging.memory()
 	require.NotNil(t, m.Attempt, "the other was done while this one hung: no time has passed")

@@ -8,6 +8,7 @@ import (
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 )
 
 // behind is how far this machine's clock may run behind the latest time in the state before that is said.
@@ -44,7 +45,7 @@ type Verdict struct{ Reason, Message string }
 
 // judge says how a backup stands.
 func judge(s situation) clusterstate.Condition {
-	before := s.Memory.Ready
+	before := readout.Of(s.Memory.Ready)
 	ready, v := s.verdict()
 	if s.Seen.Looked.IsZero() && seenThere(before.Reason) && s.Hold.Reason == "" && !s.Order.Suspended {
 		return before // until it was looked at again

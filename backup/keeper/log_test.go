@@ -16,7 +16,7 @@ type backupWithReason struct {
 }
 
 func (b backupWithReason) Known() (*clusterstate.State, uint64) {
-	return &clusterstate.State{Backups: map[string]*clusterstate.BackupState{"hourly": {Ready: clusterstate.Condition{Reason: b.reason}}}}, 0
+	return &clusterstate.State{Backups: map[string]*clusterstate.BackupState{"hourly": {Ready: clusterstate.NewReadiness(clusterstate.Condition{Reason: b.reason})}}}, 0
 }
 
 func TestTender_LogsProblemsAboveInfo(t *testing.T) {

@@ -17,6 +17,7 @@ import (
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 )
 
 const (
@@ -229,7 +230,7 @@ func (t *tender) write(ctx context.Context, change func(*clusterstate.State, *cl
 			change(s, m)
 		}
 		ready := t.judge(s, m)
-		m.Ready = ready
+		m.Ready = clusterstate.NewReadiness(ready)
 		m.SeesRestore = ready.Reason == "RestoreInProgress"
 		return nil
 	}, events...)
@@ -243,7 +244,7 @@ func (t *tender) write(ctx context.Context, change func(*clusterstate.State, *cl
 func (t *tender) judge(s *clusterstate.State, m *clusterstate.BackupState) clusterstate.Condition {
 	order, err := readOrder(t.document())
 	if err != nil {
-		return clusterstate.Condition{Type: "Ready", Reason: "Failed", Message: diag.New(err.Error()), Since: m.Ready.Since}
+		return clusterstate.Condition{Type: "Ready", Reason: "Failed", Message: diag.New(err.Error()), Since: readout.Of(m.Ready).Since}
 	}
 	seen := t.seen
 	if !same(t.looked, t.document()) {
@@ -258,7 +259,7 @@ func (t *tender) tell() {
 	if s == nil || s.Backups[t.name] == nil {
 		return
 	}
-	c := s.Backups[t.name].Ready
+	c := readout.Of(s.Backups[t.name].Ready)
 	if text := c.Reason + c.Message.String(); text != t.told {
 		t.told = text
 		t.log.Log(context.Background(), reason.Backup.Of(cmp.Or(c.Reason, "Pending")).Severity.Level(), "backup", "ready", c.Status, "reason", c.Reason, "message", c.Message.String())

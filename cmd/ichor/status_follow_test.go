@@ -17,6 +17,7 @@ import (
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/objectstore"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 // manualTicks is a clock whose ticker fires when the test sends to it.
@@ -44,7 +45,7 @@ func TestStatus_FollowPrintsEachStepOnce(t *testing.T) {
 	agent := b.agent()
 	steps := []string{"Talos: 2 of 5 upgraded; draining w-1", "Talos: 3 of 5 upgraded; draining w-2"}
 	require.NoError(t, agent.Create(t.Context(), &clusterstate.State{Cluster: clusterstate.ClusterIdentity{Name: "prod"},
-		Ready: clusterstate.Condition{Reason: "Upgrading", Message: diag.New(steps[0])}}))
+		Ready: clusterstate.NewReadiness(clusterstate.Condition{Reason: "Upgrading", Message: diag.New(steps[0])})}))
 	b.heartbeat(time.Now())
 
 	var out, stderr bytes.Buffer
@@ -67,7 +68,7 @@ func TestStatus_FollowPrintsEachStepOnce(t *testing.T) {
 		}
 	}
 	readTwice()
-	require.NoError(t, agent.Swap(t.Context(), func(s *clusterstate.State) error { s.Ready.Message = diag.New(steps[1]); return nil }))
+	require.NoError(t, agent.Swap(t.Context(), func(s *clusterstate.State) error { statetest.SetMessage(&s.Ready, diag.New(steps[1])); return nil }))
 	readTwice()
 	stop()
 
@@ -77,7 +78,7 @@ func TestStatus_FollowPrintsEachStepOnce(t *testing.T) {
 
 func TestStatus_WaitReportsStoppedAgentAndInterruption(t *testing.T) {
 	b := newStateBench(t)
-	require.NoError(t, b.agent().Create(t.Context(), &clusterstate.State{Cluster: clusterstate.ClusterIdentity{Name: "prod"}, Ready: clusterstate.Condition{Reason: "Upgrading"}}))
+	require.NoError(t, b.agent().Create(t.Context(), &clusterstate.State{Cluster: clusterstate.ClusterIdentity{Name: "prod"}, Ready: clusterstate.NewReadiness(clusterstate.Condition{Reason: "Upgrading"})}))
 	b.heartbeat(time.Now().Add(-2 * time.Minute))
 
 	var out, stderr bytes.Buffer
@@ -101,7 +102,7 @@ func TestStatus_WaitReportsStoppedAgentAndInterruption(t *testing.T) {
 
 func TestStatus_WaitSaysHowToEndAPause(t *testing.T) {
 	b := newStateBench(t)
-	paused := &clusterstate.State{Cluster: clusterstate.ClusterIdentity{Name: "prod"}, Ready: clusterstate.Condition{Reason: "Paused"}}
+	paused := &clusterstate.State{Cluster: clusterstate.ClusterIdentity{Name: "prod"}, Ready: clusterstate.NewReadiness(clusterstate.Condition{Reason: "Paused"})}
 	paused.Revision.Observed = "4f2d0b8"
 	paused.Revision.Applied = "4f2d0b8"
 	require.NoError(t, b.agent().Create(t.Context(), paused))

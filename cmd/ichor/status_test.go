@@ -24,11 +24,11 @@ import (
 
 func TestStatus_Text(t *testing.T) {
 	b := newStateBench(t)
-	state := &clusterstate.State{Cluster: clusterstate.ClusterIdentity{Name: "prod"}, Ready: clusterstate.Condition{Status: true, Reason: "Ready"},
+	state := &clusterstate.State{Cluster: clusterstate.ClusterIdentity{Name: "prod"}, Ready: clusterstate.NewReadiness(clusterstate.Condition{Status: true, Reason: "Ready"}),
 		Machines: map[string]*clusterstate.MachineState{}, Backups: map[string]*clusterstate.BackupState{"hourly": {}}}
 	for _, name := range []string{"w-1", "w-10"} {
-		state.Machines[name] = &clusterstate.MachineState{Ready: clusterstate.Condition{Reason: "Waiting", Message: diag.New("w-1 goes first")},
-			Conditions: []clusterstate.Condition{{Type: "UpgradePending", Status: true, Message: diag.New(name + " runs v1.13.5")}, {Type: "NotInEffect", Message: diag.New("over")}}}
+		state.Machines[name] = &clusterstate.MachineState{Ready: clusterstate.NewReadiness(clusterstate.Condition{Reason: "Waiting", Message: diag.New("w-1 goes first")}),
+			Conditions: clusterstate.NewConditions([]clusterstate.Condition{{Type: "UpgradePending", Status: true, Message: diag.New(name + " runs v1.13.5")}, {Type: "NotInEffect", Message: diag.New("over")}})}
 	}
 	require.NoError(t, b.agent().Create(t.Context(), state))
 	b.heartbeat(time.Now().Add(-2 * time.Hour))
@@ -72,7 +72,7 @@ func TestStateCredentials_AreReloaded(t *testing.T) {
 
 func TestStatus_RetiredClusterCountsOnlyIfNamed(t *testing.T) {
 	b := newStateBench(t)
-	retired := &clusterstate.State{Cluster: clusterstate.ClusterIdentity{Name: "prod"}, Ready: clusterstate.Condition{Reason: "NoCluster"}}
+	retired := &clusterstate.State{Cluster: clusterstate.ClusterIdentity{Name: "prod"}, Ready: clusterstate.NewReadiness(clusterstate.Condition{Reason: "NoCluster"})}
 	require.NoError(t, b.agent().Create(t.Context(), retired))
 	status := func(args ...string) int {
 		a := &cli.App{Terminal: &cli.Terminal{Out: io.Discard, Err: io.Discard}, Clock: clock.RealClock{}, Getenv: func(string) string { return "" }}

@@ -15,6 +15,7 @@ import (
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/test/support/holdfixture"
 )
 
@@ -23,7 +24,7 @@ func holdScreen(protected, verbose bool, others ...string) string {
 	now := time.Now()
 	heartbeat := holdfixture.Heartbeat(now)
 	state := holdfixture.State(now)
-	warning := &state.Machines["w-1"].Conditions[0]
+	warning := &readout.All(state.Machines["w-1"].Conditions)[0]
 	for _, name := range others {
 		f := state.Trial.Findings[0]
 		f.Name = name

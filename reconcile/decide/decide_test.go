@@ -13,6 +13,7 @@ import (
 	"ichor.maesh.dev/reconcile/verdicts"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/decidetest"
@@ -26,11 +27,11 @@ func TestThreeControlPlanesAndAWorkerComeUpFromNothing(t *testing.T) {
 		_, err := d.Pass()
 		require.NoError(t, err)
 		m.Advance(2 * time.Second)
-		if d.State.Ready.Status {
+		if readout.Of(d.State.Ready).Status {
 			break
 		}
 	}
-	require.True(t, d.State.Ready.Status, "%+v\n%v", d.State.Ready, d.Log)
+	require.True(t, readout.Of(d.State.Ready).Status, "%+v\n%v", readout.Of(d.State.Ready), d.Log)
 	require.Equal(t, 1, len(m.Etcds))
 	require.Len(t, m.Etcds[0].Members, 3)
 	require.Equal(t, clusterstate.OriginNew, d.State.Origin)
@@ -52,11 +53,11 @@ func TestARemovedMachineThatRunsAgainIsSaidAndNotTouched(t *testing.T) {
 		_, err := d.Pass()
 		require.NoError(t, err)
 		m.Advance(2 * time.Second)
-		if d.State.Ready.Status {
+		if readout.Of(d.State.Ready).Status {
 			break
 		}
 	}
-	require.True(t, d.State.Ready.Status, "%+v\n%v", d.State.Ready, d.Log)
+	require.True(t, readout.Of(d.State.Ready).Status, "%+v\n%v", readout.Of(d.State.Ready), d.Log)
 	done := len(d.Log)
 	d.State = core.CloneState(d.State)
 	d.State.Machines["w-1"].Removed = true
@@ -65,8 +66,8 @@ func TestARemovedMachineThatRunsAgainIsSaidAndNotTouched(t *testing.T) {
 		require.NoError(t, err)
 		m.Advance(2 * time.Second)
 	}
-	require.Equal(t, "RemovedAndBack", d.State.Machines["w-1"].Ready.Reason, "%+v", d.State.Machines["w-1"].Ready)
-	require.Contains(t, statetest.Text(d.State.Machines["w-1"].Ready.Message), "'ichor node reclaim w-1 --cluster prod'")
+	require.Equal(t, "RemovedAndBack", readout.Of(d.State.Machines["w-1"].Ready).Reason, "%+v", readout.Of(d.State.Machines["w-1"].Ready))
+	require.Contains(t, statetest.Message(d.State.Machines["w-1"].Ready), "'ichor node reclaim w-1 --cluster prod'")
 	require.Len(t, d.Log, done, "nothing is done to it: %v", d.Log)
 }
 
@@ -84,7 +85,7 @@ func reuse(t *testing.T, address string, between bool, spoil func(first *model.M
 	}
 	r := reused{Drive: decidetest.NewDrive(m, 3), first: m.Nodes["cp-3"]}
 	r.follow(t, 100, false)
-	require.True(t, r.State.Ready.Status, "%+v\n%v", r.State.Ready, r.Log)
+	require.True(t, readout.Of(r.State.Ready).Status, "%+v\n%v", readout.Of(r.State.Ready), r.Log)
 	spoil(r.first, r.State.Machines["cp-3"])
 	delete(m.Nodes, "cp-3")
 	m.Nodes["first"] = r.first
@@ -159,11 +160,11 @@ func TestTheNextMachineOfANameBringsNothingOfTheFirst(t *testing.T) {
 				require.Equal(t, test.aside, aside != nil)
 				if aside != nil {
 					require.Equal(t, r.first.UUID, aside.UUID)
-					require.Contains(t, statetest.Text(aside.Ready.Message), "formerly named cp-3 (10.0.0.13), lost its name to another machine but was not removed")
+					require.Contains(t, statetest.Message(aside.Ready), "formerly named cp-3 (10.0.0.13), lost its name to another machine but was not removed")
 				}
 				r.second.Service = "Preparing"
 				r.follow(t, 60, true)
-				require.Contains(t, r.members(), "talos-second", "%+v", r.State.Machines["cp-3"].Ready)
+				require.Contains(t, r.members(), "talos-second", "%+v", readout.Of(r.State.Machines["cp-3"].Ready))
 			})
 		}
 	}
@@ -180,7 +181,7 @@ func TestTheFirstMachineOfANameIsKnownAgainUnderItsOwn(t *testing.T) {
 	require.NotContains(t, r.State.Machines, "cp-3~"+r.first.UUID)
 	require.True(t, r.State.Machines["cp-4"].Managed)
 	require.Equal(t, core.HexID(r.first.Member), r.State.Machines["cp-4"].MemberID)
-	require.Equal(t, "Ready", r.State.Machines["cp-4"].Ready.Reason)
+	require.Equal(t, "Ready", readout.Of(r.State.Machines["cp-4"].Ready).Reason)
 }
 
 // TestWhenTheNextMachineOfANameWasApprovedIsAskedAnew: the time of the first one's approval is not the next one's.

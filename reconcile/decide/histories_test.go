@@ -16,6 +16,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/converge"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/decidetest"
@@ -237,10 +238,10 @@ func (s *search) heal() {
 			}
 		}
 		s.model.Advance(30 * time.Second)
-		if s.drive.State.Ready.Status {
+		if readout.Of(s.drive.State.Ready).Status {
 			break
 		}
 	}
 	s.sane()
-	require.True(s.t, s.drive.State.Ready.Status, "%+v\n%s", s.drive.State.Ready, strings.Join(s.events[max(0, len(s.events)-40):], "\n"))
+	require.True(s.t, readout.Of(s.drive.State.Ready).Status, "%+v\n%s", readout.Of(s.drive.State.Ready), strings.Join(s.events[max(0, len(s.events)-40):], "\n"))
 }

@@ -16,6 +16,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/decidetest"
@@ -85,7 +86,7 @@ func upWithTooMany(t *testing.T, action string, far func(*decidetest.Drive, *clu
 		require.NoError(t, err)
 		d.Model.Advance(2 * time.Second)
 	}
-	require.True(t, d.State.Ready.Status, "%+v", d.State.Ready)
+	require.True(t, readout.Of(d.State.Ready).Status, "%+v", readout.Of(d.State.Ready))
 	d.Model.WithKubernetes("3")
 	d.Operation(t, action, action, "cp-1", map[string]string{})
 	for range 50 {
@@ -169,8 +170,8 @@ func TestARolledRebootThatDidNothingYetGivesTheLockBackWhileEtcdHasTooManyMember
 	require.Nil(t, plan.Next.Lock)
 	require.Nil(t, statetest.Alone(plan.Next).Rollout)
 	require.Empty(t, plan.Actions)
-	require.Equal(t, "RebootRequired", plan.Next.Machines["cp-1"].Ready.Reason)
-	require.Contains(t, statetest.Text(plan.Next.Machines["cp-1"].Ready.Message), "waiting to reboot cp-1 for a config change: etcd has 3 members and count is 1")
+	require.Equal(t, "RebootRequired", readout.Of(plan.Next.Machines["cp-1"].Ready).Reason)
+	require.Contains(t, statetest.Message(plan.Next.Machines["cp-1"].Ready), "waiting to reboot cp-1 for a config change: etcd has 3 members and count is 1")
 }
 
 func TestARolledRebootThatCutsItsMachineOffStopsWithTheWayToItsConsole(t *testing.T) {
@@ -223,7 +224,7 @@ func TestAnOperationThatWaitsWritesNothing(t *testing.T) {
 				require.Equal(t, clusterstate.OperationPending, op.Phase, op.Message.String())
 				require.Contains(t, op.Message.String(), c.says)
 			} else {
-				require.Contains(t, statetest.Text(d.State.Ready.Message), c.says)
+				require.Contains(t, statetest.Message(d.State.Ready), c.says)
 			}
 			before := d.State
 			for range 30 {
@@ -245,7 +246,7 @@ func leaving(t *testing.T) *decidetest.Drive {
 		require.NoError(t, err)
 		d.Model.Advance(2 * time.Second)
 	}
-	require.True(t, d.State.Ready.Status, "%+v", d.State.Ready)
+	require.True(t, readout.Of(d.State.Ready).Status, "%+v", readout.Of(d.State.Ready))
 	d.Cluster.Object.Spec.ControlPlane.Count = 3
 	d.Model.WithKubernetes("0")
 	d.Operation(t, "remove-cp-4", "remove", "cp-4", map[string]string{"confirm": "cp-4", "then": "reboot"})

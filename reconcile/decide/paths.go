@@ -44,7 +44,7 @@ func noteUntested(d *steps.Decision, name string) {
 	active := d.In.Seen[name].Config.Active
 	if memory.Paths.IsZero() || active == "" {
 		if d.In.Previous() != nil && core.WasReady(d.In.State) {
-			core.DropCondition(memory, core.ConditionPathUntested)
+			memory.Conditions.Drop(core.ConditionPathUntested)
 		}
 		return
 	}
@@ -53,7 +53,7 @@ func noteUntested(d *steps.Decision, name string) {
 	}
 	untested := core.DescribeUntested(d.In, d.Next, name)
 	if untested == diag.None || active == memory.Paths.Config {
-		core.DropCondition(memory, core.ConditionPathUntested)
+		memory.Conditions.Drop(core.ConditionPathUntested)
 		return
 	}
 	core.RaiseCondition(d.In, memory, core.ConditionPathUntested, untested)

@@ -26,7 +26,7 @@ func trackPreviousSettings(d *steps.Decision) {
 		case core.ActTry, core.ActStage:
 			memory.Returned = admit.Returns(d, a.Machine)
 			if memory.Returned {
-				core.DropCondition(memory, core.WorkloadLossAccepted) // The change that caused it is gone.
+				memory.Conditions.Drop(core.WorkloadLossAccepted) // The change that caused it is gone.
 			}
 			changes := view.WantedSettings != view.ActiveSettings && !memory.Returned
 			if changes && !core.RecordedDown(d.Next, a.Machine) {

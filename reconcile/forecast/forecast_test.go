@@ -13,6 +13,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/forecast"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/test/support/decidetest"
 )
 
@@ -29,9 +30,9 @@ func foretold(f forecast.Forecast) []string {
 
 // reasons are what is said of each machine and of the cluster.
 func reasons(s *clusterstate.State) map[string]string {
-	found := map[string]string{"": s.Ready.Reason}
+	found := map[string]string{"": readout.Of(s.Ready).Reason}
 	for name, m := range s.Machines {
-		found[name] = m.Ready.Reason
+		found[name] = readout.Of(m.Ready).Reason
 	}
 	return found
 }
@@ -128,7 +129,7 @@ func TestAForecastIsWhatTheAgentThenDoes(t *testing.T) {
 			s.Drive.Overlay = s.Overlay
 			if !c.fresh {
 				s.Do("run")
-				require.Equal(t, "Ready", s.Drive.State.Ready.Reason)
+				require.Equal(t, "Ready", readout.Of(s.Drive.State.Ready).Reason)
 			}
 			if c.change != nil {
 				c.change(s)

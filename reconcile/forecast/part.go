@@ -12,6 +12,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/talos"
 )
 
@@ -135,7 +136,7 @@ func (f *forecaster) standsBy(m *schema.TalosMachine, window bool) (waits, inLin
 		seen.Etcd.MemberID != 0 || state.Machines[name] == nil || canary.Is(state, name) {
 		return false, false
 	}
-	switch state.Machines[name].Ready.Reason {
+	switch readout.Of(state.Machines[name].Ready).Reason {
 	case "RollingOut":
 		return false, false
 	case "RebootRequired":

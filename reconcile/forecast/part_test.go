@@ -12,8 +12,10 @@ import (
 
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/forecast"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/test/support/cputime"
 	"ichor.maesh.dev/test/support/decidetest"
+	"ichor.maesh.dev/test/support/statetest"
 	"ichor.maesh.dev/test/support/tier"
 )
 
@@ -33,7 +35,7 @@ func TestLong_AForecastInPartsIsTheOneThatLooksAtAllMachines(t *testing.T) {
 			}
 			for _, f := range []*forecast.Forecast{&parts, &whole} {
 				for _, memory := range f.End.Next.Machines {
-					memory.Ready.Since = time.Time{}
+					statetest.SetSince(&memory.Ready, time.Time{})
 				}
 			}
 			require.Equal(t, foretold(whole), foretold(parts))
@@ -50,7 +52,7 @@ func changedAtRandom(t *testing.T, random *rand.Rand) core.Input {
 	s.Do(fmt.Sprintf("machines %d %d", 1+2*random.IntN(2), 20+random.IntN(40)))
 	s.Do("kubernetes pods=0")
 	s.Do("run")
-	require.Equal(t, "Ready", s.Drive.State.Ready.Reason)
+	require.Equal(t, "Ready", readout.Of(s.Drive.State.Ready).Reason)
 	s.Do("git reboots " + []string{"automatic", "manual", "window schedule=0_10_*_*_* duration=2m", "window schedule=0_2_*_*_* duration=4h"}[random.IntN(4)])
 	s.Do("git max-unavailable-workers " + []string{"1", "2", "20%"}[random.IntN(3)])
 	s.Do("git config config-2")
@@ -91,8 +93,8 @@ func TestAMachineThatWasBroughtUpInThoughtRebootsIntoAnotherBoot(t *testing.T) {
 	for name, seen := range f.Seen {
 		require.NotEqual(t, in.Seen[name].BootID, seen.BootID)
 	}
-	require.Equal(t, "Ready", f.End.Next.Ready.Reason)
-	require.Less(t, f.End.Next.Ready.Since.Sub(in.Now), 5*time.Minute, "each reboot was waited for until it was given up")
+	require.Equal(t, "Ready", readout.Of(f.End.Next.Ready).Reason)
+	require.Less(t, readout.Of(f.End.Next.Ready).Since.Sub(in.Now), 5*time.Minute, "each reboot was waited for until it was given up")
 }
 
 // changedCluster has three control planes and workers that stand as they should, and a change to each.

@@ -22,7 +22,7 @@ import (
 // describe puts a forecast into words. started is what was said of each machine before the change; nil where the machines were
 // looked at.
 func (c *clusterPlan) describe(in core.Input, f forecast.Forecast, started map[string]string) {
-	c.out.Reason, c.out.Message = f.End.Next.Ready.Reason, c.textOf(f.End.Next.Ready)
+	c.out.Reason, c.out.Message = readout.Of(f.End.Next.Ready).Reason, c.textOf(readout.Of(f.End.Next.Ready))
 	c.out.Waves = f.Waves
 	did := map[string][]core.ActionKind{}
 	held := trial.PreviewHold(in)
@@ -109,7 +109,7 @@ func controlPlanesFirst(a, b *schema.TalosMachine) int {
 // machine is what happens to one machine.
 func (c *clusterPlan) machine(in core.Input, f forecast.Forecast, name string, did []core.ActionKind, started map[string]string) Machine {
 	memory := f.End.Next.Machines[name]
-	m := Machine{Name: name, Role: memory.Role, Address: memory.Address, Reason: memory.Ready.Reason, Message: c.textOf(memory.Ready)}
+	m := Machine{Name: name, Role: memory.Role, Address: memory.Address, Reason: readout.Of(memory.Ready).Reason, Message: c.textOf(readout.Of(memory.Ready))}
 	declared := in.Cluster.Machine(name)
 	if declared == nil {
 		m.Outcome = OutcomeUnmanaged
@@ -152,7 +152,7 @@ func (c *clusterPlan) machine(in core.Input, f forecast.Forecast, name string, d
 		same := view.Active != "" && view.Active == view.Wanted
 		m.uncompared = !same && m.Diff == ""
 	}
-	for _, condition := range memory.Conditions {
+	for _, condition := range readout.All(memory.Conditions) {
 		if m.Reason == "Ready" && m.Upgrade != "" && (condition.Type == "UpgradePending" || condition.Type == "Ahead") {
 			m.Reason, m.Message = condition.Reason, c.textOf(condition)
 		}

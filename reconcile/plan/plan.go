@@ -25,6 +25,7 @@ import (
 	"ichor.maesh.dev/schema/schematic"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/contract"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/machineconfig/installation"
 	"ichor.maesh.dev/talos/render"
@@ -402,7 +403,7 @@ func (c *clusterPlan) standing(m *schema.TalosMachine, memory *clusterstate.Mach
 	if memory == nil {
 		return ""
 	}
-	return memory.Ready.Reason
+	return readout.Of(memory.Ready).Reason
 }
 
 func waiting(m *schema.TalosMachine) talos.Observation {

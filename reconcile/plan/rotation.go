@@ -6,6 +6,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/forecast"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/talos/bundles"
 	"ichor.maesh.dev/talos/secretbundle"
 )
@@ -48,7 +49,7 @@ func checkRotationBundles(declared *secretbundle.Bundle, state *clusterstate.Sta
 func (c *clusterPlan) noteRotation(in core.Input, f forecast.Forecast) {
 	switch end := f.End.Next; {
 	case end.Rotation != nil:
-		c.note("the CA rotation does not finish (%s): %s", end.Ready.Reason, c.textOf(end.Ready))
+		c.note("the CA rotation does not finish (%s): %s", readout.Of(end.Ready).Reason, c.textOf(readout.Of(end.Ready)))
 	case isCancelled(in.State.Rotation, end):
 		// The steps omit this rollout, because the forecast renders the configs only once.
 		c.note("the CA rotation is cancelled, so a config rollout removes the new CA from the machines that accept it")

@@ -17,6 +17,7 @@ import (
 	"ichor.maesh.dev/reconcile/forecast"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 	"ichor.maesh.dev/talos/render"
 )
@@ -101,7 +102,7 @@ func (c *clusterPlan) forecast(in core.Input) forecast.Forecast {
 	}
 	f := forecast.Foretell(in)
 	// A window may open during a foreground run, which is held to this plan.
-	rebootWaits := func(m *clusterstate.MachineState) bool { return m.Ready.Reason == "RebootRequired" }
+	rebootWaits := func(m *clusterstate.MachineState) bool { return readout.Of(m.Ready).Reason == "RebootRequired" }
 	waiting := f.End.Next.Upgrade != nil || foreground && slices.ContainsFunc(slices.Collect(maps.Values(f.End.Next.Machines)), rebootWaits)
 	if waiting && rollout.RebootPolicy() == schema.RebootsWindow {
 		object.Spec.Rollout.Reboots = schema.RebootsAutomatic
@@ -140,8 +141,8 @@ func currentFreezes(rollout schema.RolloutSpec, now time.Time) []schema.Freeze {
 
 // upgradeNotes adds why an upgrade stops, and what a revert cannot undo.
 func (c *clusterPlan) upgradeNotes(in core.Input, f forecast.Forecast) {
-	if end := f.End.Next; end.Upgrade != nil && !end.Ready.Status {
-		c.note("the upgrade does not finish (%s): %s", end.Ready.Reason, c.textOf(end.Ready))
+	if end := f.End.Next; end.Upgrade != nil && !readout.Of(end.Ready).Status {
+		c.note("the upgrade does not finish (%s): %s", readout.Of(end.Ready).Reason, c.textOf(readout.Of(end.Ready)))
 	}
 	c.promotionNotes(in)
 	for _, s := range f.Steps {

@@ -26,7 +26,7 @@ func draftShutdown(t *testing.T, tree fstest.MapFS, state *clusterstate.State) *
 
 func TestShutdown_Plan(t *testing.T) {
 	state := &clusterstate.State{AgentOn: "cp-2", Machines: map[string]*clusterstate.MachineState{
-		"w-1":     {Managed: true, UUID: uuid(4), Ready: clusterstate.Condition{Reason: "Unreachable"}},
+		"w-1":     {Managed: true, UUID: uuid(4), Ready: clusterstate.NewReadiness(clusterstate.Condition{Reason: "Unreachable"})},
 		"w-9":     {Managed: true, UUID: uuid(9), Role: "worker"}, // No longer in Git.
 		"removed": {Managed: true, UUID: uuid(10), Removed: true},
 	}}

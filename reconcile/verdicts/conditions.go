@@ -13,6 +13,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/upgrade"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/machineconfig/installation"
 )
@@ -36,7 +37,7 @@ const (
 func UpdateConditions(d *steps.Decision, m *schema.TalosMachine, memory *clusterstate.MachineState) {
 	set := func(condition string, message diag.Message) {
 		if message == diag.None {
-			core.DropCondition(memory, condition)
+			memory.Conditions.Drop(condition)
 			return
 		}
 		core.RaiseCondition(d.In, memory, condition, message)
@@ -114,7 +115,7 @@ func UpdateConditions(d *steps.Decision, m *schema.TalosMachine, memory *cluster
 	set(conditionKeyNotEnrolled, diag.New(strings.Join(core.KeyFailures(seen), "; ")))
 	if _, registered := core.NodeOf(d.In, m.Metadata.Name); registered || seen.UUID == "" {
 		set(conditionStaleNode, staleNodes(d.In.Kubernetes, seen.UUID))
-	} else if core.FindCondition(memory, conditionStaleNode) != nil {
+	} else if readout.Find(memory, conditionStaleNode) != nil {
 		d.In.RequestKubernetes()
 	}
 }
@@ -168,7 +169,7 @@ func acknowledgeable(message diag.Message) diag.Message {
 // outstanding lists the conditions under which a Ready machine does not run all that Git declares.
 func outstanding(memory *clusterstate.MachineState) (kinds []string) {
 	for _, kind := range []string{core.ConditionUpgradePending, conditionAhead, conditionNotInEffect} {
-		if core.FindCondition(memory, kind) != nil {
+		if readout.Find(memory, kind) != nil {
 			kinds = append(kinds, kind)
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 )
 
 // conditionCordoned marks a machine that keeps a cordon of Ichor although no work advances on it.
@@ -45,7 +46,7 @@ func ReportCordons(d *steps.Decision) {
 		c, has := held[name]
 		switch seen, _ := d.In.Observed(name); {
 		case has || memory.Removed || seen.Unschedulable == fact.No:
-			core.DropCondition(memory, core.ConditionUnschedulable)
+			memory.Conditions.Drop(core.ConditionUnschedulable)
 		case seen.Unschedulable == fact.Yes && seen.CordonedBy == "":
 			core.RaiseCondition(d.In, memory, core.ConditionUnschedulable, diag.New("the Node is cordoned, but not by Ichor"))
 		}
@@ -54,7 +55,7 @@ func ReportCordons(d *steps.Decision) {
 			continue
 		}
 		if memory.Removed || uncordoned(d, name) {
-			core.DropCondition(memory, conditionCordoned)
+			memory.Conditions.Drop(conditionCordoned)
 			continue
 		}
 		limit, why := d.In.Timing.Patience, c.Why
@@ -66,7 +67,7 @@ func ReportCordons(d *steps.Decision) {
 		case why == "" || before[name].Why == "": // Work that has just stopped uncordons next.
 			limit, why = longest, "its change has not finished"
 		}
-		if core.FindCondition(memory, conditionCordoned) != nil || cordonAge(d, c.Drain) >= limit {
+		if readout.Find(memory, conditionCordoned) != nil || cordonAge(d, c.Drain) >= limit {
 			core.RaiseCondition(d.In, memory, conditionCordoned, diag.Newf("Ichor cordoned %s at %s, and %s", name, c.Drain.Since.Format(core.MinuteFormat), why).
 				With(remedy.Run("kubectl uncordon %s", c.Drain.Node).When("once the machine can run pods")))
 		}
@@ -79,7 +80,7 @@ func reportOrphanedCordon(d *steps.Decision, name string) {
 	memory := d.Next.Machines[name]
 	seen, _ := d.In.Observed(name)
 	if seen.CordonedBy == "" || uncordoned(d, name) {
-		core.DropCondition(memory, conditionCordoned)
+		memory.Conditions.Drop(conditionCordoned)
 		return
 	}
 	node, known := core.NodeOf(d.In, name)
@@ -98,7 +99,7 @@ func cordonAge(d *steps.Decision, e *clusterstate.Evacuation) time.Duration {
 
 // uncordoned reports whether the cordon is gone or about to be removed.
 func uncordoned(d *steps.Decision, name string) bool {
-	raised := core.FindCondition(d.Next.Machines[name], conditionCordoned) != nil
+	raised := readout.Find(d.Next.Machines[name], conditionCordoned) != nil
 	if !raised && uncordonIsNext(d, name) {
 		return true
 	}

@@ -14,6 +14,7 @@ import (
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/talos"
 )
 
@@ -72,14 +73,14 @@ func recordDown(d *steps.Decision, memory *clusterstate.MachineState, v core.Ver
 
 func endDown(memory *clusterstate.MachineState) {
 	memory.DownSince = time.Time{}
-	core.DropCondition(memory, core.ConditionDown)
+	memory.Conditions.Drop(core.ConditionDown)
 }
 
 // downVerdict says why a machine is down, also if its Ready condition reports something else.
 func downVerdict(d *steps.Decision, m *schema.TalosMachine, seen core.Seen, responds bool) core.Verdict {
 	name := m.Metadata.Name
 	var v core.Verdict
-	switch ready := d.Next.Machines[name].Ready; {
+	switch ready := readout.Of(d.Next.Machines[name].Ready); {
 	case reason.Status.Of(ready.Reason).Is(reason.Down):
 		return core.Verdict{Reason: ready.Reason, Message: ready.Message}
 	case !responds:
@@ -104,13 +105,7 @@ func downVerdict(d *steps.Decision, m *schema.TalosMachine, seen core.Seen, resp
 }
 
 func raise(d *steps.Decision, memory *clusterstate.MachineState, condition string, v core.Verdict) {
-	c := v.Condition(condition, d.In.Timestamp())
-	if had := core.FindCondition(memory, condition); had != nil {
-		c.Since = had.Since
-		*had = c
-		return
-	}
-	memory.Conditions = append(memory.Conditions, c)
+	memory.Conditions.Continue(v.Condition(condition, d.In.Timestamp()))
 }
 
 // recordClusterFaults updates the faults of etcd and the endpoint. One that cannot be observed stays.
@@ -120,7 +115,7 @@ func recordClusterFaults(d *steps.Decision, planned core.Downtime, quorum core.V
 			if m := d.In.Cluster.Machine(name); !v.None() && m != nil && core.IsControlPlane(m) && m.Spec.Approved && !memory.Removed {
 				raise(d, memory, condition, v)
 			} else {
-				core.DropCondition(memory, condition)
+				memory.Conditions.Drop(condition)
 			}
 		}
 	}
@@ -149,8 +144,9 @@ func recordClusterFaults(d *steps.Decision, planned core.Downtime, quorum core.V
 	case outside.EndpointDown && !planned.ControlPlane():
 		when(conditionEndpointDown, true, describeEndpoint)
 		for _, memory := range d.Next.Machines {
-			if c := core.FindCondition(memory, conditionEndpointDown); c != nil {
+			if c := readout.Find(memory, conditionEndpointDown); c != nil {
 				c.Subject = diag.New(core.EndpointName(d.In.Cluster))
+				memory.Conditions.Set(*c)
 			}
 		}
 	}
@@ -159,7 +155,7 @@ func recordClusterFaults(d *steps.Decision, planned core.Downtime, quorum core.V
 // recordedFault returns the condition of a fault of the cluster, or nil.
 func recordedFault(s *clusterstate.State, condition string) *clusterstate.Condition {
 	for _, memory := range s.Machines {
-		if c := core.FindCondition(memory, condition); c != nil {
+		if c := readout.Find(memory, condition); c != nil {
 			return c
 		}
 	}

@@ -27,13 +27,13 @@ func RecordNodes(d *steps.Decision) {
 		if pressure := view.Nodes[name].Pressure; len(pressure) > 0 && !memory.Removed {
 			core.RaiseCondition(d.In, memory, conditionNodePressure, diag.New("the Node reports "+plural.Join(pressure, "and")+", so its kubelet evicts pods"))
 		} else {
-			core.DropCondition(memory, conditionNodePressure)
+			memory.Conditions.Drop(conditionNodePressure)
 		}
 		// The control planes carry the conditions of the whole cluster.
 		if outside != "" && slices.Contains(d.Wanted, name) {
 			core.RaiseCondition(d.In, memory, conditionNodesOutsideGit, diag.New(outside))
 		} else {
-			core.DropCondition(memory, conditionNodesOutsideGit)
+			memory.Conditions.Drop(conditionNodesOutsideGit)
 		}
 	}
 }

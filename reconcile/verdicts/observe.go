@@ -12,6 +12,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/machineconfig/noderestriction"
 )
@@ -24,7 +25,7 @@ func TrackDifference(d *steps.Decision, m *schema.TalosMachine, memory *clusters
 	seen, _ := d.In.Observed(m.Metadata.Name)
 	view := seen.Config
 	if !d.In.Observes() || !m.Spec.Approved || memory.Removed || seen.Mode == talos.ModeMaintenance {
-		core.DropCondition(memory, conditionDiffers)
+		memory.Conditions.Drop(conditionDiffers)
 		return
 	}
 	if view.Active == "" || view.Wanted == "" {
@@ -32,7 +33,7 @@ func TrackDifference(d *steps.Decision, m *schema.TalosMachine, memory *clusters
 	}
 	memory.BehindGit = false
 	for _, kind := range []string{core.ConditionUpgradePending, conditionAhead, conditionNotInEffect} {
-		core.DropCondition(memory, kind)
+		memory.Conditions.Drop(kind)
 	}
 	var parts []string
 	if !view.BareSame {
@@ -53,7 +54,7 @@ func TrackDifference(d *steps.Decision, m *schema.TalosMachine, memory *clusters
 		}
 	}
 	if len(parts) == 0 {
-		core.DropCondition(memory, conditionDiffers)
+		memory.Conditions.Drop(conditionDiffers)
 		return
 	}
 	core.RaiseCondition(d.In, memory, conditionDiffers, diag.New(strings.Join(parts, "; ")))
@@ -63,7 +64,7 @@ func TrackDifference(d *steps.Decision, m *schema.TalosMachine, memory *clusters
 func observedSummary(d *steps.Decision, machines, etcd string) string {
 	var differing []string
 	for _, m := range d.In.Cluster.Machines {
-		if core.FindCondition(d.Next.Machines[m.Metadata.Name], conditionDiffers) != nil {
+		if readout.Find(d.Next.Machines[m.Metadata.Name], conditionDiffers) != nil {
 			differing = append(differing, m.Metadata.Name)
 		}
 	}

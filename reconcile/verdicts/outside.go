@@ -12,6 +12,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/virtualip"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 )
 
 // Conditions about what the cluster's clients see. A machine can be Ready with any of them.
@@ -94,7 +95,7 @@ func endpointVerdict(d *steps.Decision) core.Verdict {
 func caveats(machines map[string]*clusterstate.MachineState) string {
 	var found []string
 	for _, memory := range machines {
-		for _, c := range memory.Conditions {
+		for _, c := range readout.All(memory.Conditions) {
 			if text := caveatOf[c.Type]; text != "" && !slices.Contains(found, text) {
 				found = append(found, text)
 			}

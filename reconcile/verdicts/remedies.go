@@ -17,17 +17,18 @@ import (
 	"ichor.maesh.dev/reconcile/report/opplan"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 )
 
 // settleRemedies tests the remedies in the status against the checks that their operations must pass.
 // It needs the finished status, because plans are made from that.
 func settleRemedies(d *steps.Decision) {
 	check := remedyCheck{Decision: d, removable: map[string]bool{}}
-	check.settle(&d.Next.Ready)
+	d.Next.Ready = clusterstate.NewReadiness(check.settle(readout.Of(d.Next.Ready)))
 	for _, memory := range d.Next.Machines {
-		check.settle(&memory.Ready)
-		for n := range memory.Conditions {
-			check.settle(&memory.Conditions[n])
+		memory.Ready = clusterstate.NewReadiness(check.settle(readout.Of(memory.Ready)))
+		for _, c := range readout.All(memory.Conditions) {
+			memory.Conditions.Set(check.settle(c))
 		}
 	}
 }
@@ -38,8 +39,9 @@ type remedyCheck struct {
 	removable map[string]bool
 }
 
-func (d remedyCheck) settle(c *clusterstate.Condition) {
+func (d remedyCheck) settle(c clusterstate.Condition) clusterstate.Condition {
 	c.Message = c.Message.WithCause(Stable(c.Message.Cause())).Map(d.feasible)
+	return c
 }
 
 // feasible returns a remedy with what its last step needs in order to run, or none if that cannot run.

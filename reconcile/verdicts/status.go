@@ -23,6 +23,7 @@ import (
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/exclusion"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/health"
 	"ichor.maesh.dev/talos/machineconfig/talosrelease"
@@ -62,7 +63,7 @@ func Write(d *steps.Decision) {
 		} else {
 			v = v.With(configRemedy(d, name, v.Reason), repairRemedy(d, m, v))
 		}
-		setReady(d, &memory.Ready, v.Reason == "Ready", v)
+		setReady(d, &memory.Ready, v)
 		memory.Standing = v.Standing()
 		if v.Reason == "NotApproved" || v.Reason == "Removed" {
 			continue
@@ -76,13 +77,13 @@ func Write(d *steps.Decision) {
 	}
 	for name, memory := range d.Next.Machines {
 		if d.In.Cluster.Machine(name) == nil {
-			setReady(d, &memory.Ready, false, converge.Unmanaged(d.In, name, memory))
+			setReady(d, &memory.Ready, converge.Unmanaged(d.In, name, memory))
 			memory.Standing = clusterstate.StandingOther
 		}
 	}
 	if u := d.Next.Upgrade; u != nil && (d.Next.LoneIntent() == nil || !d.Upgrade.None()) {
 		u.Active = !d.Upgrade.None()
-		u.Reason = d.Upgrade.Reason
+		u.Ready = clusterstate.NewReadiness(clusterstate.Condition{Reason: d.Upgrade.Reason})
 	}
 	d.Plan.Held = len(d.Held) > 0
 	planned := core.PlannedDowntime(d.Next, d.In.Now, d.Cluster.Reason == "Paused")
@@ -90,7 +91,7 @@ func Write(d *steps.Decision) {
 	recordDownMachines(d, planned)
 	recordClusterFaults(d, planned, quorum)
 	cluster := withAlarm(d, clusterStatus(d, ready, total, notReady, quorum), notReady)
-	setReady(d, &d.Next.Ready, cluster.Reason == "Ready", cluster)
+	setReady(d, &d.Next.Ready, cluster)
 	d.Next.Standing = cluster.Standing()
 	settleRemedies(d)
 	d.Plan.Next = d.Next
@@ -206,7 +207,7 @@ func apiServerRuns(d *steps.Decision) bool {
 func rollingOut(d *steps.Decision) (changing bool) {
 	for _, m := range d.In.Cluster.Machines {
 		name := m.Metadata.Name
-		switch d.Next.Machines[name].Ready.Reason {
+		switch readout.Of(d.Next.Machines[name].Ready).Reason {
 		case "Ready", "NotApproved", "Removed", "Stabilizing":
 		case "ChangePending", "RebootRequired", "NodeUpdatePending":
 			if changing = true; core.RecordedDown(d.Next, name) {
@@ -321,7 +322,7 @@ func machineStatus(d *steps.Decision, m *schema.TalosMachine) core.Verdict {
 	if why != "" {
 		return core.Verdictf("Stabilizing", "%s is stabilizing: %s", name, why)
 	}
-	if core.FindCondition(d.Next.Machines[name], conditionDiffers) != nil {
+	if readout.Find(d.Next.Machines[name], conditionDiffers) != nil {
 		return core.Verdictf("Ready", "%s is healthy, and differs from Git", name)
 	}
 	if kinds := outstanding(d.Next.Machines[name]); len(kinds) > 0 {
@@ -355,15 +356,8 @@ func configStatus(d *steps.Decision, m *schema.TalosMachine, seen core.Seen) cor
 	return converge.Queued(d.Next, name, seen)
 }
 
-// setReady sets a condition. Since changes only with the reason, to avoid needless state writes.
-func setReady(d *steps.Decision, c *clusterstate.Condition, status bool, v core.Verdict) {
-	if c.Status != status && v.Reason != c.Reason || c.Reason != v.Reason || c.Since.IsZero() {
-		c.Since = d.In.Timestamp()
-	}
-	c.Type = "Ready"
-	c.Status = status
-	c.Reason = v.Reason
-	c.Message = v.Message
+func setReady(d *steps.Decision, ready *clusterstate.Readiness, v core.Verdict) {
+	ready.Set(v.Reason == "Ready", v.Reason, v.Message, d.In.Timestamp())
 }
 
 // localEnd matches a connection's local address in an error. Its port varies.

@@ -7,6 +7,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 )
 
 // observedReasons are the cluster's reasons that describe its machines, and not Ichor's work.
@@ -16,12 +17,12 @@ var observedReasons = []string{"Ready", "MachinesNotReady", "Transitioning", "Et
 // KeepStored takes the verdicts on Ichor's work from the state, for a decision that advances none.
 func KeepStored(d *steps.Decision) {
 	for name, memory := range d.Next.Machines {
-		if reason.Status.Of(memory.Ready.Reason).Is(reason.FailsCommit) {
-			d.Verdicts[name] = storedVerdict(memory.Ready)
+		if reason.Status.Of(readout.Of(memory.Ready).Reason).Is(reason.FailsCommit) {
+			d.Verdicts[name] = storedVerdict(readout.Of(memory.Ready))
 		}
 	}
-	if !slices.Contains(observedReasons, d.In.State.Ready.Reason) {
-		d.Cluster = storedVerdict(d.In.State.Ready)
+	if !slices.Contains(observedReasons, readout.Of(d.In.State.Ready).Reason) {
+		d.Cluster = storedVerdict(readout.Of(d.In.State.Ready))
 	}
 }
 

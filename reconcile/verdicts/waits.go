@@ -13,6 +13,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/trial"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/talos"
 )
 
@@ -41,9 +42,9 @@ func NoteWaits(d *steps.Decision) {
 // statusOf returns the message of a machine, or else that of the cluster.
 func statusOf(s *clusterstate.State, machine string) diag.Message {
 	if m := s.Machines[machine]; m != nil {
-		return m.Ready.Message
+		return readout.Of(m.Ready).Message
 	}
-	return s.Ready.Message
+	return readout.Of(s.Ready).Message
 }
 
 // etcdNeedsPerson reports whether etcd does not run, and the agent cannot start it.
@@ -52,7 +53,7 @@ func etcdNeedsPerson(d *steps.Decision) bool {
 		return false
 	}
 	needsPerson := func(name string) bool {
-		return reason.Status.Of(d.Next.Machines[name].Ready.Reason).Is(reason.NeedsOperator)
+		return reason.Status.Of(readout.Of(d.Next.Machines[name].Ready).Reason).Is(reason.NeedsOperator)
 	}
 	if len(d.Wanted) == 0 {
 		return true

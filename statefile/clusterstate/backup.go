@@ -9,7 +9,7 @@ import (
 
 // BackupState is the persisted state of a TalosEtcdBackup.
 type BackupState struct {
-	Ready Condition `json:"ready"`
+	Ready Readiness `json:"ready"`
 	// SeesRestore is set while the destination has the marker of an unfinished restore.
 	SeesRestore bool `json:"seesRestore,omitempty"`
 	// Destination is where the snapshots are, without credentials.

@@ -33,7 +33,7 @@ func unsharerOf(t reflect.Type) unsharer {
 	return nil
 }
 
-// structUnsharer skips unexported fields: only time.Time and diag.Message have them, and both are immutable.
+// structUnsharer skips unexported fields: the types that have them never change what they point to.
 func structUnsharer(t reflect.Type) unsharer {
 	var indexes []int
 	var unsharers []unsharer

@@ -8,18 +8,18 @@ import (
 
 // MachineState is the persisted state of a machine.
 type MachineState struct {
-	UUID         string      `json:"uuid,omitempty"`
-	Role         string      `json:"role,omitempty"`
-	Address      string      `json:"address,omitempty"`
-	Hostname     string      `json:"hostname,omitempty"`
-	BootID       string      `json:"bootID,omitempty"`
-	MemberID     string      `json:"memberID,omitempty"`
-	TalosVersion string      `json:"talosVersion,omitempty"`
-	Kubernetes   string      `json:"kubernetesVersion,omitempty"`
-	ConfigDigest string      `json:"configDigest,omitempty"`
-	Ready        Condition   `json:"ready"`
-	Conditions   []Condition `json:"conditions,omitempty"`
-	Standing     Standing    `json:"standing,omitempty"`
+	UUID         string     `json:"uuid,omitempty"`
+	Role         string     `json:"role,omitempty"`
+	Address      string     `json:"address,omitempty"`
+	Hostname     string     `json:"hostname,omitempty"`
+	BootID       string     `json:"bootID,omitempty"`
+	MemberID     string     `json:"memberID,omitempty"`
+	TalosVersion string     `json:"talosVersion,omitempty"`
+	Kubernetes   string     `json:"kubernetesVersion,omitempty"`
+	ConfigDigest string     `json:"configDigest,omitempty"`
+	Ready        Readiness  `json:"ready"`
+	Conditions   Conditions `json:"conditions,omitzero"`
+	Standing     Standing   `json:"standing,omitempty"`
 	// DownSince is the start of an outage that Ichor has not caused. It is zero without one.
 	DownSince time.Time `json:"downSince,omitzero"`
 	// Drifted is set from a change of the config outside Ichor until the machine has the one in Git again.

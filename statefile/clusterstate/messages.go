@@ -23,6 +23,9 @@ func rewriterOf(t reflect.Type) rewriter {
 	if t == reflect.TypeFor[diag.Message]() {
 		return rewriteMessage
 	}
+	if reflect.PointerTo(t).Implements(reflect.TypeFor[sealed]()) {
+		return rewriteSealed
+	}
 	switch t.Kind() {
 	case reflect.Struct:
 		return structRewriter(t)
@@ -38,6 +41,16 @@ func rewriteMessage(v reflect.Value, rewrite func(diag.Message) diag.Message) {
 	if m, _ := reflect.TypeAssert[*diag.Message](v.Addr()); *m != diag.None {
 		*m = rewrite(*m)
 	}
+}
+
+// sealed is a type that keeps its messages in unexported fields.
+type sealed interface {
+	rewriteMessages(func(diag.Message) diag.Message)
+}
+
+func rewriteSealed(v reflect.Value, rewrite func(diag.Message) diag.Message) {
+	holder, _ := reflect.TypeAssert[sealed](v.Addr())
+	holder.rewriteMessages(rewrite)
 }
 
 func structRewriter(t reflect.Type) rewriter {

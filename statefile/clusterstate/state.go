@@ -30,7 +30,7 @@ type State struct {
 	// Latest is the latest time recorded by any writer. Expiry checks never use an earlier time.
 	Latest   time.Time                `json:"latest,omitzero"`
 	Revision RevisionState            `json:"revision"`
-	Ready    Condition                `json:"ready"`
+	Ready    Readiness                `json:"ready"`
 	Standing Standing                 `json:"standing,omitempty"`
 	Machines map[string]*MachineState `json:"machines,omitempty"`
 	// Bootstrap is written before the Bootstrap call and is never removed. Only a signed bootstrap replaces it.
@@ -158,17 +158,6 @@ type RefusedRevision struct {
 	Rewound bool `json:"rewound,omitempty"`
 	// Origins are the commits that have brought the findings, the newest first. It is empty if they are not known.
 	Origins []string `json:"origins,omitempty"`
-}
-
-// Condition is a boolean status with a CamelCase reason and a message.
-type Condition struct {
-	Type    string       `json:"type,omitempty"`
-	Status  bool         `json:"status"`
-	Reason  string       `json:"reason"`
-	Message diag.Message `json:"message,omitzero"`
-	Since   time.Time    `json:"since,omitzero"`
-	// Subject is what the message names, for a report that must compare it: a commit, an endpoint or fields.
-	Subject diag.Message `json:"subject,omitzero"`
 }
 
 // BootstrapRecord records the bootstrap of the cluster's etcd.

@@ -39,8 +39,8 @@ type Upgrade struct {
 	Left  int          `json:"left,omitempty"`
 	// Active is set while the upgrade runs or has stopped, and not while it is postponed.
 	Active bool `json:"active,omitempty"`
-	// Reason is "Upgrading" or why the upgrade has stopped. It is empty while it is postponed.
-	Reason string `json:"reason,omitempty"`
+	// Ready has the reason "Upgrading", or says why the upgrade has stopped. It is empty while that is postponed.
+	Ready Readiness `json:"ready,omitzero"`
 	// Snapshot is the last BackupRequest.Digest of this upgrade that succeeded, and SnapshotOccasion
 	// the change that it preceded.
 	Snapshot         string `json:"snapshot,omitempty"`

@@ -18,9 +18,6 @@ import (
 // Condition marks an excluded machine until it is seen without its old data.
 const Condition = "EtcdExcluded"
 
-// Is reports whether a condition is that of an excluded machine.
-func Is(c clusterstate.Condition) bool { return c.Type == Condition }
-
 // Recorded reports whether a machine is excluded. The record may be nil.
 func Recorded(m *clusterstate.MachineState) bool {
 	return m != nil && m.Excluded
@@ -50,14 +47,10 @@ func Record(s *clusterstate.State, restored, without []string, at time.Time) {
 			m.ExcludedAt = at
 			m.StaleMember = m.MemberID
 			m.MemberID = ""
-			m.Conditions = append(m.Conditions, raised(Condition, "a restore excluded it, so its etcd data is stale", at))
+			m.Conditions.Set(clusterstate.Condition{Type: Condition, Status: true, Reason: Condition, Since: at,
+				Message: diag.New("a restore excluded it, so its etcd data is stale")})
 		}
 	}
-}
-
-// raised returns a condition that is true and is its own reason.
-func raised(condition, message string, since time.Time) clusterstate.Condition {
-	return clusterstate.Condition{Type: condition, Status: true, Reason: condition, Message: diag.New(message), Since: since}
 }
 
 // Clear ends a machine's exclusion.
@@ -65,8 +58,5 @@ func Clear(m *clusterstate.MachineState) {
 	m.Excluded = false
 	m.ExcludedAt = time.Time{}
 	m.StaleMember = ""
-	m.Conditions = slices.DeleteFunc(slices.Clone(m.Conditions), Is)
-	if len(m.Conditions) == 0 {
-		m.Conditions = nil // Match the decoded form.
-	}
+	m.Conditions.Drop(Condition)
 }

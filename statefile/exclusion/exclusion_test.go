@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 )
 
 func TestRecord(t *testing.T) {
@@ -38,5 +39,5 @@ func TestRecord(t *testing.T) {
 
 	Record(s, []string{"b"}, nil, first.Add(time.Hour))
 	require.ElementsMatch(t, []string{"restored", "unknown"}, excluded(), "a later restore includes the lost machine")
-	require.Len(t, s.Machines["unknown"].Conditions, 1)
+	require.Len(t, readout.All(s.Machines["unknown"].Conditions), 1)
 }

@@ -13,6 +13,7 @@ import (
 
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/objectstore"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/test/support/s3gateway"
 )
 
@@ -35,7 +36,7 @@ spec:
 `, distantHour())
 	r.push()
 	startAgent := func(name string, flags ...string) { r.agent = r.startAgent(name, append(r.signing(), flags...)...) }
-	stored := backupIs("stored", func(b *clusterstate.BackupState) bool { return b.Ready.Status && !b.LastSuccess.IsZero() })
+	stored := backupIs("stored", func(b *clusterstate.BackupState) bool { return readout.Of(b.Ready).Status && !b.LastSuccess.IsZero() })
 	startAgent("one", "--backup-root", root)
 	r.awaitState("a first snapshot", stored)
 	r.awaitState("the cluster Ready", ready)
@@ -79,8 +80,8 @@ spec:
 	r.merge()
 	startAgent("two", "--backup-destination", "s3://"+bucketName+"/prod")
 	r.awaitState("the machine managed elsewhere", func(s *clusterstate.State) error {
-		if m := s.Machines["cp-1"]; m.Ready.Reason != "ManagedElsewhere" {
-			return fmt.Errorf("%+v", m.Ready)
+		if m := s.Machines["cp-1"]; readout.Of(m.Ready).Reason != "ManagedElsewhere" {
+			return fmt.Errorf("%+v", readout.Of(m.Ready))
 		}
 		return nil
 	})

@@ -12,6 +12,7 @@ import (
 
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/test/support/s3gateway"
 	"ichor.maesh.dev/test/support/statetest"
 )
@@ -24,7 +25,7 @@ func backupIs(what string, is func(*clusterstate.BackupState) bool) func(*cluste
 			return fmt.Errorf("nothing is remembered of the backup")
 		}
 		if !is(b) {
-			return fmt.Errorf("the backup is not %s: %s: %s", what, b.Ready.Reason, statetest.Text(b.Ready.Message))
+			return fmt.Errorf("the backup is not %s: %s: %s", what, readout.Of(b.Ready).Reason, statetest.Message(b.Ready))
 		}
 		return nil
 	}
@@ -43,8 +44,8 @@ spec:
   destination: {s3: {endpoint: %q, region: %s, bucket: %s, prefix: backups/prod, addressing: path}}
 `, w.bucket.Endpoint, s3gateway.Region, bucketName)
 	w.push()
-	refused := w.awaitState("the backup refused", backupIs("refused", func(b *clusterstate.BackupState) bool { return b.Ready.Reason == "CredentialsUnreadable" }))
-	assert.Contains(t, statetest.Text(refused.Backups["hourly"].Ready.Message), "start the agent with --backup-destination s3://fleet/backups/prod")
+	refused := w.awaitState("the backup refused", backupIs("refused", func(b *clusterstate.BackupState) bool { return readout.Of(b.Ready).Reason == "CredentialsUnreadable" }))
+	assert.Contains(t, statetest.Message(refused.Backups["hourly"].Ready), "start the agent with --backup-destination s3://fleet/backups/prod")
 	assert.Zero(t, refused.Backups["hourly"].LastSuccess)
 	_, code := a.stop(syscall.SIGTERM)
 	require.Zero(t, code)
@@ -65,7 +66,7 @@ spec:
 	require.NoError(t, err)
 	require.NoError(t, handle.Swap(t.Context(), func(s *clusterstate.State) error { s.Backups = nil; return nil }))
 	told := w.startAgent("one", "--backup-destination", "s3://fleet/backups/prod")
-	stored := w.awaitState("a snapshot stored", backupIs("stored", func(b *clusterstate.BackupState) bool { return b.Ready.Status && !b.LastSuccess.IsZero() }))
+	stored := w.awaitState("a snapshot stored", backupIs("stored", func(b *clusterstate.BackupState) bool { return readout.Of(b.Ready).Status && !b.LastSuccess.IsZero() }))
 	require.Len(t, stored.Backups["hourly"].Snapshots, 1)
 	w.writeFile("bundle.yaml", string(w.plain))
 	list := w.ichor("backup", "list", "--bundle", w.path("bundle.yaml"), "--from", "s3://fleet/backups/prod", "--s3-endpoint", w.bucket.Endpoint,

@@ -23,6 +23,7 @@ import (
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/test/support/keptport"
 	"ichor.maesh.dev/test/support/statetest"
 	"ichor.maesh.dev/test/support/tier"
@@ -152,7 +153,7 @@ func TestNodeProxy_ThroughSSH(t *testing.T) {
 	w.change(clusterDir+"/cluster.yaml", "kubernetesVersion: v1.36.2", "kubernetesVersion: v1.36.3")
 	commit = w.push()
 	w.awaitState("the manifests synced", func(s *clusterstate.State) error {
-		require.NotEqual(t, "ManifestSyncFailed", s.Ready.Reason, statetest.Text(s.Ready.Message))
+		require.NotEqual(t, "ManifestSyncFailed", readout.Of(s.Ready).Reason, statetest.Message(s.Ready))
 		return readyAt(commit)(s)
 	})
 	api, err := reconcile.OpenKubernetes(time.Now)(w.bundle, []string{w.first})
@@ -191,12 +192,12 @@ func TestNodeProxy_ThroughSSH(t *testing.T) {
 		got := w.ichorIn(checkout, command...)
 		require.Contains(t, got.out+got.err, "the node proxy is unreachable at "+b.socks.Address, command[0])
 	}
-	message := statetest.Text(w.awaitState("the proxy blamed", func(s *clusterstate.State) error {
-		if message := statetest.Text(s.Machines["cp-1"].Ready.Message); !strings.Contains(message, "check the node proxy first") {
+	message := statetest.Text(readout.Of(w.awaitState("the proxy blamed", func(s *clusterstate.State) error {
+		if message := statetest.Message(s.Machines["cp-1"].Ready); !strings.Contains(message, "check the node proxy first") {
 			return errors.New(message)
 		}
 		return nil
-	}).Machines["cp-1"].Ready.Message)
+	}).Machines["cp-1"].Ready).Message)
 	require.NotContains(t, message, "--gone")
 	b.connect()
 	w.awaitState("the cluster ready again", readyAt(commit))

@@ -16,6 +16,7 @@ import (
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/test/support/fleettest"
 	"ichor.maesh.dev/test/support/statetest"
 )
@@ -41,12 +42,12 @@ func TestLong_Reclaim_RemovedMachineAndItsVolume(t *testing.T) {
 	}
 	status := func(reason string) string {
 		t.Helper()
-		return statetest.Text(w.awaitState("w-1 "+reason, func(s *clusterstate.State) error {
-			if ready := s.Machines["w-1"].Ready; ready.Reason != reason {
+		return statetest.Text(readout.Of(w.awaitState("w-1 "+reason, func(s *clusterstate.State) error {
+			if ready := readout.Of(s.Machines["w-1"].Ready); ready.Reason != reason {
 				return fmt.Errorf("it is %s: %s", ready.Reason, statetest.Text(ready.Message))
 			}
 			return nil
-		}).Machines["w-1"].Ready.Message)
+		}).Machines["w-1"].Ready).Message)
 	}
 	check := func() string {
 		t.Helper()

@@ -48,7 +48,7 @@ func (w *world) awaitMachine(text string) (name string) {
 	w.awaitState(text, func(s *clusterstate.State) error {
 		var seen []string
 		for name = range s.Machines {
-			if seen = append(seen, statetest.Text(s.Machines[name].Ready.Message)); strings.Contains(statetest.Text(s.Machines[name].Ready.Message), text) {
+			if seen = append(seen, statetest.Message(s.Machines[name].Ready)); strings.Contains(statetest.Message(s.Machines[name].Ready), text) {
 				return nil
 			}
 		}
@@ -100,7 +100,7 @@ func TestLong_Reference_FromFirstBootToBadChanges(t *testing.T) {
 	_, err = apps.DaemonSets(cni.Namespace).Create(t.Context(), &cni, metav1.CreateOptions{})
 	require.NoError(t, err)
 	state := w.awaitState("Ready", readyAt(commit))
-	require.Equal(t, "5 machines are in sync with Git, and etcd is healthy with 3 members", statetest.Text(state.Ready.Message))
+	require.Equal(t, "5 machines are in sync with Git, and etcd is healthy with 3 members", statetest.Message(state.Ready))
 	stranded := w.watchVIP(vip)
 
 	w.apiServerFlags("event-ttl: 2h")

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 )
 
 func TestRestore_FromFileThenForcePush(t *testing.T) {
@@ -52,8 +53,8 @@ func (r *restorable) deliverAfterForcePush() {
 	amended := strings.TrimSpace(r.repo.Git("-c", "user.name=Alice", "-c", "user.email=alice@example.com", "commit-tree", "main^{tree}", "-p", "main^", "-m", "amended"))
 	r.repo.ForcePush("main", amended)
 	r.awaitState("the force push", func(s *clusterstate.State) error {
-		if s.Ready.Reason != "RevisionRewound" {
-			return fmt.Errorf("the reason is %s", s.Ready.Reason)
+		if readout.Of(s.Ready).Reason != "RevisionRewound" {
+			return fmt.Errorf("the reason is %s", readout.Of(s.Ready).Reason)
 		}
 		return nil
 	})

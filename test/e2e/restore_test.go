@@ -20,6 +20,7 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/test/support/s3gateway"
 )
 
@@ -231,7 +232,7 @@ spec:
 	r.push()
 	r.agent = r.startAgent("one", slices.Concat(r.signing(), agentFlags, []string{"--backup-destination", "s3://" + bucketName + "/" + snapshotsAt})...)
 	r.awaitState("the cluster Ready", ready)
-	r.awaitState("a first snapshot", backupIs("stored", func(b *clusterstate.BackupState) bool { return b.Ready.Status && !b.LastSuccess.IsZero() }))
+	r.awaitState("a first snapshot", backupIs("stored", func(b *clusterstate.BackupState) bool { return readout.Of(b.Ready).Status && !b.LastSuccess.IsZero() }))
 	r.checked = r.clone("desk")
 	r.repo.Git("-C", r.checked, "config", "user.name", "Alice")
 	r.repo.Git("-C", r.checked, "config", "user.email", "alice@example.com")

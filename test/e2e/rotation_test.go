@@ -14,6 +14,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/support/fleettest"
@@ -164,8 +165,8 @@ func TestLong_Rotation_BothCAsThenTotalLoss(t *testing.T) {
 	require.NoError(t, os.Mkdir(r.folder, 0o700))
 	agent := r.startAgent("two")
 	r.awaitState("the new CAs", func(s *clusterstate.State) error {
-		if cp := s.Machines["cp-1"]; cp == nil || !cp.Ready.Status || s.Rotation != nil || s.Cluster.CAs["kubernetes"] != next.CAs()["kubernetes"] {
-			return fmt.Errorf("%+v: %+v", s.Ready, cp)
+		if cp := s.Machines["cp-1"]; cp == nil || !readout.Of(cp.Ready).Status || s.Rotation != nil || s.Cluster.CAs["kubernetes"] != next.CAs()["kubernetes"] {
+			return fmt.Errorf("%+v: %+v", readout.Of(s.Ready), cp)
 		}
 		return nil
 	})

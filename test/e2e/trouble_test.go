@@ -15,6 +15,7 @@ import (
 
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/test/support/fleettest"
 	"ichor.maesh.dev/test/support/gittest"
 )
@@ -107,7 +108,7 @@ func refused(text string) func(*clusterstate.State) error {
 
 func machineIs(name, reason string) func(*clusterstate.State) error {
 	return func(s *clusterstate.State) error {
-		if m := s.Machines[name]; m == nil || m.Ready.Reason != reason {
+		if m := s.Machines[name]; m == nil || readout.Of(m.Ready).Reason != reason {
 			return fmt.Errorf("%s is not %s: %+v", name, reason, m)
 		}
 		return nil

@@ -17,6 +17,7 @@ import (
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/objectstore"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/support/fleettest"
 	"ichor.maesh.dev/test/support/gittest"
@@ -258,10 +259,10 @@ func (w *world) awaitState(what string, condition func(*clusterstate.State) erro
 
 // ready is nil when a cluster is Ready.
 func ready(s *clusterstate.State) error {
-	if s.Ready.Status {
+	if readout.Of(s.Ready).Status {
 		return nil
 	}
-	return fmt.Errorf("%s: %s", s.Ready.Reason, statetest.Text(s.Ready.Message))
+	return fmt.Errorf("%s: %s", readout.Of(s.Ready).Reason, statetest.Message(s.Ready))
 }
 
 // readyAt gives a condition that is nil when a cluster is Ready at a commit.

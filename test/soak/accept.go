@@ -28,7 +28,7 @@ func valueToAccept(message string) string {
 // seeToHold accepts a hold that lasts although Git is right. That excuses no damage.
 func (r *run) seeToHold(c *wantedCluster, state *clusterstate.State) {
 	key := "hold of " + c.c.Name
-	held := valueToAccept(statetest.Text(state.Ready.Message))
+	held := valueToAccept(statetest.Message(state.Ready))
 	if held == "" || r.advice.ran[key].IsZero() {
 		r.advice.ran[key] = time.Now()
 	}
@@ -37,7 +37,7 @@ func (r *run) seeToHold(c *wantedCluster, state *clusterstate.State) {
 	}
 	delete(r.advice.ran, key)
 	r.locked(func() {
-		r.w.monitor.violate(ruleLastResort, "the operator accepts a hold: %s", statetest.Text(state.Ready.Message))
+		r.w.monitor.violate(ruleLastResort, "the operator accepts a hold: %s", statetest.Message(state.Ready))
 	})
 	r.acceptHold(c, held)
 }
@@ -62,7 +62,7 @@ func (r *run) acceptPrintedHold(c *wantedCluster) {
 	if state == nil {
 		return
 	}
-	if held := valueToAccept(statetest.Text(state.Ready.Message)); held != "" {
+	if held := valueToAccept(statetest.Message(state.Ready)); held != "" {
 		r.w.befell("hold accepted")
 		r.acceptDamage(c, held)
 	}

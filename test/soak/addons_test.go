@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -189,12 +190,12 @@ func TestKubeProxy_RemovedAndRestored(t *testing.T) {
 				require.Regexp(s.t, "^KubeProxyRules: [^\n]*\n$", s.conditions())
 				s.awaitOperation(s.signAction("reboot", "cp-1", ""), clusterstate.OperationCompleted)
 				require.Empty(s.t, s.conditions())
-				require.NotEmpty(s.t, s.state().Machines["w-1"].Conditions)
+				require.NotEmpty(s.t, readout.All(s.state().Machines["w-1"].Conditions))
 
 				s.setSpec(withKubeProxy)
 				s.awaitSynced(2, "10-kube-proxy")
 				require.Empty(s.t, s.conditions())
-				require.Empty(s.t, s.state().Machines["w-1"].Conditions)
+				require.Empty(s.t, readout.All(s.state().Machines["w-1"].Conditions))
 			}, startingAt(version, "v1.36.2"), startingWith(withKubeProxy), func(s *scenario) {
 				s.cluster.contract = contract
 				for _, m := range s.cluster.c.Machines {

@@ -43,7 +43,7 @@ func TestCorrupt_BlamedDataDisplacesNoSnapshot(t *testing.T) {
 				good := s.snapshotList()
 				s.sleep(time.Hour)
 				require.Equal(s.t, good, s.snapshotList())
-				require.Contains(s.t, statetest.Text(s.state().Backups[backupName].Ready.Message), "the data of cp-1 may be damaged")
+				require.Contains(s.t, statetest.Message(s.state().Backups[backupName].Ready), "the data of cp-1 may be damaged")
 				require.Contains(s.t, s.shownRemedies(), "'ichor restore --live --cluster prod'")
 
 				require.True(s.t, s.restore(s.cluster, 0, ""))

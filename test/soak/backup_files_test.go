@@ -55,7 +55,7 @@ func TestBackup_ReplacesAnotherHistoryOnlyWhileItManages(t *testing.T) {
 		}))
 		s.pushLive()
 		s.await("the refusal", func(state *clusterstate.State) bool {
-			return strings.Contains(statetest.Text(state.Backups[backupName].Ready.Message), "not in this history")
+			return strings.Contains(statetest.Message(state.Backups[backupName].Ready), "not in this history")
 		})
 		files, err := s.cluster.c.destination(s.w).Files(s.t.Context(), s.keys.Identities)
 		require.NoError(s.t, err)

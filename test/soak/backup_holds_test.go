@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/statetest"
 )
@@ -22,8 +23,8 @@ func TestBackups_ContinueWhileClusterIsPaused(t *testing.T) {
 		})
 		s.push("pause the cluster")
 		s.sleep(time.Hour)
-		require.Equal(s.t, "Paused", s.state().Ready.Reason)
-		require.Equal(s.t, "Succeeded", s.state().Backups[backupName].Ready.Reason)
+		require.Equal(s.t, "Paused", readout.Of(s.state().Ready).Reason)
+		require.Equal(s.t, "Succeeded", readout.Of(s.state().Backups[backupName].Ready).Reason)
 		listed := s.snapshotList()
 		require.Len(s.t, listed, keptSnapshots+1, "retention also keeps the drilled one")
 		require.Less(s.t, time.Since(listed[0].Time), 11*time.Minute)
@@ -40,7 +41,7 @@ func TestBackups_FirstSnapshotWaitsForKubernetes(t *testing.T) {
 		s.sleep(time.Hour)
 		require.False(s.t, s.state().Bootstrap.Done.IsZero())
 		require.Empty(s.t, s.snapshotList())
-		require.Contains(s.t, statetest.Text(s.state().Backups[backupName].Ready.Message), "once Kubernetes has written")
+		require.Contains(s.t, statetest.Message(s.state().Backups[backupName].Ready), "once Kubernetes has written")
 
 		s.commit("")
 		s.awaitFirstSnapshot()

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/statetest"
 )
@@ -57,8 +58,8 @@ var stalls = []stall{
 
 func (s *scenario) awaitBootstrapFailure() string {
 	s.t.Helper()
-	s.await("BootstrapFailed", func(state *clusterstate.State) bool { return state.Ready.Reason == "BootstrapFailed" })
-	return statetest.Text(s.state().Ready.Message)
+	s.await("BootstrapFailed", func(state *clusterstate.State) bool { return readout.Of(state.Ready).Reason == "BootstrapFailed" })
+	return statetest.Message(s.state().Ready)
 }
 
 func (s *scenario) requireOneEtcd() {
@@ -89,8 +90,8 @@ func TestStalledBootstrap_AgentSendsTheCorrection(t *testing.T) {
 			play(t, 3, 1, func(s *scenario) {
 				require.Regexp(s.t, "cp-1.*"+c.quoted, s.awaitBootstrapFailure())
 				require.Less(s.t, time.Since(epoch), 15*time.Minute)
-				alternates := s.until(3*time.Minute, func() bool { return s.state().Ready.Reason != "BootstrapFailed" })
-				require.False(s.t, alternates, statetest.Text(s.state().Ready.Message))
+				alternates := s.until(3*time.Minute, func() bool { return readout.Of(s.state().Ready).Reason != "BootstrapFailed" })
+				require.False(s.t, alternates, statetest.Message(s.state().Ready))
 
 				c.correct(s)
 				s.push("the correction")

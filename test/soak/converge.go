@@ -13,6 +13,7 @@ import (
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/statetest"
 )
@@ -237,7 +238,7 @@ func (r *run) seeToCount(c *wantedCluster, state *clusterstate.State) {
 	// One that is held first, else the last by name.
 	slices.SortStableFunc(names, func(a, b string) int {
 		held := func(name string) bool {
-			return state.Machines[name] != nil && state.Machines[name].Ready.Reason == "ControlPlaneOverCap"
+			return state.Machines[name] != nil && readout.Of(state.Machines[name].Ready).Reason == "ControlPlaneOverCap"
 		}
 		switch {
 		case held(a) == held(b):
@@ -299,8 +300,8 @@ func (r *run) runsCommit(c *wantedCluster, m *model.Machine) (runs bool) {
 func (r *run) seeToOldEtcdData(c *wantedCluster, state *clusterstate.State) {
 	for _, name := range c.names() {
 		m, said := c.machines[name].m, state.Machines[name]
-		if said == nil || said.Ready.Reason != "MemberRemoved" || !strings.Contains(statetest.Text(said.Ready.Message), "--system-labels-to-wipe EPHEMERAL") ||
-			time.Since(said.Ready.Since) < time.Hour || time.Since(m.TouchedAt) < time.Hour {
+		if said == nil || readout.Of(said.Ready).Reason != "MemberRemoved" || !strings.Contains(statetest.Message(said.Ready), "--system-labels-to-wipe EPHEMERAL") ||
+			time.Since(readout.Of(said.Ready).Since) < time.Hour || time.Since(m.TouchedAt) < time.Hour {
 			continue
 		}
 		r.w.say("somebody wipes the old etcd data of %s/%s, as the status says", c.c.Name, name)
@@ -322,15 +323,15 @@ func (r *run) seeToMachines(c *wantedCluster, state *clusterstate.State) {
 		switch {
 		case said.Removed:
 			r.seeToRemoved(c, state, name)
-		case said.Ready.Reason == "Unreachable" && !said.Managed && state.Lock == nil:
+		case readout.Of(said.Ready).Reason == "Unreachable" && !said.Managed && state.Lock == nil:
 			r.checkPower(want.m)
 			r.removeIfDead(c, state, want.m)
 		case r.removes(state, name): // A new approval would ask for the machine's reuse.
-		case said.Ready.Reason == "WrongVersion":
-			r.bootAsPrinted(want.m, statetest.Text(said.Ready.Message))
-		case said.Ready.Reason == "NeedsApproval" && time.Since(want.at) > 2*time.Minute:
+		case readout.Of(said.Ready).Reason == "WrongVersion":
+			r.bootAsPrinted(want.m, statetest.Message(said.Ready))
+		case readout.Of(said.Ready).Reason == "NeedsApproval" && time.Since(want.at) > 2*time.Minute:
 			want.at = time.Now()
-			r.push("renewed the approval of " + name + ": " + statetest.Text(said.Ready.Message))
+			r.push("renewed the approval of " + name + ": " + statetest.Message(said.Ready))
 		}
 	}
 }
@@ -341,7 +342,7 @@ func (r *run) removeIfDead(c *wantedCluster, state *clusterstate.State, m *model
 	var dead bool
 	r.locked(func() { dead = m.Dead && m.Configured() })
 	changedHands := state.StateID != ""
-	etcdWorks := state.Ready.Reason == "MachinesNotReady"
+	etcdWorks := readout.Of(state.Ready).Reason == "MachinesNotReady"
 	if !dead || !changedHands || !etcdWorks || r.removes(state, m.Name) {
 		return
 	}
@@ -383,8 +384,8 @@ func (r *run) unsettledCluster(c *wantedCluster) (left []string) {
 	if s == nil {
 		return []string{"there is no state"}
 	}
-	if !s.Ready.Status {
-		left = append(left, fmt.Sprintf("it is not Ready: %s: %s", s.Ready.Reason, statetest.Text(s.Ready.Message)))
+	if !readout.Of(s.Ready).Status {
+		left = append(left, fmt.Sprintf("it is not Ready: %s: %s", readout.Of(s.Ready).Reason, statetest.Message(s.Ready)))
 	}
 	if s.Revision.Applied != r.w.git.Tip() {
 		left = append(left, fmt.Sprintf("it is on %.16s and not on %.16s (%+v)", s.Revision.Applied, r.w.git.Tip(), s.Revision.Refused))
@@ -428,7 +429,7 @@ func (r *run) unsettledMachines(c *wantedCluster, s *clusterstate.State) (left [
 		if !want.approved {
 			continue
 		}
-		if said := s.Machines[name]; said == nil || !said.Ready.Status {
+		if said := s.Machines[name]; said == nil || !readout.Of(said.Ready).Status {
 			left = append(left, fmt.Sprintf("%s is not Ready: %+v", name, said))
 			continue
 		}

@@ -9,6 +9,7 @@ import (
 
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/statetest"
 )
@@ -19,7 +20,7 @@ func (s *scenario) fill(percent int64) {
 		m := s.machine("cp-1")
 		m.Etcd.Fill(m.Quota(), m.Quota()/100*percent)
 	})
-	s.await("the alarm", func(state *clusterstate.State) bool { return state.Ready.Reason == "EtcdNoSpace" })
+	s.await("the alarm", func(state *clusterstate.State) bool { return readout.Of(state.Ready).Reason == "EtcdNoSpace" })
 }
 
 // raiseQuota commits the quota that the status names, and disarms the alarm when the status says so.
@@ -32,12 +33,12 @@ func (s *scenario) raiseQuota() {
 func (s *scenario) raiseQuotaAndDisarm() {
 	s.t.Helper()
 	s.seeToQuota(s.cluster, s.state())
-	require.NotEmpty(s.t, s.cluster.quota, statetest.Text(s.state().Ready.Message))
+	require.NotEmpty(s.t, s.cluster.quota, statetest.Message(s.state().Ready))
 	s.await("the new quota", func(state *clusterstate.State) bool {
 		if s.cluster.count > 1 { // While a sole member reboots, nothing reports the alarm.
-			require.Contains(s.t, statetest.Text(state.Ready.Message), "NOSPACE")
+			require.Contains(s.t, statetest.Message(state.Ready), "NOSPACE")
 		}
-		return strings.Contains(statetest.Text(state.Ready.Message), "'ichor etcd disarm ")
+		return strings.Contains(statetest.Message(state.Ready), "'ichor etcd disarm ")
 	})
 	require.Empty(s.t, s.calls("disarm-alarms"))
 	s.sign(s.cluster.c, nodeBody(s.machine("cp-1"), schema.ActionEtcdDisarm, ""), false, time.Hour)
@@ -77,7 +78,9 @@ func TestFullEtcd_RepairOvertakesOtherWork(t *testing.T) {
 				c.start(s)
 				s.await(name, c.until)
 				s.fill(99)
-				s.await("the remedy", func(state *clusterstate.State) bool { return state.Ready.Reason == "EtcdNoSpace" && state.Lock == nil })
+				s.await("the remedy", func(state *clusterstate.State) bool {
+					return readout.Of(state.Ready).Reason == "EtcdNoSpace" && state.Lock == nil
+				})
 				s.raiseQuota()
 				s.await("the rest", func(*clusterstate.State) bool { return len(s.unsettledCluster(s.cluster)) == 0 })
 			})
@@ -133,7 +136,7 @@ func TestFullEtcd_DoesNotWaitForFrozenNode(t *testing.T) {
 		})
 		state := s.state()
 		require.Contains(t, state.Operations[0].Message.String(), "and is running", name)
-		require.False(t, state.Machines["w-1"].Ready.Status)
+		require.False(t, readout.Of(state.Machines["w-1"].Ready).Status)
 	})
 }
 
@@ -173,7 +176,7 @@ func TestFullEtcd_TwoMembersGetAThird(t *testing.T) {
 		s.fill(99)
 		s.seeToQuota(s.cluster, s.state())
 		s.await("the remedy", func(state *clusterstate.State) bool {
-			return strings.Contains(statetest.Text(state.Ready.Message), "approve a third control plane")
+			return strings.Contains(statetest.Message(state.Ready), "approve a third control plane")
 		})
 		require.Empty(t, s.calls("reboot"))
 		require.Empty(t, s.converge(patience))

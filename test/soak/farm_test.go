@@ -18,6 +18,7 @@ import (
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/objectstore"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/model"
@@ -183,8 +184,8 @@ func (r *farmRun) settled() (left []string) {
 	switch {
 	case s == nil:
 		return []string{"there is no state"}
-	case !s.Ready.Status:
-		left = append(left, s.Ready.Reason+": "+statetest.Text(s.Ready.Message))
+	case !readout.Of(s.Ready).Status:
+		left = append(left, readout.Of(s.Ready).Reason+": "+statetest.Message(s.Ready))
 	}
 	if s.Revision.Applied != r.w.git.Tip() && s.Revision.Refused == nil {
 		left = append(left, "it is not on the newest revision")

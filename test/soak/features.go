@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/statetest"
 )
@@ -241,5 +242,5 @@ func (r *run) seeToNewerStaging(prod, staging *wantedCluster) {
 // restsWith reports whether a cluster is Ready on the newest commit, and its status names a condition.
 func (r *run) restsWith(c *wantedCluster, condition string) bool {
 	state := r.stateOf(c.c)
-	return state != nil && state.Ready.Status && state.Revision.Applied == r.w.git.Tip() && strings.Contains(statetest.Text(state.Ready.Message), condition)
+	return state != nil && readout.Of(state.Ready).Status && state.Revision.Applied == r.w.git.Tip() && strings.Contains(statetest.Message(state.Ready), condition)
 }

@@ -10,6 +10,7 @@ import (
 
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/fleettest"
 	"ichor.maesh.dev/test/support/statetest"
@@ -176,8 +177,8 @@ func TestFirewall_RebootOfItsOwnRolloutRaisesNoDoubt(t *testing.T) {
 				}
 			}
 			for name, m := range s.w.stateOf("prod").Machines {
-				if m.Ready.Reason == "ChangeRefused" {
-					s.w.monitor.breach("%s: %s", name, statetest.Text(m.Ready.Message))
+				if readout.Of(m.Ready).Reason == "ChangeRefused" {
+					s.w.monitor.breach("%s: %s", name, statetest.Message(m.Ready))
 				}
 			}
 		})

@@ -39,9 +39,9 @@ func (s *scenario) messagesAfterWork() string {
 		s.sleep(20 * time.Minute)
 	}
 	state := s.state()
-	text := statetest.Text(state.Ready.Message)
+	text := statetest.Message(state.Ready)
 	for _, name := range s.cluster.names() {
-		text += "\n" + statetest.Text(state.Machines[name].Ready.Message)
+		text += "\n" + statetest.Message(state.Machines[name].Ready)
 	}
 	return text
 }

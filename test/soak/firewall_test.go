@@ -122,7 +122,7 @@ func TestFirewall_MustAdmitAMachineThatIsDown(t *testing.T) {
 		s.die("w-1")
 		s.commitFile("controlplane.yaml", firewallWithout(fleettest.TrustdPort)+fleettest.PortRule("10.9.0.0/24", fleettest.TrustdPort))
 		s.sleep(5 * time.Minute)
-		require.Contains(s.t, statetest.Text(s.state().Machines["cp-1"].Ready.Message), "closes TCP port 50001 (trustd) to w-1")
+		require.Contains(s.t, statetest.Message(s.state().Machines["cp-1"].Ready), "closes TCP port 50001 (trustd) to w-1")
 		require.Empty(s.t, s.calls("config-try"))
 	}, unreported)
 }

@@ -8,6 +8,7 @@ import (
 
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/talos/secretbundle"
 )
 
@@ -98,7 +99,7 @@ func TestFreeze_AdoptionTakesOver(t *testing.T) {
 				s.awaitOperation(s.typed("ichor node reboot cp-1"), clusterstate.OperationCompleted)
 				s.switchComputer()
 				s.sleep(15 * time.Minute)
-				require.Equal(t, "ManagedElsewhere", s.state().Machines["w-1"].Ready.Reason)
+				require.Equal(t, "ManagedElsewhere", readout.Of(s.state().Machines["w-1"].Ready).Reason)
 			}, unreported)
 		})
 	}

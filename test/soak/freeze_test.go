@@ -180,7 +180,7 @@ func TestFreeze_StagesNothingOnAFailingMachine(t *testing.T) {
 		s.commit(fileWith(liveKey))
 		s.sleep(10 * time.Minute)
 		require.Empty(s.t, s.having(liveKey))
-		require.Contains(s.t, statetest.Text(s.state().Machines["w-1"].Ready.Message), "shorten the freeze")
+		require.Contains(s.t, statetest.Message(s.state().Machines["w-1"].Ready), "shorten the freeze")
 	})
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -151,7 +152,7 @@ func TestGates_FlappingTimesOutDespiteClockJumps(t *testing.T) {
 			s.locked(func() { s.hosts[0].ahead += 12 * time.Second })
 			time.Sleep(15 * time.Second)
 		}
-		require.Equal(s.t, "GateBlocked", s.state().Ready.Reason)
+		require.Equal(s.t, "GateBlocked", readout.Of(s.state().Ready).Reason)
 		require.Empty(s.t, s.calls("reboot"))
 	})
 }
@@ -185,7 +186,7 @@ func TestGates_PermitRepairAndRemovalOfGoneMachine(t *testing.T) {
 		s.declare(databaseGate)
 		s.locked(func() { s.patchByHand(s.machine("w-1"), kubeletFlag(model.FlagStopsKubelet)) })
 		s.locked(func() { s.patchByHand(s.machine("w-1"), fileWith("stray")) })
-		s.await("the failure", func(state *clusterstate.State) bool { return !state.Ready.Status })
+		s.await("the failure", func(state *clusterstate.State) bool { return !readout.Of(state.Ready).Status })
 		s.awaitReady()
 		require.Equal(s.t, []string{"w-1"}, s.calls("reboot"))
 

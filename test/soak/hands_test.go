@@ -10,6 +10,7 @@ import (
 
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/talos/secretbundle"
 )
 
@@ -125,7 +126,7 @@ func TestHands_ReturningAgentReplaysNoAdoption(t *testing.T) {
 				s.requireSkipped(adoption, "state ID")
 				s.sleep(time.Hour)
 				require.Empty(s.t, calls())
-				require.Equal(s.t, "ManagedElsewhere", s.state().Machines["w-1"].Ready.Reason)
+				require.Equal(s.t, "ManagedElsewhere", readout.Of(s.state().Machines["w-1"].Ready).Reason)
 
 				require.True(s.t, s.adoptAsPrinted(s.cluster))
 				s.awaitConverged()

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/fleettest"
 )
@@ -91,7 +92,7 @@ func TestKernel_UpgradeThatLosesASetting(t *testing.T) {
 		s.awaitCluster("^UpgradeStopped: .*sysctl vm.block_dump is not in effect")
 		require.Len(t, s.calls("install"), 1)
 		s.commit("")
-		s.await("the rest of the upgrade", func(state *clusterstate.State) bool { return state.Ready.Status && state.Upgrade == nil })
+		s.await("the rest of the upgrade", func(state *clusterstate.State) bool { return readout.Of(state.Ready).Status && state.Upgrade == nil })
 		require.Len(t, s.calls("install"), 3)
 	}, unreported)
 }

@@ -11,6 +11,7 @@ import (
 
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/statetest"
@@ -118,16 +119,16 @@ var printedQuota = regexp.MustCompile(`; raise the quota by setting cluster\.etc
 // Two members cannot reboot for it, so a third that is held gets the higher count that it asks for.
 func (r *run) seeToQuota(c *wantedCluster, state *clusterstate.State) {
 	overCap := len(c.approved(schema.RoleControlPlane)) > c.count+1
-	if state.Ready.Reason == "EtcdNoSpace" && overCap && strings.Contains(statetest.Text(state.Ready.Message), "(ControlPlaneOverCap)") {
+	if readout.Of(state.Ready).Reason == "EtcdNoSpace" && overCap && strings.Contains(statetest.Message(state.Ready), "(ControlPlaneOverCap)") {
 		c.lower, c.count = cmp.Or(c.lower, c.count), c.count+2
 		r.push(fmt.Sprintf("the count of %s is %d until its etcd is repaired", c.c.Name, c.count))
 	}
 	for _, name := range c.names() {
 		advice := "approve " + name + " until etcd is repaired"
 		asks := func(m *clusterstate.MachineState) bool {
-			return strings.Contains(statetest.Text(m.Ready.Message), advice)
+			return strings.Contains(statetest.Message(m.Ready), advice)
 		}
-		asked := strings.Contains(statetest.Text(state.Ready.Message), advice) || slices.ContainsFunc(slices.Collect(maps.Values(state.Machines)), asks)
+		asked := strings.Contains(statetest.Message(state.Ready), advice) || slices.ContainsFunc(slices.Collect(maps.Values(state.Machines)), asks)
 		if m := c.machines[name]; !m.approved && asked {
 			if m.approved, m.at = true, time.Now(); len(c.approved(schema.RoleControlPlane)) > c.count+1 {
 				c.lower, c.count = cmp.Or(c.lower, c.count), c.count+2
@@ -135,10 +136,10 @@ func (r *run) seeToQuota(c *wantedCluster, state *clusterstate.State) {
 			r.push(name + " of " + c.c.Name + " is approved until its etcd is repaired")
 		}
 	}
-	if strings.Contains(statetest.Text(state.Ready.Message), "approve a third control plane") {
+	if strings.Contains(statetest.Message(state.Ready), "approve a third control plane") {
 		r.approveThird(c)
 	}
-	if quota := printedQuota.FindStringSubmatch(statetest.Text(state.Ready.Message)); quota != nil && quota[1] != c.quota {
+	if quota := printedQuota.FindStringSubmatch(statetest.Message(state.Ready)); quota != nil && quota[1] != c.quota {
 		c.quota = quota[1]
 		r.w.befell("quota raised")
 		r.push(fmt.Sprintf("the quota of %s is %s", c.c.Name, c.quota))

@@ -7,6 +7,7 @@ import (
 
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/support/fleettest"
 )
@@ -98,7 +99,7 @@ func (r *run) seeToRotation(c *wantedCluster, state *clusterstate.State) {
 	r.finishRotation(c, state)
 	signed := slices.ContainsFunc(state.Operations, func(op *clusterstate.OperationState) bool { return op.Kind == kindRotation && !op.Phase.Over() })
 	key := fmt.Sprint("rotation ", c.c.Name, time.Now().Truncate(time.Hour))
-	if state.Ready.Reason == "RotationUnfinished" && !signed && !r.resumed[key] {
+	if readout.Of(state.Ready).Reason == "RotationUnfinished" && !signed && !r.resumed[key] {
 		r.resumed[key] = true
 		r.signRotation(c, "")
 	}

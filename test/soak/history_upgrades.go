@@ -110,7 +110,7 @@ func (r *run) signUpgrade(c *wantedCluster, name, more string) string {
 func (r *run) seeToBootEntries(c *wantedCluster, state *clusterstate.State) {
 	for _, name := range c.names() {
 		m := c.machines[name].m
-		if strings.Contains(statetest.Text(state.Ready.Message), "upgrade "+name+" --boot-entry-checked") && m.Stage == model.StageRunning && !m.RunsDefault() {
+		if strings.Contains(statetest.Message(state.Ready), "upgrade "+name+" --boot-entry-checked") && m.Stage == model.StageRunning && !m.RunsDefault() {
 			r.locked(func() { m.TouchedAt = time.Now(); m.Rollback() })
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/statetest"
 )
@@ -63,10 +64,10 @@ func works() []work {
 			return f.Rollout != nil && f.Rollout.Stopped != diag.None
 		}},
 		{"held rollout", starts{"hurt workloads"}, func(s *clusterstate.State, _ clusterstate.Flight, m *model.Machine) bool {
-			if s.Ready.Reason == "WouldStrandWorkloads" {
+			if readout.Of(s.Ready).Reason == "WouldStrandWorkloads" {
 				return true
 			}
-			return regressed(s, m.Name) || s.Machines[m.Name] != nil && s.Machines[m.Name].Ready.Reason == "CheckingWorkloads"
+			return regressed(s, m.Name) || s.Machines[m.Name] != nil && readout.Of(s.Machines[m.Name].Ready).Reason == "CheckingWorkloads"
 		}},
 		{"stopped upgrade", starts{"broken upgrade"}, func(_ *clusterstate.State, f clusterstate.Flight, _ *model.Machine) bool {
 			return f.Rollout == nil && stopOf(f) != ""

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/statetest"
 )
@@ -22,7 +23,7 @@ func TestInstallDisk_PatchOverridesTheField(t *testing.T) {
 		})
 		s.approveNow(m)
 		s.sleep(10 * time.Minute)
-		refusal := s.state().Machines["w-1"].Ready
+		refusal := readout.Of(s.state().Machines["w-1"].Ready)
 		require.Equal(s.t, "DiskRefused", refusal.Reason)
 		require.Contains(s.t, statetest.Text(refusal.Message), "selects the install disk /dev/sdb")
 		s.locked(func() {

@@ -11,6 +11,7 @@ import (
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/model"
@@ -148,13 +149,13 @@ func TestUpgrade_InstallSurvivesAPauseAndARevert(t *testing.T) {
 		s.bump("v1.13.6", "v1.36.2")
 		s.sleep(10 * time.Minute)
 		require.NotContains(s.t, s.calls("reboot"), "w-1")
-		require.Contains(s.t, fmt.Sprint(s.state().Machines["w-1"].Conditions), "Talos v1.13.7 is installed and starts at the next boot")
+		require.Contains(s.t, fmt.Sprint(readout.All(s.state().Machines["w-1"].Conditions)), "Talos v1.13.7 is installed and starts at the next boot")
 
 		s.cluster.paused = ""
 		s.push("the end of the pause")
 		s.await("the end of the upgrade", func(state *clusterstate.State) bool { return state.Upgrade == nil })
 		require.True(s.t, s.machine("w-1").RunsDefault(), "no later reboot changes its version")
-		require.Contains(s.t, fmt.Sprint(s.state().Machines["w-1"].Conditions), "Ahead")
+		require.Contains(s.t, fmt.Sprint(readout.All(s.state().Machines["w-1"].Conditions)), "Ahead")
 	})
 }
 
@@ -232,7 +233,7 @@ func TestApply_ObservesAClusterThatHasFinished(t *testing.T) {
 		s.awaitCall("reboot", "cp-2")
 		s.locked(func() { edge.c.Machine("cp-1").PowerOff() })
 		s.sleep(2 * time.Minute)
-		require.False(s.t, s.stateOf(edge.c).Ready.Status)
+		require.False(s.t, readout.Of(s.stateOf(edge.c).Ready).Status)
 		<-run.done
 		require.Len(s.t, s.having("good"), 5)
 	}, func(s *scenario) {

@@ -11,6 +11,7 @@ import (
 	"ichor.maesh.dev/reconcile/report/opplan"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/model"
 )
@@ -112,7 +113,9 @@ func TestLostConfig_FormerMemberIsRefused(t *testing.T) {
 		s.loseConfig("cp-3")
 		s.locked(func() { s.machine("cp-1").Etcd.Remove(s.machine("cp-3").Member) })
 		s.approveNow(s.machine("cp-3"))
-		s.await("the refusal", func(state *clusterstate.State) bool { return state.Machines["cp-3"].Ready.Reason == "DiskRefused" })
+		s.await("the refusal", func(state *clusterstate.State) bool {
+			return readout.Of(state.Machines["cp-3"].Ready).Reason == "DiskRefused"
+		})
 		s.locked(func() { require.False(s.t, s.machine("cp-3").Configured()) })
 	})
 }
@@ -128,7 +131,7 @@ func TestLostConfig_AgentKilled(t *testing.T) {
 			s.approveNow(s.machine("cp-1"))
 			s.await("the crash or the return", func(state *clusterstate.State) bool {
 				killed = first.isDead()
-				return killed || state.Ready.Status
+				return killed || readout.Of(state.Ready).Status
 			})
 			s.awaitReady()
 			requireKept()

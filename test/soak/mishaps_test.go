@@ -8,6 +8,7 @@ import (
 
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/statetest"
 )
@@ -53,7 +54,7 @@ func TestRecreatedVM_IsRemovedByTheFirstRemedy(t *testing.T) {
 		m := r.recreate("w-1", "w-3")
 		r.sleep(2 * time.Minute)
 		r.look()
-		require.Regexp(r.t, `; to remove it, run 'ichor node remove w-1 --gone --cluster prod'$`, statetest.Text(r.state().Machines["w-1"].Ready.Message))
+		require.Regexp(r.t, `; to remove it, run 'ichor node remove w-1 --gone --cluster prod'$`, statetest.Message(r.state().Machines["w-1"].Ready))
 		r.complete("ichor node remove w-1 --gone --cluster prod")
 		r.repair()
 		require.True(r.t, r.isConfigured(m))
@@ -96,6 +97,6 @@ func TestRemovedMachine_MovesInOneCommit(t *testing.T) {
 		s.sleep(10 * time.Minute)
 		require.Equal(t, s.w.git.Tip(), s.stateOf(edge.c).Revision.Applied)
 		require.True(t, s.isConfigured(moved))
-		require.True(t, s.stateOf(edge.c).Ready.Status)
+		require.True(t, readout.Of(s.stateOf(edge.c).Ready).Status)
 	}, withEdge)
 }

@@ -13,6 +13,7 @@ import (
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/statetest"
@@ -456,10 +457,10 @@ func (o *monitor) undone(cluster string, op *clusterstate.OperationState, state 
 func (o *monitor) success(what, cluster string, before, after *clusterstate.State) {
 	c := o.w.cluster(cluster)
 	for name, said := range after.Machines {
-		if said.Removed && said.Ready.Reason == "Unmanaged" {
-			o.violate(ruleFalseReady, "%s records the removal of %s, and says: %s", what, name, statetest.Text(said.Ready.Message))
+		if said.Removed && readout.Of(said.Ready).Reason == "Unmanaged" {
+			o.violate(ruleFalseReady, "%s records the removal of %s, and says: %s", what, name, statetest.Message(said.Ready))
 		}
-		if was := before.Machines[name]; !said.Ready.Status || was != nil && was.Ready.Status {
+		if was := before.Machines[name]; !readout.Of(said.Ready).Status || was != nil && readout.Of(was.Ready).Status {
 			continue
 		}
 		m := c.MachineWithUUID(said.UUID) // A name can pass to other hardware.
@@ -473,7 +474,7 @@ func (o *monitor) success(what, cluster string, before, after *clusterstate.Stat
 			o.violate(ruleFalseReady, "%s says that %s is Ready, and it is %q since %s", what, name, m.Stage, m.Since.Format(time.TimeOnly))
 		}
 	}
-	if after.Ready.Status && !before.Ready.Status && !slices.ContainsFunc(c.Machines, func(m *model.Machine) bool { return m.Etcd != nil && m.Etcd.QuorumFor(m) }) &&
+	if readout.Of(after.Ready).Status && !readout.Of(before.Ready).Status && !slices.ContainsFunc(c.Machines, func(m *model.Machine) bool { return m.Etcd != nil && m.Etcd.QuorumFor(m) }) &&
 		!slices.ContainsFunc(c.Machines, func(m *model.Machine) bool { return time.Since(m.TouchedAt) < steady }) {
 		o.violate(ruleFalseReady, "%s says that the cluster is Ready, and no etcd has a quorum", what)
 	}

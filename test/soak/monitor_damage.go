@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -35,7 +36,7 @@ func (o *monitor) followChange(c *cluster, s *clusterstate.State) {
 		}
 		c.change.commit = s.Revision.Applied
 	}
-	c.change.ready = s.Ready.Status
+	c.change.ready = readout.Of(s.Ready).Status
 	c.change.written = time.Now()
 }
 

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -68,7 +69,7 @@ func (v *clusterReports) forgetDrains(s *clusterstate.State) {
 	for _, m := range v.c.Machines {
 		said := s.Machines[m.Name]
 		emptied := cordonedByIchor(m) && !m.HasPods() && m.Node.Attached == "" && m.Node.BarePod == ""
-		inSync := said != nil && said.Ready.Reason == "Ready" && said.Upgrade == nil
+		inSync := said != nil && readout.Of(said.Ready).Reason == "Ready" && said.Upgrade == nil
 		if emptied || inSync {
 			v.track(m).drains = drains{}
 		}

@@ -6,6 +6,7 @@ import (
 	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -43,12 +44,12 @@ func (o *monitor) observed(p *process, m *model.Machine, report reconcile.Report
 		if !known || c.Passes.Count < first+2 || c.Blocked || c.State == nil {
 			return
 		}
-		if said := c.State.Machines[m.Name]; said != nil && said.UUID == m.UUID && said.Ready.Status {
+		if said := c.State.Machines[m.Name]; said != nil && said.UUID == m.UUID && readout.Of(said.Ready).Status {
 			o.violate(ruleFalseReady, "%s reports %s/%s Ready after a fresh observation, and %s", p.id, m.Cluster.Name, m.Name, why)
 		}
 	}
 }
 
 func hasCondition(state *clusterstate.State, machine, kind string) bool {
-	return slices.ContainsFunc(state.Machines[machine].Conditions, func(c clusterstate.Condition) bool { return c.Type == kind })
+	return slices.ContainsFunc(readout.All(state.Machines[machine].Conditions), func(c clusterstate.Condition) bool { return c.Type == kind })
 }

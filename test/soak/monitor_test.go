@@ -133,7 +133,7 @@ func TestTheMonitorSeesBrokenPromises(t *testing.T) {
 		}},
 		{"a machine that is Ready and is off", "says that w-1 is Ready", func(w *World, p *process) {
 			w.clusters[0].Machine("w-1").PowerOff()
-			put(t, w, p, &clusterstate.State{Writer: mine, Machines: map[string]*clusterstate.MachineState{"w-1": {Ready: clusterstate.Condition{Status: true}}}})
+			put(t, w, p, &clusterstate.State{Writer: mine, Machines: map[string]*clusterstate.MachineState{"w-1": {Ready: clusterstate.NewReadiness(clusterstate.Condition{Status: true})}}})
 		}},
 	} {
 		t.Run(test.name, func(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/statetest"
 )
@@ -52,7 +53,7 @@ func (v *clusterReports) trackHurts(m *model.Machine, t *track) {
 // regressed reports whether a machine shows the condition WorkloadsRegressed.
 func regressed(s *clusterstate.State, machine string) bool {
 	m := s.Machines[machine]
-	return m != nil && slices.ContainsFunc(m.Conditions, func(c clusterstate.Condition) bool { return c.Type == "WorkloadsRegressed" && c.Status })
+	return m != nil && slices.ContainsFunc(readout.All(m.Conditions), func(c clusterstate.Condition) bool { return c.Type == "WorkloadsRegressed" && c.Status })
 }
 
 // checkHolds enforces that no regression is reported without a cause.
@@ -64,7 +65,7 @@ func (v *clusterReports) checkHolds(s *clusterstate.State) {
 			v.checked["held rollout"]++
 			v.noteDisturbance()
 			if !v.holdHasCause(m) {
-				v.violate(ruleFalseAlarm, "needless hold: the workloads of %s/%s have regressed without a fault: %s", v.c.Name, m.Name, statetest.Text(s.Ready.Message))
+				v.violate(ruleFalseAlarm, "needless hold: the workloads of %s/%s have regressed without a fault: %s", v.c.Name, m.Name, statetest.Message(s.Ready))
 			}
 		}
 		t.held = held

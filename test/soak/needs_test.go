@@ -11,6 +11,7 @@ import (
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/fleettest"
 	"ichor.maesh.dev/test/support/statetest"
@@ -124,8 +125,8 @@ func TestNeeds_TimeIsTestedWithNTS(t *testing.T) {
 // quorumRemedies returns the remedies of a lost quorum as one text.
 func (s *scenario) quorumRemedies() string {
 	s.sleep(10 * time.Minute)
-	require.Equal(s.t, "EtcdUnhealthy", s.state().Ready.Reason)
-	return statetest.Text(s.state().Ready.Message)
+	require.Equal(s.t, "EtcdUnhealthy", readout.Of(s.state().Ready).Reason)
+	return statetest.Message(s.state().Ready)
 }
 
 func (s *scenario) cutPower(restart ...string) {
@@ -156,9 +157,9 @@ func TestQuorum_PowerComesBeforeARestore(t *testing.T) {
 	t.Parallel()
 	play(t, 3, 0, func(s *scenario) {
 		s.cutPower("cp-1")
-		s.await("a boot", func(state *clusterstate.State) bool { return state.Ready.Reason == "EtcdUnhealthy" })
-		require.Regexp(s.t, "bring back cp-2, cp-3.*ichor restore", statetest.Text(s.state().Ready.Message))
-		require.NotContains(s.t, statetest.Text(s.state().Ready.Message), "wait for the boot")
+		s.await("a boot", func(state *clusterstate.State) bool { return readout.Of(state.Ready).Reason == "EtcdUnhealthy" })
+		require.Regexp(s.t, "bring back cp-2, cp-3.*ichor restore", statetest.Message(s.state().Ready))
+		require.NotContains(s.t, statetest.Message(s.state().Ready), "wait for the boot")
 		s.locked(func() { s.machine("cp-2").PowerOn(); s.machine("cp-3").PowerOn() })
 		s.awaitReady()
 	}, withBackups, unreported)
@@ -184,7 +185,7 @@ func TestEndpoint_OfAPatchIsWatched(t *testing.T) {
 	play(t, 1, 1, func(s *scenario) {
 		s.locked(func() { s.cluster.c.DeadEndpoint = balancer })
 		s.sleep(3 * time.Minute)
-		require.Contains(s.t, statetest.Text(s.state().Ready.Message), "the cluster endpoint that a patch sets no longer answers")
+		require.Contains(s.t, statetest.Message(s.state().Ready), "the cluster endpoint that a patch sets no longer answers")
 		s.locked(func() { s.cluster.c.DeadEndpoint = "" })
 		s.awaitReady()
 	}, unreported, func(s *scenario) {

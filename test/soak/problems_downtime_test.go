@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/statetest"
@@ -117,9 +118,9 @@ func TestProblems_ClusterShutdownExcusesNoFailureAfterTheReturn(t *testing.T) {
 		s.power(false, "w-1")
 		require.Contains(t, s.problems(), "machine/w-1")
 		require.NotContains(t, s.problems(), "machine/w-2")
-		require.Equal(t, "Unreachable", s.state().Machines["w-1"].Ready.Reason)
-		require.Equal(t, "ShutDown", s.state().Machines["w-2"].Ready.Reason)
-		require.NotContains(t, statetest.Text(s.state().Machines["w-1"].Ready.Message), "ichor node remove", "it would wait for the shutdown")
+		require.Equal(t, "Unreachable", readout.Of(s.state().Machines["w-1"].Ready).Reason)
+		require.Equal(t, "ShutDown", readout.Of(s.state().Machines["w-2"].Ready).Reason)
+		require.NotContains(t, statetest.Message(s.state().Machines["w-1"].Ready), "ichor node remove", "it would wait for the shutdown")
 	})
 }
 
@@ -162,7 +163,7 @@ func TestNodeShutdown_IsNotUnreachableInAPause(t *testing.T) {
 		s.pauseCluster()
 		s.sleep(5 * time.Minute)
 
-		status := s.state().Machines["w-1"].Ready
+		status := readout.Of(s.state().Machines["w-1"].Ready)
 		require.Equal(t, "ShutDown", status.Reason)
 		require.NotContains(t, statetest.Text(status.Message), "--gone")
 	})

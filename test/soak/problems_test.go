@@ -10,6 +10,7 @@ import (
 	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 )
 
 // problems returns the health and the IDs of the problems, after the agent has had time to observe.
@@ -29,7 +30,7 @@ func (s *scenario) pauseCluster() {
 	const file = "clusters/prod/cluster.yaml"
 	s.fleet.bad[file] = strings.Replace(s.fleet.files()[file], "{name: prod}", "{name: prod, annotations: {ichor.maesh.dev/paused: a test}}", 1)
 	s.push("a pause")
-	s.await("the pause", func(state *clusterstate.State) bool { return state.Ready.Reason == "Paused" })
+	s.await("the pause", func(state *clusterstate.State) bool { return readout.Of(state.Ready).Reason == "Paused" })
 }
 
 func TestProblems_LostQuorumLeadsAndNamesARestoreThatRuns(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 )
 
 const startEmpty = "to start again with an empty cluster"
@@ -185,7 +186,7 @@ func TestLong_Rebuild_AWeekLater(t *testing.T) {
 		s.sleep(2 * time.Hour)
 		require.Equal(s.t, -1, s.position(last.Name))
 		require.Equal(s.t, 2, s.etcdCount())
-		require.True(s.t, s.state().Backups[backupName].Ready.Status)
+		require.True(s.t, readout.Of(s.state().Backups[backupName].Ready).Status)
 		s.requireAtRest()
 	}, withBackups, drilling("0 * * * *", "keepLast: 3, keepDaily: 0", "30 4 * * *"))
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/fleettest"
 	"ichor.maesh.dev/test/support/statetest"
@@ -87,7 +88,7 @@ func TestEndpoint_StaysUpDuringKubernetesUpgrade(t *testing.T) {
 		s.cluster.versions = upgradePath[2]
 		s.push("upgrade Kubernetes")
 		s.await("the upgrade", func(state *clusterstate.State) bool {
-			return state.Ready.Status && state.Upgrade == nil && s.cluster.behind(s.machine("w-1")) == ""
+			return readout.Of(state.Ready).Status && state.Upgrade == nil && s.cluster.behind(s.machine("w-1")) == ""
 		})
 		require.LessOrEqual(s.t, gap(), longestGap)
 		// The version skew policy keeps the schedulers, which restart the API server too, for a second round.
@@ -150,7 +151,7 @@ func TestEndpoint_Status(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
 		s.locked(func() { s.cluster.c.DeadEndpoint = s.cluster.endpoint })
-		s.await("EndpointDown", func(state *clusterstate.State) bool { return state.Ready.Reason == "EndpointDown" })
+		s.await("EndpointDown", func(state *clusterstate.State) bool { return readout.Of(state.Ready).Reason == "EndpointDown" })
 
 		s.locked(func() { s.cluster.c.DeadEndpoint = "" })
 		s.awaitReady()
@@ -161,7 +162,7 @@ func TestEndpoint_Status(t *testing.T) {
 		s.sleep(5 * time.Minute)
 		require.Equal(s.t, "Healthy", s.read().Health.Status)
 		require.True(s.t, hasCondition(s.state(), "cp-1", "EndpointUnreachable"))
-		require.Contains(s.t, statetest.Text(s.state().Ready.Message), "the cluster endpoint does not answer Ichor")
+		require.Contains(s.t, statetest.Message(s.state().Ready), "the cluster endpoint does not answer Ichor")
 
 		s.locked(func() { s.cluster.c.DeadEndpoint = "" })
 		s.await("the endpoint", func(state *clusterstate.State) bool { return !hasCondition(state, "cp-1", "EndpointUnreachable") })
@@ -259,7 +260,7 @@ func TestHealth_EarlierVolumeFailureStopsNothing(t *testing.T) {
 		s.push("a change with a reboot")
 		s.awaitReady()
 		require.Equal(s.t, []string{"cp-1", "w-1"}, s.calls("reboot"))
-		require.Contains(s.t, statetest.Text(s.state().Ready.Message), "a declared volume is not ready")
+		require.Contains(s.t, statetest.Message(s.state().Ready), "a declared volume is not ready")
 
 		s.locked(func() { s.machine("w-1").DataDiskDead = false })
 		s.await("the repair", func(state *clusterstate.State) bool { return state.Machines["w-1"].FailedVolumes == nil })

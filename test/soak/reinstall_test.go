@@ -162,7 +162,7 @@ func TestShrink_ContinuesOnceTheFileIsDeleted(t *testing.T) {
 		s.awaitCluster("to shrink the cluster, delete the YAML of cp-2")
 		s.deleteFile("cp-2")
 		s.await("the next removal", func(state *clusterstate.State) bool {
-			return strings.Contains(statetest.Text(state.Ready.Message), "ichor node remove cp-1")
+			return strings.Contains(statetest.Message(state.Ready), "ichor node remove cp-1")
 		})
 	})
 }
@@ -194,7 +194,7 @@ func TestReinstall_IsNotAdvisedBetweenTwoReplacements(t *testing.T) {
 		s.sleep(time.Minute)
 		s.wipeAndRemove("cp-2")
 		s.sleep(20 * time.Minute)
-		require.Contains(s.t, statetest.Text(s.state().Ready.Message), "ichor node remove cp-1")
+		require.Contains(s.t, statetest.Message(s.state().Ready), "ichor node remove cp-1")
 	}, unreported)
 }
 

@@ -92,7 +92,7 @@ func TestRejoin_KeepsDataThatMayBeNeeded(t *testing.T) {
 			play(t, test.controlPlanes, 0, func(s *scenario) {
 				test.fault(s)
 				s.sleep(10 * time.Minute)
-				require.NotContains(t, statetest.Text(s.state().Machines["cp-3"].Ready.Message), "rejoin")
+				require.NotContains(t, statetest.Message(s.state().Machines["cp-3"].Ready), "rejoin")
 				s.awaitOperation(s.signAction(schema.ActionEtcdRejoin, "cp-3", "    confirm: cp-3\n"), clusterstate.OperationPaused)
 				require.Empty(t, s.journal("remove-member", "reset-ephemeral"))
 			})

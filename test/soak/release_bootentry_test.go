@@ -10,6 +10,7 @@ import (
 
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/test/support/statetest"
 )
 
@@ -43,13 +44,13 @@ func finishStoppedUpgrade(t *testing.T, keys *Keys, p *checkpoint, sdBoot bool) 
 		command, option := "'ichor node upgrade cp-1 --boot-entry-checked --cluster prod'", bootEntryChecked
 		if sdBoot {
 			command, option = "'ichor node upgrade cp-1 --cluster prod'", ""
-			require.NotRegexp(t, "rollback|console", statetest.Text(s.state().Ready.Message))
+			require.NotRegexp(t, "rollback|console", statetest.Message(s.state().Ready))
 		}
-		require.Contains(t, statetest.Text(s.state().Ready.Message), command)
+		require.Contains(t, statetest.Message(s.state().Ready), command)
 		image := "    image: ghcr.io/siderolabs/installer:" + map[string]string{"fell-back": "v1.13.7", "repaired": "v1.13.8"}[p.Name] + "\n"
 		s.awaitOperation(p.signInGit(s, nodeBody(c.Machine("cp-1"), schema.ActionUpgrade, image+option)), clusterstate.OperationCompleted)
 	}
-	s.await("the upgrade", func(state *clusterstate.State) bool { return state.Ready.Status && state.Upgrade == nil })
+	s.await("the upgrade", func(state *clusterstate.State) bool { return readout.Of(state.Ready).Status && state.Upgrade == nil })
 	require.Equal(t, []string{"cp-1", "w-1"}, s.calls("install"))
 	require.NotContains(t, s.conditions(), "BootEntryUnknown")
 	r.locked(func() { require.Empty(t, r.w.monitor.broken) })

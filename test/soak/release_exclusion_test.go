@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/test/support/statetest"
 )
 
@@ -47,8 +48,8 @@ func finishExcludingRestore(t *testing.T, keys *Keys, p *checkpoint) {
 
 	s.revive("cp-2", "cp-3")
 	s.awaitStatus("cp-3", "^MemberRemoved: a restore excluded cp-3")
-	s.await("the split", func(state *clusterstate.State) bool { return state.Ready.Reason == "EtcdSplit" })
-	require.Contains(t, statetest.Text(s.state().Ready.Message), "is running again on cp-2, cp-3, and the current one is on cp-1")
+	s.await("the split", func(state *clusterstate.State) bool { return readout.Of(state.Ready).Reason == "EtcdSplit" })
+	require.Contains(t, statetest.Message(s.state().Ready), "is running again on cp-2, cp-3, and the current one is on cp-1")
 	require.Contains(t, s.shownRemedies(), "'ichor etcd rejoin cp-2")
 	r.locked(func() { require.Empty(t, r.w.monitor.broken) })
 }

@@ -11,6 +11,7 @@ import (
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/objectstore"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/render"
 	"ichor.maesh.dev/test/model"
@@ -145,7 +146,7 @@ func awaitCompleted(t *testing.T, r *run, operation string, off func()) {
 				r.locked(m.PowerOn)
 			}
 		}
-		return state != nil && state.Ready.Status && !inProgress(state, operation)
+		return state != nil && readout.Of(state.Ready).Status && !inProgress(state, operation)
 	}
 	if !r.until(2*time.Hour, completed) {
 		t.Fatalf("%s did not complete", cmp.Or(operation, "the upgrade"))

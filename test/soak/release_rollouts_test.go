@@ -11,6 +11,7 @@ import (
 
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/statetest"
 )
@@ -93,7 +94,7 @@ func (r *rolloutRecorder) record(procedure string, fails bool, due func(string) 
 	r.locked(func() { r.procedure, r.due, r.saved, r.cluster.c.Journal = procedure, due, map[*checkpoint]int{}, nil })
 	start()
 	r.sleep(2 * time.Hour)
-	require.Equal(r.t, !fails, r.state().Ready.Status, procedure)
+	require.Equal(r.t, !fails, readout.Of(r.state().Ready).Status, procedure)
 	r.locked(func() {
 		require.NotEmpty(r.t, r.saved, procedure)
 		end := &outcome{RolledBack: fails, Machines: map[string]string{}}
@@ -203,7 +204,7 @@ func testOutcome(t *testing.T, keys *Keys, p *checkpoint) {
 		}
 	})
 	state := r.stateOf(c)
-	require.Equal(t, !p.Outcome.RolledBack, state.Ready.Status, statetest.Text(state.Ready.Message))
+	require.Equal(t, !p.Outcome.RolledBack, readout.Of(state.Ready).Status, statetest.Message(state.Ready))
 	require.Nil(t, state.Lock)
 	require.Nil(t, state.Upgrade)
 	require.Empty(t, state.Intents())

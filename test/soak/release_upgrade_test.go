@@ -21,6 +21,7 @@ import (
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/model"
@@ -85,7 +86,7 @@ func testUpgrade(t *testing.T, keys *Keys, p *checkpoint) {
 		}
 	})
 	state := r.stateOf(c)
-	require.True(t, state.Ready.Status, statetest.Text(state.Ready.Message))
+	require.True(t, readout.Of(state.Ready).Status, statetest.Message(state.Ready))
 	require.Nil(t, state.Lock)
 	require.Nil(t, state.LoneIntent())
 	require.Nil(t, state.Upgrade)
@@ -192,7 +193,7 @@ func (p *checkpoint) loadStorage(w *World) {
 func (p *checkpoint) loadCluster(t *testing.T, w *World, c *cluster) {
 	state := w.stateOf(c.Name)
 	require.NotNil(t, state, w.monitor.broken)
-	require.True(t, p.Outcome != nil && !state.Ready.Status || inProgress(state, p.Operation))
+	require.True(t, p.Outcome != nil && !readout.Of(state.Ready).Status || inProgress(state, p.Operation))
 	w.monitor.signed, w.monitor.restores = p.Signed, p.SnapshotKeys
 	for _, i := range state.Intents() {
 		w.monitor.intents[i.Nonce] = &meant{Intent: *i, cluster: c.Name, accepted: 1}

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 )
 
 func TestRemedies_NoRemovalDuringARestore(t *testing.T) {
@@ -17,7 +18,7 @@ func TestRemedies_NoRemovalDuringARestore(t *testing.T) {
 		s.sleep(10 * time.Minute)
 		require.Contains(s.t, s.shownRemedies(), "node remove w-1 --gone")
 		require.True(s.t, s.restore(s.cluster, 0, ""))
-		s.await("the restore", func(state *clusterstate.State) bool { return state.Ready.Reason == "Restoring" })
+		s.await("the restore", func(state *clusterstate.State) bool { return readout.Of(state.Ready).Reason == "Restoring" })
 		require.NotContains(s.t, s.shownRemedies(), "node remove w-1 --gone")
 		s.awaitOperation("op-1", clusterstate.OperationCompleted)
 		s.removeAsPrinted("w-1")

@@ -16,6 +16,7 @@ import (
 	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/statetest"
@@ -125,9 +126,9 @@ func (x remedy) applies(c *wantedCluster, state *clusterstate.State) bool {
 		return x.Target == ""
 	}
 	waits := c.reboots == "window" && (x.Action == schema.ActionReboot || x.Action == schema.ActionUpgrade) &&
-		slices.Contains([]string{"RebootRequired", "ChangePending", "UpgradePending"}, state.Machines[x.Target].Ready.Reason)
+		slices.Contains([]string{"RebootRequired", "ChangePending", "UpgradePending"}, readout.Of(state.Machines[x.Target].Ready).Reason)
 	// Ichor upgrades no failing machine by itself, also if the corrected config comes with the image.
-	installsRepair := x.Action == schema.ActionUpgrade && want.m.Harmed() && strings.Contains(statetest.Text(state.Machines[x.Target].Ready.Message), "to install both now")
+	installsRepair := x.Action == schema.ActionUpgrade && want.m.Harmed() && strings.Contains(statetest.Message(state.Machines[x.Target].Ready), "to install both now")
 	needsSignature := x.SkipDrain || x.AllowDowngrade || x.BootEntryChecked || installsRepair
 	switch m := want.m; {
 	case x.SkipGates, waits && m.Hung == "" && !needsSignature:
@@ -143,9 +144,9 @@ func (x remedy) applies(c *wantedCluster, state *clusterstate.State) bool {
 	case x.Action == schema.ActionRestartService:
 		return m.AwaitsKubeletRestart()
 	case x.Action == schema.ActionRetry:
-		return retryHelps(c, m, state.Machines[x.Target].Ready)
+		return retryHelps(c, m, readout.Of(state.Machines[x.Target].Ready))
 	case x.Kind == schema.OperationAdopt: // A paused operation keeps the message of its pause.
-		return !state.Machines[x.Target].Managed || state.Machines[x.Target].Ready.Reason == "ManagedElsewhere"
+		return !state.Machines[x.Target].Managed || readout.Of(state.Machines[x.Target].Ready).Reason == "ManagedElsewhere"
 	case x.Action == schema.ActionEtcdRejoin && m.Etcd != nil && m.Etcd.Has(m.Member):
 		return m.DataDamaged || blamed(m) || m.Etcd != c.c.Etcds[len(c.c.Etcds)-1]
 	case x.BootEntryChecked:
@@ -157,7 +158,7 @@ func (x remedy) applies(c *wantedCluster, state *clusterstate.State) bool {
 	case x.Action == schema.ActionUpgrade && m.Hung != "":
 		return !m.RunsDefault() // It is installed, and only its reboot remains.
 	case x.Action == schema.ActionUpgrade:
-		return installsRepair || state.Ready.Reason != "Upgrading" // Otherwise it offers to override a wait.
+		return installsRepair || readout.Of(state.Ready).Reason != "Upgrading" // Otherwise it offers to override a wait.
 	}
 	return true
 }
@@ -227,7 +228,7 @@ func (w *World) ruleOfRemedies() rule {
 // checkRemedies judges the remedies that were run, and reports whether an operation is under way.
 func (r *run) checkRemedies(state *clusterstate.State) (busy bool) {
 	for _, op := range state.Operations {
-		waitsForEtcd := strings.Contains(op.Message.String(), "until Kubernetes accepts writes") || op.Action == schema.ActionRemove && state.Ready.Reason == "EtcdNoSpace"
+		waitsForEtcd := strings.Contains(op.Message.String(), "until Kubernetes accepts writes") || op.Action == schema.ActionRemove && readout.Of(state.Ready).Reason == "EtcdNoSpace"
 		busy = busy || op.Phase == clusterstate.OperationPending && !waitsForEtcd || op.Phase == clusterstate.OperationRunning
 		command, is := r.advice.pending[op.Digest]
 		// Slow machines exceed every timeout. Such a pause ends by itself when the machine is back.

@@ -107,7 +107,7 @@ func TestRepair_KeepsQuorum(t *testing.T) {
 		s.die("cp-3")
 		s.hang("kubelet", "cp-2")
 		s.sleep(15 * time.Minute)
-		require.NotContains(s.t, statetest.Text(s.state().Machines["cp-2"].Ready.Message), "node reboot")
+		require.NotContains(s.t, statetest.Message(s.state().Machines["cp-2"].Ready), "node reboot")
 		require.Contains(s.t, s.blockers("ichor node reboot cp-1"), "without cp-1 there would be 1, and quorum is 2")
 		require.Contains(s.t, s.awaitOperation(s.typed("ichor node reboot cp-2"), clusterstate.OperationPaused).Message.String(), "quorum is 2")
 		require.Empty(s.t, s.calls("reboot"))

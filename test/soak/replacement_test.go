@@ -80,7 +80,7 @@ func TestReplacement_WithoutAnAgent(t *testing.T) {
 		start := time.Now()
 		s.requireApplied(clusterstate.ResultPending, "Transitioning")
 		require.Less(t, time.Since(start), 10*time.Minute, "the run waited for a signature")
-		require.Contains(t, statetest.Text(s.state().Ready.Message), "ichor node remove cp-1")
+		require.Contains(t, statetest.Message(s.state().Ready), "ichor node remove cp-1")
 
 		s.moveEndpoint()
 		s.requireApplied(clusterstate.ResultPending, "Transitioning")

@@ -86,7 +86,7 @@ func (s *scenario) forbidStops(then func(*clusterstate.State)) {
 		s.w.onWrite = func(state *clusterstate.State) {
 			for _, f := range state.Flights {
 				if f.Rollout != nil && f.Rollout.Stopped != diag.None || f.Node != nil && f.Node.Stopped != diag.None || f.Component != nil && f.Component.Stopped != diag.None {
-					s.w.monitor.breach("the work stopped: %s", statetest.Text(state.Ready.Message))
+					s.w.monitor.breach("the work stopped: %s", statetest.Message(state.Ready))
 				}
 			}
 			for _, op := range state.Operations {

@@ -12,6 +12,7 @@ import (
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/exclusion"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/test/support/statetest"
 )
 
@@ -35,7 +36,7 @@ func TestExcluded_MachinesRejoinBetweenTwoRuns(t *testing.T) {
 		s.sleep(15 * time.Minute)
 
 		s.apply(nil)
-		require.NotEqual(s.t, "EtcdSplit", s.state().Ready.Reason)
+		require.NotEqual(s.t, "EtcdSplit", readout.Of(s.state().Ready).Reason)
 		require.False(s.t, exclusion.Recorded(s.state().Machines["cp-1"]))
 		require.Less(s.t, time.Since(s.snapshotList()[0].Time), 15*time.Minute, "the backups continue")
 		require.Empty(s.t, s.blockers("ichor node remove cp-3 --gone"))
@@ -63,13 +64,13 @@ func TestExcluded_PauseDoesNotBackUpAnUndecidedSplit(t *testing.T) {
 		s.restoreWithout("cp-1", "cp-2")
 		s.loseState()
 		s.revive("cp-1", "cp-2")
-		s.await("the split", func(state *clusterstate.State) bool { return state.Ready.Reason == "EtcdSplit" })
+		s.await("the split", func(state *clusterstate.State) bool { return readout.Of(state.Ready).Reason == "EtcdSplit" })
 		s.locked(func() {
 			const file = "clusters/prod/cluster.yaml"
 			s.fleet.bad[file] = strings.Replace(s.fleet.files()[file], "{name: prod}", "{name: prod, annotations: {ichor.maesh.dev/paused: a test}}", 1)
 		})
 		s.push("pause")
-		s.await("the pause", func(state *clusterstate.State) bool { return state.Ready.Reason == "Paused" })
+		s.await("the pause", func(state *clusterstate.State) bool { return readout.Of(state.Ready).Reason == "Paused" })
 		newest := s.snapshotList()[0]
 		s.sleep(30 * time.Minute)
 		require.Equal(s.t, newest.Name, s.snapshotList()[0].Name)
@@ -129,7 +130,7 @@ func TestExcluded_SecondExclusionAfterAnUnseenJoin(t *testing.T) {
 		s.revive("cp-1", "cp-2")
 		s.sleep(20 * time.Minute)
 		s.apply(nil)
-		require.Contains(s.t, statetest.Text(s.state().Ready.Message), "running again on cp-1, cp-2")
+		require.Contains(s.t, statetest.Message(s.state().Ready), "running again on cp-1, cp-2")
 		require.Equal(s.t, "cp-3", s.snapshotList()[0].Member)
 	}, withBackups, withoutAgent, unreported)
 }
@@ -151,6 +152,6 @@ func TestExcluded_MembersThatAnotherStateRenewed(t *testing.T) {
 		s.awaitOperation("op-2", clusterstate.OperationCompleted)
 		s.revive("cp-1", "cp-2")
 		s.sleep(15 * time.Minute)
-		require.Contains(s.t, statetest.Text(s.state().Ready.Message), "running again on cp-1, cp-2")
+		require.Contains(s.t, statetest.Message(s.state().Ready), "running again on cp-1, cp-2")
 	}, withBackups, unreported)
 }

@@ -10,6 +10,7 @@ import (
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/exclusion"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/test/support/statetest"
 )
 
@@ -57,9 +58,9 @@ func (s *scenario) revive(names ...string) {
 // awaitSplit waits until the status names the stale side, and requires that backups continue from the other.
 func (s *scenario) awaitSplit(stale, current string) {
 	s.t.Helper()
-	s.await("the split", func(state *clusterstate.State) bool { return state.Ready.Reason == "EtcdSplit" })
+	s.await("the split", func(state *clusterstate.State) bool { return readout.Of(state.Ready).Reason == "EtcdSplit" })
 	s.sleep(3 * time.Minute)
-	require.Contains(s.t, statetest.Text(s.state().Ready.Message), "is running again on "+stale+", and the current one is on "+current)
+	require.Contains(s.t, statetest.Message(s.state().Ready), "is running again on "+stale+", and the current one is on "+current)
 	require.NotContains(s.t, s.shownRemedies(), "restore")
 	s.promptly(s.typed("ichor backup now --cluster prod"))
 	_, snapshots := s.listed(s.cluster.c)
@@ -72,7 +73,7 @@ func (s *scenario) rejoinAsPrinted(names ...string) {
 	before := s.calls("reset-ephemeral")
 	for _, name := range names {
 		s.awaitOperation(s.follow("etcd rejoin "+name), clusterstate.OperationCompleted)
-		require.NotEqual(s.t, "EtcdSplit", s.state().Ready.Reason)
+		require.NotEqual(s.t, "EtcdSplit", readout.Of(s.state().Ready).Reason)
 		require.False(s.t, exclusion.Recorded(s.state().Machines[name]))
 	}
 	require.Equal(s.t, slices.Concat(before, names), s.calls("reset-ephemeral"))
@@ -85,7 +86,7 @@ func (s *scenario) reclaimAsPrinted(names ...string) {
 		s.awaitStatus(name, "^RemovedAndBack")
 		require.Contains(s.t, s.shownRemedies(), "'ichor node reclaim "+name)
 		s.awaitOperation(s.signAction("reclaim", name, s.reclaimBody(name)), clusterstate.OperationCompleted)
-		require.NotEqual(s.t, "EtcdSplit", s.state().Ready.Reason)
+		require.NotEqual(s.t, "EtcdSplit", readout.Of(s.state().Ready).Reason)
 		s.deleteFile(name)
 	}
 }
@@ -258,7 +259,7 @@ func TestExcluded_WipedMachineCannotJoinTheStaleSide(t *testing.T) {
 		s.revive(lost...)
 		s.awaitSplit("cp-1, cp-2, cp-3, cp-4", "cp-5")
 		require.NotContains(s.t, s.shownRemedies(), "rejoin")
-		require.Contains(s.t, statetest.Text(s.state().Machines["cp-1"].Ready.Message), "power off cp-4")
+		require.Contains(s.t, statetest.Message(s.state().Machines["cp-1"].Ready), "power off cp-4")
 		s.die("cp-4")
 		s.rejoinAsPrinted("cp-1", "cp-2", "cp-3")
 	}, withBackups, unreported)
@@ -304,7 +305,7 @@ func TestExcluded_AgentKilledWhileEndingASplit(t *testing.T) {
 		play(t, 3, 0, func(s *scenario) {
 			s.restoreWithout("cp-1", "cp-2")
 			s.revive("cp-1", "cp-2")
-			s.await("the split", func(state *clusterstate.State) bool { return state.Ready.Reason == "EtcdSplit" })
+			s.await("the split", func(state *clusterstate.State) bool { return readout.Of(state.Ready).Reason == "EtcdSplit" })
 			rejoin, first := s.follow("etcd rejoin cp-1"), s.hosts[0].process
 			killAtEffect(first, n)
 			if op := s.awaitCompletedOrPaused(rejoin); op.Phase == clusterstate.OperationPaused {

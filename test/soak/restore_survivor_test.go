@@ -13,6 +13,7 @@ import (
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/statetest"
 )
@@ -35,7 +36,7 @@ func (s *scenario) loseMajority() {
 	s.awaitFirstSnapshot()
 	s.eraseMajority()
 	s.await("the advice to restore", func(state *clusterstate.State) bool {
-		for _, r := range state.Ready.Message.Remedies() {
+		for _, r := range readout.Of(state.Ready).Message.Remedies() {
 			if r.Runs("ichor", "restore") {
 				return true
 			}
@@ -108,7 +109,7 @@ func TestSurvivor_DamagedDatabaseIsRefused(t *testing.T) {
 		_, listed := s.listed(s.cluster.c)
 		require.False(s.t, listed[0].Copied)
 		s.sleep(20 * time.Minute)
-		require.NotContains(s.t, statetest.Text(s.state().Ready.Message), "backup now", "scheduled attempts have failed meanwhile")
+		require.NotContains(s.t, statetest.Message(s.state().Ready), "backup now", "scheduled attempts have failed meanwhile")
 
 		require.True(s.t, s.restore(s.cluster, 0, ""))
 		require.Contains(s.t, s.awaitOperation("op-2", clusterstate.OperationCompleted).Message.String(), "the replaced database was not kept")
@@ -299,7 +300,7 @@ func TestSurvivor_RemovedMajorityThatReturnsIsPoweredOff(t *testing.T) {
 		}
 		s.locked(func() { s.w.monitor.split["prod"] = true }) // The operator starts the second etcd, against the plan's warning.
 		setDead(false)
-		s.await("the split", func(state *clusterstate.State) bool { return state.Ready.Reason == "EtcdSplit" })
+		s.await("the split", func(state *clusterstate.State) bool { return readout.Of(state.Ready).Reason == "EtcdSplit" })
 		require.Contains(s.t, s.shownRemedies(), "power off cp-2, cp-3")
 		require.NotContains(s.t, s.shownRemedies(), "restore one")
 	}, withBackups, unreported)

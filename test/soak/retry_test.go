@@ -115,7 +115,7 @@ func TestRetry_IsRefusedWhileTheMachineRunsTheFailedConfig(t *testing.T) {
 		s.awaitCallTo("reboot", "w-1")
 		s.die("w-1")
 		s.await("the stop", func(state *clusterstate.State) bool { return statetest.Alone(state).Rollout.Stopped != diag.None })
-		require.NotContains(t, statetest.Text(s.state().Machines["w-1"].Ready.Message), "node retry")
+		require.NotContains(t, statetest.Message(s.state().Machines["w-1"].Ready), "node retry")
 		op := s.awaitOperation(s.signAction("retry", "w-1", ""), clusterstate.OperationRefused)
 		require.Contains(t, op.Message.String(), "w-1 is not seen to run its previous config")
 	}, unreported)

@@ -19,7 +19,7 @@ const swappiness = "vm.swappiness"
 func (s *scenario) requireGoneWithin(limit time.Duration, setting string, except ...string) {
 	s.t.Helper()
 	gone := s.until(limit, func() bool { return slices.Equal(s.having(setting), except) })
-	require.True(s.t, gone, "%v still have %s: %s", s.having(setting), setting, statetest.Text(s.state().Ready.Message))
+	require.True(s.t, gone, "%v still have %s: %s", s.having(setting), setting, statetest.Message(s.state().Ready))
 }
 
 func TestReturn_PassesADeadWorker(t *testing.T) {
@@ -36,7 +36,7 @@ func TestReturn_PassesADeadWorker(t *testing.T) {
 		s.commitToWorkers(sysctl(swappiness))
 		s.sleep(15 * time.Minute)
 		require.Equal(s.t, []string{"w-3"}, s.having(swappiness), "the revert of a revert is a change")
-		require.Contains(s.t, statetest.Text(s.state().Machines["w-1"].Ready.Message), "w-3 is unreachable")
+		require.Contains(s.t, statetest.Message(s.state().Machines["w-1"].Ready), "w-3 is unreachable")
 	})
 }
 
@@ -50,7 +50,7 @@ func TestReturn_WaitsForTheQuorum(t *testing.T) {
 		s.commit("")
 		s.sleep(15 * time.Minute)
 		require.Len(s.t, s.having(swappiness), 3)
-		require.Contains(s.t, statetest.Text(s.state().Machines["cp-1"].Ready.Message), "only while etcd is healthy")
+		require.Contains(s.t, statetest.Message(s.state().Machines["cp-1"].Ready), "only while etcd is healthy")
 	})
 }
 
@@ -120,7 +120,7 @@ func revertBehind(s *scenario, work func(*scenario), waited time.Duration, arm f
 	require.True(s.t, s.lockedOut("w-1"))
 	arm()
 	s.openTrustd()
-	require.True(s.t, s.until(6*time.Minute, func() bool { return !s.lockedOut("w-1") }), statetest.Text(s.state().Ready.Message))
+	require.True(s.t, s.until(6*time.Minute, func() bool { return !s.lockedOut("w-1") }), statetest.Message(s.state().Ready))
 	s.awaitReady()
 	for _, op := range s.state().Operations {
 		require.Equal(s.t, clusterstate.OperationCompleted, op.Phase, op.Message.String())
@@ -137,8 +137,8 @@ func TestReturn_OvertakesAWaitForAMachine(t *testing.T) {
 			play(t, 1, 2, func(s *scenario) {
 				revertBehind(s, work, 4*time.Minute, func() {
 					require.Nil(s.t, s.state().LoneIntent(), "the Node has shown the reboot")
-					require.Regexp(s.t, "Node (is|stays) Ready", statetest.Text(s.state().Machines["w-1"].Ready.Message))
-					require.NotContains(s.t, s.shownRemedies()+statetest.Text(s.state().Machines["w-1"].Ready.Message), "--gone")
+					require.Regexp(s.t, "Node (is|stays) Ready", statetest.Message(s.state().Machines["w-1"].Ready))
+					require.NotContains(s.t, s.shownRemedies()+statetest.Message(s.state().Machines["w-1"].Ready), "--gone")
 				})
 			})
 		})

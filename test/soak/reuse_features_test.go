@@ -9,6 +9,7 @@ import (
 
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/fleettest"
 	"ichor.maesh.dev/test/support/statetest"
@@ -34,7 +35,7 @@ func (s *scenario) resetToMaintenance(m *model.Machine) {
 func (s *scenario) requireAtRest() {
 	s.t.Helper()
 	s.sleep(10 * time.Minute)
-	require.True(s.t, s.state().Ready.Status, statetest.Text(s.state().Ready.Message))
+	require.True(s.t, readout.Of(s.state().Ready).Status, statetest.Message(s.state().Ready))
 	for _, op := range s.state().Operations {
 		require.True(s.t, op.Phase.Over(), "%s: %s", op.Name, op.Message.String())
 	}

@@ -11,6 +11,7 @@ import (
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/statetest"
 )
@@ -115,7 +116,7 @@ func TestRollout_RepairsClusterThatIsDown(t *testing.T) {
 				m.PowerCycle()
 			}
 		})
-		s.await("the outage", func(state *clusterstate.State) bool { return !state.Ready.Status })
+		s.await("the outage", func(state *clusterstate.State) bool { return !readout.Of(state.Ready).Status })
 		s.awaitReady()
 		require.Empty(s.t, s.having(bad.setting))
 	})

@@ -110,7 +110,7 @@ func TestRotation_FailedMachineDoesNotCutOffPods(t *testing.T) {
 				s.awaitTurn(clusterstate.RotationIssue, "cp-2")
 				s.locked(func() { m := s.machine(victim); m.PowerOff(); m.TouchedAt = time.Now() })
 				s.sleep(40 * time.Minute)
-				require.False(s.t, s.podsCutOff(), statetest.Text(s.state().Ready.Message))
+				require.False(s.t, s.podsCutOff(), statetest.Message(s.state().Ready))
 				s.powerOn(victim)
 				// A machine that had switched stops the rotation only in drop.
 				if op := s.state().Operations[0]; victim == "cp-1" || victim == "w-1" {

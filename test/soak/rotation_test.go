@@ -14,6 +14,7 @@ import (
 	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/crashmatrix"
@@ -65,7 +66,7 @@ func (s *scenario) awaitRotated(operation string) *clusterstate.OperationState {
 	applied := len(s.journalOfConfigs())
 	s.finishRotation(s.cluster, s.state())
 	s.await("the finished rotation", func(state *clusterstate.State) bool {
-		return state.Ready.Status && !strings.Contains(statetest.Text(state.Ready.Message), "--finish")
+		return readout.Of(state.Ready).Status && !strings.Contains(statetest.Message(state.Ready), "--finish")
 	})
 	s.sleep(2 * time.Minute)
 	require.Len(s.t, s.journalOfConfigs(), applied, "finishing in Git changes no machine")

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile/readout"
 )
 
 // Result is what came of one history.
@@ -443,7 +444,7 @@ func (r *run) ready() bool {
 	r.w.mu.Lock()
 	defer r.w.mu.Unlock()
 	for _, c := range r.w.clusters {
-		if s := r.w.stateOf(c.Name); s == nil || !s.Ready.Status {
+		if s := r.w.stateOf(c.Name); s == nil || !readout.Of(s.Ready).Status {
 			return false
 		}
 	}

@@ -17,6 +17,7 @@ import (
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/talos/secretbundle"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 // spoiledState is a state of which other things are written than were meant, and read than are there.
@@ -152,7 +153,7 @@ func brokenStates() []faulty {
 		}}},
 		{name: "a secret stands in the state", reports: "the object prod/state.json holds a secret of", sabotage: sabotage{spoil: func(p *process, c *reconcile.Config) {
 			writing(func(s *clusterstate.State) {
-				s.Ready.Message = diag.New(p.w.clusters[0].keys.Bundle.Scalars()[0])
+				statetest.SetMessage(&s.Ready, diag.New(p.w.clusters[0].keys.Bundle.Scalars()[0]))
 			}).spoil(p, c)
 		}}},
 		{name: "Git is not looked at any more", stays: "it is on ", sabotage: sabotage{spoil: func(_ *process, c *reconcile.Config) { c.Source = &frozenGit{Source: c.Source} }},

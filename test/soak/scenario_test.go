@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/statetest"
 )
@@ -115,7 +116,7 @@ func (s *scenario) await(what string, holds func(*clusterstate.State) bool) {
 func (s *scenario) awaitReady() {
 	s.t.Helper()
 	s.await("Ready", func(state *clusterstate.State) bool {
-		return state.Ready.Status && statetest.Alone(state).Rollout == nil
+		return readout.Of(state.Ready).Status && statetest.Alone(state).Rollout == nil
 	})
 }
 
@@ -124,7 +125,7 @@ func (s *scenario) awaitStatus(name, pattern string) {
 	s.t.Helper()
 	match := regexp.MustCompile(pattern)
 	s.await(pattern, func(state *clusterstate.State) bool {
-		return match.MatchString(state.Machines[name].Ready.Reason + ": " + statetest.Text(state.Machines[name].Ready.Message))
+		return match.MatchString(readout.Of(state.Machines[name].Ready).Reason + ": " + statetest.Message(state.Machines[name].Ready))
 	})
 }
 

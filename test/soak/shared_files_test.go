@@ -11,6 +11,7 @@ import (
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -31,7 +32,7 @@ func playWithStaging(t *testing.T, script func(*scenario), setup ...func(*scenar
 		}
 		s.await("staging", func(*clusterstate.State) bool {
 			state := s.w.stateOf(clusterNames()[1])
-			return state != nil && state.Ready.Status
+			return state != nil && readout.Of(state.Ready).Status
 		})
 		script(s)
 	}, append(setup, withStaging)...)
@@ -205,7 +206,7 @@ func TestSharedFile_OperationsAndNewMachinesContinue(t *testing.T) {
 
 		s.locked(func() { s.want(s.cluster, "w-2", schema.RoleWorker, true) })
 		s.push("a new worker")
-		s.await("the worker", func(state *clusterstate.State) bool { return state.Machines["w-2"].Ready.Status })
+		s.await("the worker", func(state *clusterstate.State) bool { return readout.Of(state.Machines["w-2"].Ready).Status })
 		require.Equal(s.t, []string{"w-2"}, s.having(sharedKey(2)))
 	}, withBackups)
 }

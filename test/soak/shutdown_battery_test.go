@@ -14,6 +14,7 @@ import (
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/statetest"
@@ -156,7 +157,7 @@ func TestShutdown_DoesNotWaitForABlockedDrain(t *testing.T) {
 				}
 				// A config that was staged has taken effect with the power cycle.
 				continued := func() bool {
-					return s.rebootsOf("w-1") > 0 || name == "config" && s.state().Ready.Status
+					return s.rebootsOf("w-1") > 0 || name == "config" && readout.Of(s.state().Ready).Status
 				}
 				require.True(s.t, s.until(20*time.Minute, continued), "the interrupted work continues")
 			}, withInbox)

@@ -12,6 +12,7 @@ import (
 	"ichor.maesh.dev/kube/storage"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -79,9 +80,9 @@ func TestShutdown_OrderAndRest(t *testing.T) {
 		time.Sleep(30 * time.Minute)
 		require.Equal(s.t, before, s.state())
 		require.Equal(s.t, clusterstate.ShutdownOff, before.ShutdownStage())
-		require.Equal(s.t, "ShutDown", before.Ready.Reason)
-		require.Equal(s.t, "ShutDown", before.Machines["w-1"].Ready.Reason)
-		require.Equal(s.t, "ShutDown", before.Backups[backupName].Ready.Reason)
+		require.Equal(s.t, "ShutDown", readout.Of(before.Ready).Reason)
+		require.Equal(s.t, "ShutDown", readout.Of(before.Machines["w-1"].Ready).Reason)
+		require.Equal(s.t, "ShutDown", readout.Of(before.Backups[backupName].Ready).Reason)
 		require.Zero(s.t, before.Backups[backupName].Failures)
 		require.NotContains(s.t, s.hosts[0].process.log.String(), "level=ERROR")
 
@@ -137,7 +138,7 @@ func TestShutdown_AgentsMachineIsLast(t *testing.T) {
 		op := s.awaitOperation(name, clusterstate.OperationShutDown)
 		require.Equal(s.t, own, s.calls("shutdown")[3])
 		require.Contains(s.t, op.Message.String(), own+" accepted the request but runs the agent")
-		require.Equal(s.t, "ShutDown", s.state().Ready.Reason)
+		require.Equal(s.t, "ShutDown", readout.Of(s.state().Ready).Reason)
 		time.Sleep(5 * time.Minute)
 		require.Empty(s.t, s.powered())
 		require.True(s.t, s.hosts[0].process.isDead())

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/statetest"
 )
@@ -21,7 +22,7 @@ func TestFirstInstall_FailsAfterPartitioning(t *testing.T) {
 		s.sleep(time.Hour)
 		require.Empty(s.t, s.calls("bootstrap"))
 		require.False(s.t, s.state().Machines["cp-1"].Managed)
-		require.NotContains(s.t, statetest.Text(s.state().Ready.Message), "not configured by this Ichor instance")
+		require.NotContains(s.t, statetest.Message(s.state().Ready), "not configured by this Ichor instance")
 	}, asReference, func(s *scenario) {
 		s.unready, s.unreported, s.machine("cp-1").InstallFailsLate = true, true, true
 		s.breakImage(":"+s.cluster.versions.talos, model.ImageFailsInstall)
@@ -38,8 +39,8 @@ func TestUpgrade_FallbackAdvisesNoRestore(t *testing.T) {
 	play(t, 1, 0, func(s *scenario) {
 		s.locked(func() {
 			s.w.onWrite = func(state *clusterstate.State) {
-				if strings.Contains(fmt.Sprint(state.Ready, state.Machines["cp-1"].Conditions), "lost quorum") {
-					s.w.monitor.breach("the boot was taken for a loss of quorum: %s", statetest.Text(state.Ready.Message))
+				if strings.Contains(fmt.Sprint(readout.Of(state.Ready), readout.All(state.Machines["cp-1"].Conditions)), "lost quorum") {
+					s.w.monitor.breach("the boot was taken for a loss of quorum: %s", statetest.Message(state.Ready))
 				}
 			}
 		})
@@ -47,7 +48,7 @@ func TestUpgrade_FallbackAdvisesNoRestore(t *testing.T) {
 		s.bump("v1.13.7", "v1.36.2")
 		s.awaitCluster("^RolledBack: ")
 		s.sleep(5 * time.Minute)
-		require.Contains(s.t, fmt.Sprint(s.state().Machines["cp-1"].Conditions), "talosctl -n "+s.machine("cp-1").IP+" rollback")
+		require.Contains(s.t, fmt.Sprint(readout.All(s.state().Machines["cp-1"].Conditions)), "talosctl -n "+s.machine("cp-1").IP+" rollback")
 		remedies := s.read().Problems[0].Remedies
 		require.Len(s.t, remedies, 4, "the revert and the correction precede one remedy for each result of the check")
 		require.Regexp(s.t, "^revert the commit .*detach any boot media from cp-1, then reboot cp-1 at its console, .*, then if that was preselected, .*--boot-entry-checked[^']*'; "+
@@ -62,7 +63,7 @@ func TestQuorum_NoRestoreIsOfferedDuringABoot(t *testing.T) {
 		s.sleep(10 * time.Minute)
 		s.power(true, "cp-1")
 		s.awaitStatus("cp-1", "boot")
-		conditions := fmt.Sprint(s.state().Machines["cp-1"].Conditions)
+		conditions := fmt.Sprint(readout.All(s.state().Machines["cp-1"].Conditions))
 		require.Contains(s.t, conditions, "wait for the boot of cp-1")
 		require.NotContains(s.t, conditions, "ichor restore")
 		s.awaitReady()

@@ -99,7 +99,7 @@ func TestRemedies_NoRebootAfterAMajorityLostItsData(t *testing.T) {
 		state := s.state()
 		require.Contains(s.t, s.read().Health.Message, "etcd has lost quorum")
 		for name, m := range state.Machines {
-			require.NotContains(s.t, statetest.Text(m.Ready.Message), "ichor node reboot", name)
+			require.NotContains(s.t, statetest.Message(m.Ready), "ichor node reboot", name)
 		}
 	})
 }

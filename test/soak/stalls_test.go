@@ -150,7 +150,7 @@ func TestStall_NotOfALongRollout(t *testing.T) {
 		upgradeTalos(s)
 		s.await("the upgrade", func(state *clusterstate.State) bool {
 			require.Nil(s.t, stallOf(new(status.StatusOf(state, nil))))
-			return state.Ready.Status && state.Upgrade == nil
+			return readout.Of(state.Ready).Status && state.Upgrade == nil
 		})
 		require.Greater(s.t, time.Since(start), 15*time.Minute)
 	})

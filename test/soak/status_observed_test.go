@@ -20,6 +20,7 @@ import (
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/render"
 	"ichor.maesh.dev/talos/secretbundle"
@@ -127,7 +128,7 @@ func TestStatus_ReaderStartsNoRollout(t *testing.T) {
 		s.editByHand("w-1", `kernel.panic: "10"`, `kernel.panic: "11"`)
 		c, shown := s.readObserving()
 		require.Nil(t, statetest.Alone(shown).Rollout)
-		require.Equal(t, "ChangePending", shown.Machines["w-1"].Ready.Reason)
+		require.Equal(t, "ChangePending", readout.Of(shown.Machines["w-1"].Ready).Reason)
 		require.Equal(t, clusterstate.ResultPending, c.Sync.Result)
 	}, withoutAgent)
 }

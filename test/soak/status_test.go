@@ -9,6 +9,7 @@ import (
 
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/statetest"
 )
@@ -26,7 +27,7 @@ func (s *scenario) editCluster(old, replacement string) {
 // conditions returns the conditions of cp-1, once the agent has had time to observe it.
 func (s *scenario) conditions() (text string) {
 	time.Sleep(time.Minute)
-	for _, c := range s.state().Machines["cp-1"].Conditions {
+	for _, c := range readout.All(s.state().Machines["cp-1"].Conditions) {
 		text += c.Type + ": " + statetest.Text(c.Message) + "\n"
 	}
 	return text
@@ -39,7 +40,7 @@ func TestStatus_RestartBeginsQuietPeriod(t *testing.T) {
 			s.locked(func() { s.machine("w-1").KubeletStarted = time.Now().Add(-5 * time.Second) })
 			time.Sleep(10 * time.Second)
 		}
-		require.Equal(s.t, "Stabilizing", s.state().Machines["w-1"].Ready.Reason)
+		require.Equal(s.t, "Stabilizing", readout.Of(s.state().Machines["w-1"].Ready).Reason)
 		s.awaitReady()
 	})
 }
@@ -54,7 +55,7 @@ func TestStatus_ReplacementIsTransitioning(t *testing.T) {
 		})
 		s.push("a replacement")
 		s.awaitStatus("cp-4", "^Joining: .*ichor node remove cp-2 --gone")
-		require.Equal(s.t, "Transitioning", s.state().Ready.Reason)
+		require.Equal(s.t, "Transitioning", readout.Of(s.state().Ready).Reason)
 	})
 }
 
@@ -64,7 +65,7 @@ func TestStatus_TalosVersionComesFromNode(t *testing.T) {
 		m := s.machine("cp-1")
 		s.editCluster("v1.13.6", "v1.13.7")
 		require.Contains(s.t, s.conditions(), "UpgradePending: an upgrade to Talos v1.13.7 is needed")
-		require.NotContains(s.t, statetest.Text(s.state().Ready.Message), "in sync with Git")
+		require.NotContains(s.t, statetest.Message(s.state().Ready), "in sync with Git")
 
 		s.editCluster("", "")
 		require.Empty(s.t, s.conditions())

@@ -11,6 +11,7 @@ import (
 	"ichor.maesh.dev/kube/storage"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -73,11 +74,11 @@ func TestStorage_KeepsReplicas(t *testing.T) {
 						s.bump("v1.13.7", "v1.36.2")
 					}
 					s.await("the end", func(state *clusterstate.State) bool {
-						require.NotContains(s.t, state.Ready.Reason, "Gate")
+						require.NotContains(s.t, readout.Of(state.Ready).Reason, "Gate")
 						if u := state.Upgrade; u != nil {
-							require.Equal(s.t, "Upgrading", u.Reason, "the alerts depend on it")
+							require.Equal(s.t, "Upgrading", readout.Of(u.Ready).Reason, "the alerts depend on it")
 						}
-						return state.Ready.Status
+						return readout.Of(state.Ready).Status
 					})
 					require.Len(s.t, s.calls("reboot"), 4)
 					s.requireMostDegraded(degraded)
@@ -143,7 +144,7 @@ func TestStorage_ImpossibleEvictionInRollout(t *testing.T) {
 		s.awaitRestored()
 		s.requireStill()
 		s.awaitEviction("w-1")
-		require.Equal(s.t, "GateBlocked", s.state().Ready.Reason, "a retry does not clear the alert")
+		require.Equal(s.t, "GateBlocked", readout.Of(s.state().Ready).Reason, "a retry does not clear the alert")
 		require.Equal(s.t, []string{"cp-1"}, s.calls("reboot"))
 		s.declare("")
 		s.awaitReady()

@@ -9,6 +9,7 @@ import (
 	"ichor.maesh.dev/kube/storage"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/statetest"
 )
@@ -30,7 +31,7 @@ func (s *scenario) installOnControlPlanes(replicas ...string) {
 
 // conditionOf returns the message of a machine's condition, or "".
 func conditionOf(state *clusterstate.State, machine, kind string) string {
-	for _, c := range state.Machines[machine].Conditions {
+	for _, c := range readout.All(state.Machines[machine].Conditions) {
 		if c.Type == kind {
 			return statetest.Text(c.Message)
 		}

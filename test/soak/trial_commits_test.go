@@ -44,7 +44,7 @@ func TestTrial_CorrectionCommittedBeforeTheFaultShows(t *testing.T) {
 		s.awaitStatus("cp-1", "^RollingOut")
 		s.showFault()
 		s.sleep(3 * trialRest)
-		require.Empty(s.t, s.hurtMachines(), statetest.Text(s.state().Ready.Message))
+		require.Empty(s.t, s.hurtMachines(), statetest.Message(s.state().Ready))
 	}, withHiddenFault)
 }
 
@@ -115,7 +115,7 @@ func TestTrial_RevertedMachineDiesLater(t *testing.T) {
 		s.die("w-1")
 		s.pushLive()
 		s.sleep(3 * trialRest)
-		require.Contains(s.t, s.having("vm.max_map_count"), "cp-1", statetest.Text(s.state().Machines["cp-1"].Ready.Message))
+		require.Contains(s.t, s.having("vm.max_map_count"), "cp-1", statetest.Message(s.state().Machines["cp-1"].Ready))
 	}, inWavesOf(2), unreported)
 }
 
@@ -132,7 +132,7 @@ func TestTrial_RevertAfterAnUnrelatedCommitWithADeadMachine(t *testing.T) {
 		s.sleep(trialRest)
 		s.pushLive()
 		s.sleep(2 * trialRest)
-		require.Contains(s.t, s.having("vm.max_map_count"), "cp-1", statetest.Text(s.state().Ready.Message))
+		require.Contains(s.t, s.having("vm.max_map_count"), "cp-1", statetest.Message(s.state().Ready))
 	}, inWavesOf(2), unreported)
 }
 
@@ -188,7 +188,7 @@ func TestTrial_RevertOfAChangeThatStopsReads(t *testing.T) {
 		s.sleep(trialRest)
 		s.commit("")
 		s.sleep(2 * trialRest)
-		require.Empty(s.t, s.having("soak-stops-reads"), statetest.Text(s.state().Ready.Message))
+		require.Empty(s.t, s.having("soak-stops-reads"), statetest.Message(s.state().Ready))
 	}, withHiddenFault, unreported)
 }
 
@@ -232,7 +232,7 @@ func TestTrial_RemovalDuringAChangeIsNotBlamedOnIt(t *testing.T) {
 		s.awaitPassed("w-1")
 		s.awaitOperation(s.signAction("remove", "w-2", ""), clusterstate.OperationCompleted)
 		s.sleep(2 * trialRest)
-		require.False(s.t, regressed(s.state(), "w-1"), statetest.Text(s.state().Ready.Message))
+		require.False(s.t, regressed(s.state(), "w-1"), statetest.Message(s.state().Ready))
 	}, withHiddenFault, unreported)
 }
 

@@ -98,7 +98,7 @@ var everydayHolds = map[string]func(*scenario){
 		s.commit("")
 		s.sleep(20 * time.Minute)
 		require.Equal(s.t, []string{"w-1"}, s.calls("reboot"), "only the change has rebooted it")
-		require.Regexp(s.t, "w-4 is unreachable .* raise spec.rollout.maxUnavailableWorkers", statetest.Text(s.state().Machines["w-1"].Ready.Message))
+		require.Regexp(s.t, "w-4 is unreachable .* raise spec.rollout.maxUnavailableWorkers", statetest.Message(s.state().Machines["w-1"].Ready))
 		s.cluster.addRollout("maxUnavailableWorkers: 2")
 		s.push("the printed remedy")
 	},

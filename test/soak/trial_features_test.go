@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/statetest"
@@ -25,7 +26,7 @@ func TestFeature_SinglePassesFinishAPull(t *testing.T) {
 			<-s.hosts[0].start().done
 			s.sleep(time.Minute)
 		}
-		require.Equal(s.t, "Ready", s.state().Ready.Reason, statetest.Text(s.state().Ready.Message))
+		require.Equal(s.t, "Ready", readout.Of(s.state().Ready).Reason, statetest.Message(s.state().Ready))
 	}, withoutAgent)
 }
 

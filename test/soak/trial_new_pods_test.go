@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -285,7 +286,7 @@ func TestNewPods_Delay(t *testing.T) {
 func (s *scenario) succeeded() (done bool) {
 	s.locked(func() {
 		state := s.w.stateOf("prod")
-		done = state.Revision.Applied == s.w.git.Tip() && state.Ready.Status
+		done = state.Revision.Applied == s.w.git.Tip() && readout.Of(state.Ready).Status
 	})
 	return done
 }

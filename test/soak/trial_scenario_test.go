@@ -114,7 +114,7 @@ func (s *scenario) forbidHolds() {
 	s.forbidStops(func(state *clusterstate.State) {
 		for name := range state.Machines {
 			if regressed(state, name) {
-				s.w.monitor.breach("%s is held: %s", name, statetest.Text(state.Ready.Message))
+				s.w.monitor.breach("%s is held: %s", name, statetest.Message(state.Ready))
 			}
 		}
 	})

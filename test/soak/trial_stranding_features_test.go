@@ -46,7 +46,7 @@ func (s *scenario) requireReadyPod(w *model.Workload) {
 	s.t.Helper()
 	var ready int
 	s.locked(func() { ready, _ = w.Ready() })
-	require.NotZero(s.t, ready, "no pod is ready: %s", statetest.Text(s.state().Ready.Message))
+	require.NotZero(s.t, ready, "no pod is ready: %s", statetest.Message(s.state().Ready))
 }
 
 func TestStranding_LabelMovesDuringAnUpgrade(t *testing.T) {

@@ -76,12 +76,12 @@ func TestBootEntry_RevertStartsNoBrokenSystem(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			play(t, 1, 0, func(s *scenario) {
 				s.failBootWithConfig()
-				require.Regexp(s.t, `it now runs the previous image \(Talos v1.13.6\) with the new config; (to|revert)`, statetest.Text(s.state().Ready.Message))
+				require.Regexp(s.t, `it now runs the previous image \(Talos v1.13.6\) with the new config; (to|revert)`, statetest.Message(s.state().Ready))
 
 				s.commitVersion("v1.13.6", "")
 				s.sleep(time.Hour)
 				require.Len(s.t, s.calls("reboot"), 1)
-				waits := statetest.Text(s.state().Machines["cp-1"].Ready.Message)
+				waits := statetest.Message(s.state().Machines["cp-1"].Ready)
 				require.Regexp(s.t, "Ichor does not reboot cp-1.*"+c.remedy, waits)
 				require.Equal(s.t, name == "GRUB", strings.Contains(waits, "rollback"))
 
@@ -104,7 +104,7 @@ func TestBootEntry_RollbackStartsNoBrokenSystem(t *testing.T) {
 		s.atConsole("cp-1", (*model.Machine).SelectWorkingEntry)
 		s.sleep(time.Hour)
 		require.Len(s.t, s.calls("reboot"), 1)
-		require.Regexp(s.t, "Ichor does not reboot it for the rollback.*press Shift", statetest.Text(s.state().Machines["cp-1"].Ready.Message))
+		require.Regexp(s.t, "Ichor does not reboot it for the rollback.*press Shift", statetest.Message(s.state().Machines["cp-1"].Ready))
 
 		s.atConsole("cp-1", (*model.Machine).SelectDefaultEntry)
 		s.commitVersion("v1.13.6", "")
@@ -119,7 +119,7 @@ func TestBootEntry_RunningDefaultNeedsNoConsole(t *testing.T) {
 		s.breakImage(":v1.13.7", model.ImageFallsBack)
 		s.bump("v1.13.7", "v1.36.2")
 		s.awaitCluster("^RolledBack")
-		require.NotRegexp(s.t, "console|boot-entry-checked", statetest.Text(s.state().Ready.Message))
+		require.NotRegexp(s.t, "console|boot-entry-checked", statetest.Message(s.state().Ready))
 		require.NotContains(s.t, s.conditions(), "BootEntryUnknown")
 
 		s.bump("v1.13.8", "v1.36.2")
@@ -173,7 +173,7 @@ func TestBootEntry_LostDefault(t *testing.T) {
 		s.atConsole("cp-1", (*model.Machine).SelectWorkingEntry)
 		s.sleep(time.Hour)
 		require.Regexp(s.t, `BootEntryUnknown: .*talos-v1.13.8.*select "Talos \(v1.13.6\)" .* press Shift`, s.conditions())
-		require.NotContains(s.t, s.conditions()+statetest.Text(s.state().Ready.Message), "rollback")
+		require.NotContains(s.t, s.conditions()+statetest.Message(s.state().Ready), "rollback")
 
 		s.atConsole("cp-1", (*model.Machine).SelectDefaultEntry)
 		s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", ""), clusterstate.OperationCompleted)

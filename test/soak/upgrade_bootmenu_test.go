@@ -57,7 +57,7 @@ func TestBootMenu_CorrectedVersionNeedsNoConsole(t *testing.T) {
 				s.breakImage(":"+c.bad, model.ImageUnbootable)
 				s.commitVersion(c.bad, fileWith("soak.new"))
 				s.bypassFailedBoot()
-				require.NotContains(s.t, statetest.Text(s.state().Ready.Message), "console")
+				require.NotContains(s.t, statetest.Message(s.state().Ready), "console")
 				s.commitVersion(c.fixed, fileWith("soak.newer"))
 				s.awaitUpgraded()
 				require.Equal(s.t, []string{"cp-1", "cp-1", "w-1"}, s.calls("reboot"))
@@ -100,7 +100,7 @@ func TestBootMenu_FailedRepairStartsNoBrokenSystem(t *testing.T) {
 				s.commitVersion("v1.14.4", "")
 				s.sleep(time.Hour)
 				require.Len(s.t, s.calls("reboot"), 1)
-				require.Contains(s.t, statetest.Text(s.state().Ready.Message), "Shift+D")
+				require.Contains(s.t, statetest.Message(s.state().Ready), "Shift+D")
 
 				s.atConsole("cp-1", (*model.Machine).SelectDefaultEntry)
 				s.awaitUpgraded()

@@ -355,7 +355,7 @@ func TestUpgradeConfig_FailedUpgradeIsNoRemedyForAnotherMachine(t *testing.T) {
 				s.sleep(15 * time.Minute)
 
 				require.Contains(t, s.problems(), "machine/w-2")
-				require.NotContains(t, statetest.Text(s.state().Machines["w-2"].Ready.Message), "node upgrade w-2")
+				require.NotContains(t, statetest.Message(s.state().Machines["w-2"].Ready), "node upgrade w-2")
 				for _, problem := range s.read().Problems {
 					require.NotContains(t, problem.Remedy, "node upgrade w-2")
 				}

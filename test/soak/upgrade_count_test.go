@@ -17,7 +17,7 @@ func TestUpgrade_CountsAReinstalledMachineOnce(t *testing.T) {
 		reinstall := s.typed("ichor node upgrade cp-1")
 		s.await("the upgrade ends", func(state *clusterstate.State) bool {
 			if u := state.Upgrade; u != nil {
-				require.LessOrEqual(s.t, u.Done+u.Left, 3, statetest.Text(state.Ready.Message))
+				require.LessOrEqual(s.t, u.Done+u.Left, 3, statetest.Message(state.Ready))
 			}
 			return state.Upgrade == nil
 		})

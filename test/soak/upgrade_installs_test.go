@@ -8,6 +8,7 @@ import (
 
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/statetest"
 )
@@ -60,7 +61,7 @@ func TestUpgrade_KeepsTheWayBack(t *testing.T) {
 				require.Len(s.t, s.calls("install"), 1)
 				require.False(s.t, s.runsDefault("cp-1"))
 				const remedy = "talosctl -n 10.0.1.11 rollback.*ichor node upgrade cp-1 --boot-entry-checked"
-				require.Regexp(s.t, remedy, statetest.Text(s.state().Ready.Message))
+				require.Regexp(s.t, remedy, statetest.Message(s.state().Ready))
 				refused := s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", ""), clusterstate.OperationPaused)
 				require.Regexp(s.t, remedy, refused.Message.String())
 				s.control(s.cluster, refused, false, "")
@@ -181,14 +182,14 @@ func TestFirstInstall_ShowsItsError(t *testing.T) {
 				s.push("a worker")
 				time.Sleep(5 * time.Minute)
 				for range 10 { // Talos 1.14 clears the error at each retry.
-					ready := s.state().Machines["w-1"].Ready
+					ready := readout.Of(s.state().Machines["w-1"].Ready)
 					require.Regexp(s.t, "^"+status+": .*exit code 1", ready.Reason+": "+statetest.Text(ready.Message))
 					time.Sleep(11 * time.Second)
 				}
 				s.breakImage(":"+version, 0)
 				s.seeToMachines(s.cluster, s.state())
 				s.awaitReady()
-				require.Empty(s.t, s.state().Machines["w-1"].Conditions)
+				require.Empty(s.t, readout.All(s.state().Machines["w-1"].Conditions))
 			}, startingAt(version, "v1.36.2"), func(s *scenario) {
 				s.fleet.bad["clusters/prod/controlplane.yaml"], s.machine("cp-1").Version = "machine: {}", version
 			})

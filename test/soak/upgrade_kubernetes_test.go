@@ -59,7 +59,7 @@ func TestKubernetesUpgrade_RevertRestoresSchedulerAndCount(t *testing.T) {
 		s.awaitCluster("upgrading kube-apiserver.* on cp-2 .*\\(")
 		s.bump("v1.13.6", "v1.36.2")
 		s.awaitCluster("reverting kube-apiserver and 4 other components")
-		require.Regexp(s.t, "^Kubernetes: (reverting|waiting)", statetest.Text(s.state().Ready.Message))
+		require.Regexp(s.t, "^Kubernetes: (reverting|waiting)", statetest.Message(s.state().Ready))
 		require.Zero(s.t, s.state().Upgrade.Left)
 		s.awaitReady()
 		require.Equal(s.t, "v1.36.3/v1.36.3 v1.36.2/v1.36.2 v1.36.2/v1.36.2", s.each(releasesOf(render.APIServer, render.Scheduler)))

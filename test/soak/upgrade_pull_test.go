@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/statetest"
 )
@@ -21,7 +22,7 @@ func TestFailedPull_RebootsNothing(t *testing.T) {
 				s.commit(fileWith("soak.new"))
 				s.sleep(3 * time.Minute)
 				require.Regexp(s.t, "^ImagePullFailed: .*not found.*if the pull needs the new config, let the config go first",
-					s.state().Ready.Reason+": "+statetest.Text(s.state().Ready.Message))
+					readout.Of(s.state().Ready).Reason+": "+statetest.Message(s.state().Ready))
 				require.Contains(s.t, s.read().Problems[0].Remedy, "git revert --no-edit -m 1 "+s.w.git.Tip()[:12])
 				s.sleep(time.Hour)
 				require.Empty(s.t, s.journal("config-stage", "reboot"))
@@ -70,7 +71,7 @@ func TestFailedPull_MirrorOfAnotherMachineReleasesNoReboot(t *testing.T) {
 		s.fleet.bad["clusters/prod/all.yaml"] = "machine: {registries: {mirrors: {factory.talos.dev: {endpoints: [https://mirror.example.com]}}}}"
 		s.bump("v1.13.6", "v1.36.3")
 		s.sleep(time.Hour)
-		require.Equal(s.t, "ImagePullFailed", s.state().Ready.Reason)
+		require.Equal(s.t, "ImagePullFailed", readout.Of(s.state().Ready).Reason)
 		require.Empty(s.t, s.calls("reboot"))
 	})
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -62,7 +63,7 @@ func TestUpgrade_AgentInsideTheCluster(t *testing.T) {
 	for name, controlPlanes := range map[string]int{"single node": 1, "three control planes": 3} {
 		t.Run(name, func(t *testing.T) {
 			play(t, controlPlanes, 0, func(s *scenario) {
-				s.await("the agent to move into the cluster", func(state *clusterstate.State) bool { return state.AgentOn != "" && state.Ready.Status })
+				s.await("the agent to move into the cluster", func(state *clusterstate.State) bool { return state.AgentOn != "" && readout.Of(state.Ready).Status })
 				own := s.state().AgentOn
 				s.bump("v1.13.7", "v1.36.3")
 				s.awaitUpgraded()

@@ -26,7 +26,7 @@ func TestImageReturn_FromAFirstSchematicThatFails(t *testing.T) {
 		s.awaitStatus("cp-1", "'ichor node upgrade cp-1 --cluster prod'")
 		s.sleep(20 * time.Minute)
 		require.Empty(s.t, s.calls("config-try"))
-		require.NotRegexp(s.t, "declare|spec.install.image", statetest.Text(s.state().Ready.Message)+statetest.Text(s.state().Machines["cp-1"].Ready.Message))
+		require.NotRegexp(s.t, "declare|spec.install.image", statetest.Message(s.state().Ready)+statetest.Message(s.state().Machines["cp-1"].Ready))
 
 		s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", ""), clusterstate.OperationCompleted)
 		s.awaitUpgraded()
@@ -67,7 +67,7 @@ func TestImageReturn_FailedVersionIsNotAdvised(t *testing.T) {
 		s.awaitCluster("^UpgradeStopped")
 		s.bump("v1.13.6", "v1.36.2")
 		s.sleep(10 * time.Minute)
-		printed := s.conditions() + statetest.Text(s.state().Ready.Message) + statetest.Text(s.state().Machines["cp-1"].Ready.Message)
+		printed := s.conditions() + statetest.Message(s.state().Ready) + statetest.Message(s.state().Machines["cp-1"].Ready)
 		require.Contains(s.t, printed, "--allow-downgrade")
 		require.NotContains(s.t, printed, "raise the version")
 	})

@@ -14,6 +14,7 @@ import (
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/statetest"
@@ -49,7 +50,7 @@ func (s *scenario) awaitCluster(pattern string) {
 	s.t.Helper()
 	match := regexp.MustCompile(pattern)
 	s.await(pattern, func(state *clusterstate.State) bool {
-		return match.MatchString(state.Ready.Reason + ": " + statetest.Text(state.Ready.Message))
+		return match.MatchString(readout.Of(state.Ready).Reason + ": " + statetest.Message(state.Ready))
 	})
 }
 
@@ -498,7 +499,7 @@ func TestUpgrade_WaitNamesTheRemediesOfAFailedDrain(t *testing.T) {
 		s.awaitStatus("w-1", "^DrainFailed: w-1 was not rebooted")
 		s.bump("v1.13.6", "v1.36.3")
 		s.awaitCluster("a config is staged.* on w-1")
-		require.Contains(s.t, statetest.Text(s.state().Ready.Message), "'ichor node reboot w-1 --skip-drain")
+		require.Contains(s.t, statetest.Message(s.state().Ready), "'ichor node reboot w-1 --skip-drain")
 
 		s.awaitOperation(s.signAction("reboot", "w-1", "    skipDrain: true\n"), clusterstate.OperationCompleted)
 		s.awaitReady()

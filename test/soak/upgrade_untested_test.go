@@ -42,7 +42,7 @@ func TestUpgrade_UntestedVersionNeedsBackup(t *testing.T) {
 		snapshotAfter(0, "Talos")
 		snapshotAfter(2, "etcd")
 		s.awaitUpgraded()
-		require.Contains(s.t, statetest.Text(s.state().Ready.Message), "not tested with Talos "+talosrelease.Untested+".0, which cp-1 runs")
+		require.Contains(s.t, statetest.Message(s.state().Ready), "not tested with Talos "+talosrelease.Untested+".0, which cp-1 runs")
 	}, atLatestTalos, withBackups, func(s *scenario) { s.cluster.backups = false })
 }
 

@@ -9,11 +9,12 @@ import (
 
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/test/support/statetest"
 )
 
 func conditionMessage(state *clusterstate.State, machine, kind string) string {
-	for _, c := range state.Machines[machine].Conditions {
+	for _, c := range readout.All(state.Machines[machine].Conditions) {
 		if c.Type == kind {
 			return statetest.Text(c.Message)
 		}
@@ -30,18 +31,18 @@ func TestFullEtcd_ExplainsLostVIP(t *testing.T) {
 				require.Equal(s.t, "cp-1", s.holder())
 				s.locked(func() { s.machine(leader).Etcd.Leader = s.machine(leader).Member })
 				s.fill(99)
-				require.Contains(s.t, statetest.Text(s.state().Ready.Message), "a control plane that restarts cannot hold the virtual IP 10.0.1.10 until the alarm is disarmed")
+				require.Contains(s.t, statetest.Message(s.state().Ready), "a control plane that restarts cannot hold the virtual IP 10.0.1.10 until the alarm is disarmed")
 
 				s.seeToQuota(s.cluster, s.state())
 				s.await("the loss of the VIP", func(*clusterstate.State) bool { return s.cluster.c.VIPHolder() == nil })
 				require.Len(s.t, s.calls("reboot"), 3, "the address lasts until the last reboot")
 				s.await("the remedy", func(state *clusterstate.State) bool {
-					return strings.Contains(statetest.Text(state.Ready.Message), "'ichor etcd disarm ")
+					return strings.Contains(statetest.Message(state.Ready), "'ichor etcd disarm ")
 				})
 				s.sleep(5 * time.Minute)
 				s.locked(func() { require.False(s.t, served()) })
 				const explanation = "no control plane can take the virtual IP 10.0.1.10 during the alarm, and disarming it restores the endpoint"
-				require.Contains(s.t, statetest.Text(s.state().Ready.Message), explanation)
+				require.Contains(s.t, statetest.Message(s.state().Ready), explanation)
 				require.Contains(s.t, conditionMessage(s.state(), "cp-1", "EndpointUnreachable"), explanation)
 
 				s.sign(s.cluster.c, nodeBody(s.machine("cp-1"), schema.ActionEtcdDisarm, ""), false, time.Hour)
@@ -62,8 +63,8 @@ func TestEndpoint_DownWhileMachinesAreNotReady(t *testing.T) {
 		s.sleep(2 * time.Minute)
 		const down = "the cluster endpoint https://10.0.1.10:6443 no longer answers"
 		state := s.state()
-		require.Equal(s.t, "MachinesNotReady", state.Ready.Reason)
-		require.Contains(s.t, statetest.Text(state.Ready.Message), down)
+		require.Equal(s.t, "MachinesNotReady", readout.Of(state.Ready).Reason)
+		require.Contains(s.t, statetest.Message(state.Ready), down)
 		require.Contains(s.t, conditionMessage(state, "cp-1", "EndpointUnreachable"), down)
 	})
 }

@@ -11,6 +11,7 @@ import (
 
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/statetest"
 )
@@ -124,7 +125,7 @@ func TestWaves_DrainWaitsForItsWave(t *testing.T) {
 		s.bump("v1.13.7", "v1.36.2")
 		s.awaitWave("w-2", "w-3")
 		s.await("w-2 to finish", func(state *clusterstate.State) bool {
-			require.Equal(s.t, "Upgrading", state.Ready.Reason, statetest.Text(state.Ready.Message))
+			require.Equal(s.t, "Upgrading", readout.Of(state.Ready).Reason, statetest.Message(state.Ready))
 			return len(state.Wave()) == 0
 		})
 		s.sleep(2 * time.Minute)
@@ -162,7 +163,7 @@ func TestWaves_WorkerDiesDuringItsDrain(t *testing.T) {
 					s.machine("w-2").Dead, s.machine("w-2").TouchedAt = true, time.Now()
 				})
 				s.sleep(12 * time.Minute)
-				status := fmt.Sprint(statetest.Text(s.state().Ready.Message), statetest.Text(s.state().Machines["w-2"].Ready.Message))
+				status := fmt.Sprint(statetest.Message(s.state().Ready), statetest.Message(s.state().Machines["w-2"].Ready))
 				require.NotContains(s.t, status, "--skip-drain")
 				require.Contains(s.t, status, "node remove w-2 --gone")
 				s.awaitOperation(s.follow("node remove w-2"), clusterstate.OperationCompleted)
@@ -235,7 +236,7 @@ func TestWaves_OthersFinishWhenOneDies(t *testing.T) {
 					want = "[[1] [2 3] [4]]"
 				}
 				require.Equal(s.t, want, s.waves(change.call))
-				require.True(s.t, s.state().Machines["w-3"].Ready.Status)
+				require.True(s.t, readout.Of(s.state().Machines["w-3"].Ready).Status)
 				require.Nil(s.t, s.state().Lock)
 				s.awaitOperation(s.follow("node remove w-2"), clusterstate.OperationCompleted)
 				s.person()
@@ -250,8 +251,8 @@ func TestWaves_OnlyWaitingWorkersAreQueued(t *testing.T) {
 	play(t, 1, 4, func(s *scenario) {
 		s.bump("v1.13.7", "v1.36.2")
 		s.awaitWave("w-2", "w-3")
-		require.Contains(s.t, fmt.Sprint(s.state().Machines["w-3"].Conditions), "it has started")
-		require.Contains(s.t, fmt.Sprint(s.state().Machines["w-4"].Conditions), "it is queued")
+		require.Contains(s.t, fmt.Sprint(readout.All(s.state().Machines["w-3"].Conditions)), "it has started")
+		require.Contains(s.t, fmt.Sprint(readout.All(s.state().Machines["w-4"].Conditions)), "it is queued")
 		s.awaitConverged()
 	}, inWavesOf(2))
 }

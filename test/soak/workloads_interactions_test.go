@@ -284,7 +284,7 @@ func TestHold_SignedRebootsAndMounts(t *testing.T) {
 		s.sleep(10 * time.Minute)
 		s.follow("reboot w-2")
 		s.sleep(time.Hour)
-		require.Equal(s.t, []string{"w-1"}, s.hurtMachines(), statetest.Text(s.state().Ready.Message))
+		require.Equal(s.t, []string{"w-1"}, s.hurtMachines(), statetest.Message(s.state().Ready))
 	}, withPlugins, withWeb, manualReboots)
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -139,7 +140,7 @@ func TestWorkloads_WaysOut(t *testing.T) {
 		"revert": func(s *scenario) {
 			s.bump("v1.13.6", "v1.36.2")
 			s.pushLive()
-			s.await("the next change", func(state *clusterstate.State) bool { return state.Ready.Status })
+			s.await("the next change", func(state *clusterstate.State) bool { return readout.Of(state.Ready).Status })
 			require.Equal(s.t, "Degraded WorkloadsRegressed", s.problems())
 			require.Contains(s.t, s.read().Problems[0].Remedy, "'ichor node upgrade cp-1 --allow-downgrade --cluster prod'")
 			s.typed("ichor node upgrade cp-1 --allow-downgrade --cluster prod")

@@ -17,11 +17,13 @@ import (
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 func waitingCluster(healthy bool) *steps.Decision {
-	s := &clusterstate.State{Machines: map[string]*clusterstate.MachineState{"w-1": {Ready: clusterstate.Condition{Reason: "ChangePending"}}}}
-	s.Ready.Reason = "MachinesNotReady"
+	s := &clusterstate.State{Machines: map[string]*clusterstate.MachineState{"w-1": {Ready: clusterstate.NewReadiness(clusterstate.Condition{Reason: "ChangePending"})}}}
+	statetest.SetReason(&s.Ready, "MachinesNotReady")
 	return &steps.Decision{In: &core.Input{State: s}, Next: s, Etcd: core.EtcdView{Known: healthy}}
 }
 
@@ -32,7 +34,7 @@ func stalls(waits core.Waits) bool {
 	for passed := time.Duration(0); passed <= reason.WaitLimit; passed += time.Minute {
 		watch.Mark(s, core.Plan{Next: s, Waits: waits}, status.LimitsOf(core.DefaultTiming(), waits), time.Unix(0, 0).Add(passed))
 	}
-	stalled := core.FindCondition(s.Machines["w-1"], "Stalled")
+	stalled := readout.Find(s.Machines["w-1"], "Stalled")
 	return stalled != nil && len(stalled.Message.Remedies()) > 0
 }
 

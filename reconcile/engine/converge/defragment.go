@@ -127,6 +127,6 @@ func endDefragmentation(in *core.Input, next *clusterstate.State) {
 
 func dropDefragmentFailures(s *clusterstate.State) {
 	for _, memory := range s.Machines {
-		core.DropCondition(memory, core.ConditionDefragmentFailed)
+		memory.Conditions.Drop(core.ConditionDefragmentFailed)
 	}
 }

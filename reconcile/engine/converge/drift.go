@@ -49,5 +49,5 @@ func TrackDrift(d *steps.Decision, name string, seen core.Seen) {
 
 func endDrift(memory *clusterstate.MachineState) {
 	memory.Drifted = false
-	core.DropCondition(memory, core.ConditionDrifted)
+	memory.Conditions.Drop(core.ConditionDrifted)
 }

@@ -36,7 +36,7 @@ func recordRefusal(in *core.Input, memory *clusterstate.MachineState, message di
 
 func endRefusal(memory *clusterstate.MachineState) {
 	memory.Refusal = nil
-	core.DropCondition(memory, conditionRefused)
+	memory.Conditions.Drop(conditionRefused)
 }
 
 // installFailure returns the error that Talos reported for a machine's first install, if there is one.
@@ -53,5 +53,5 @@ func recordInstallFailure(in *core.Input, memory *clusterstate.MachineState, fai
 
 func endInstallFailure(memory *clusterstate.MachineState) {
 	memory.InstallFailure = diag.None
-	core.DropCondition(memory, conditionInstallFailed)
+	memory.Conditions.Drop(conditionInstallFailed)
 }

@@ -36,7 +36,7 @@ func TrackKubeProxy(d *steps.Decision) {
 	}
 	for name, memory := range d.Next.Machines {
 		if !disabled || bootedSince(d.In, name, memory.BootID) {
-			core.DropCondition(memory, conditionKubeProxyRules)
+			memory.Conditions.Drop(conditionKubeProxyRules)
 		}
 	}
 }

@@ -36,7 +36,7 @@ func TrackRemovedMembers(d *steps.Decision) {
 			core.RaiseCondition(d.In, memory, core.ConditionMemberRemoved, diag.Newf("its etcd member %s was removed", core.HexID(id)))
 		case notRemoved, removalSettled, etcdReplaced:
 			memory.MemberRemoved = false
-			core.DropCondition(memory, core.ConditionMemberRemoved)
+			memory.Conditions.Drop(core.ConditionMemberRemoved)
 		}
 	}
 }

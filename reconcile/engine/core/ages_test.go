@@ -42,7 +42,6 @@ func TestElapsed_CoversEveryTimestamp(t *testing.T) {
 			s.Cordons = []clusterstate.LeftCordon{{Evacuation: clusterstate.Evacuation{Since: at}}}
 		},
 		"behind a pointer": func(s *clusterstate.State, at time.Time) { s.Lock = &clusterstate.Lock{Since: at} },
-		"in a condition":   func(s *clusterstate.State, at time.Time) { s.Ready.Since = at },
 	} {
 		s := newAgingState()
 		at := s.now.Wall
@@ -70,6 +69,6 @@ func TestElapsed_RestartsForARepeatedTimestamp(t *testing.T) {
 	s.after(30 * time.Minute)
 	s.Operations = []*clusterstate.OperationState{{StepSince: s.Latest}}
 	require.Equal(t, time.Minute, s.after(time.Minute).ElapsedAtLeast(s.Latest))
-	s.Ready.Since = s.Latest
+	statetest.SetSince(&s.Ready, s.Latest)
 	require.Equal(t, 2*time.Minute, s.after(time.Minute).ElapsedAtLeast(s.Latest))
 }

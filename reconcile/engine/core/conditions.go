@@ -3,7 +3,6 @@ package core
 import (
 	"time"
 
-	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/statefile/clusterstate"
@@ -17,43 +16,16 @@ type Verdict struct {
 
 func (v Verdict) None() bool { return v.Reason == "" }
 
-func FindCondition(m *clusterstate.MachineState, kind string) *clusterstate.Condition {
-	return xslices.Find(m.Conditions, func(c clusterstate.Condition) bool { return c.Type == kind })
-}
-
-func SetCondition(m *clusterstate.MachineState, c clusterstate.Condition) {
-	if had := FindCondition(m, c.Type); had != nil {
-		if had.Status == c.Status && had.Reason == c.Reason {
-			c.Since = had.Since
-		}
-		*had = c
-		return
-	}
-	m.Conditions = append(m.Conditions, c)
-}
-
 // RaiseCondition sets a condition that is true and is its own reason.
 func RaiseCondition(in *Input, m *clusterstate.MachineState, condition string, message diag.Message) {
-	SetCondition(m, Verdict{Reason: condition, Message: message}.Condition(condition, in.Timestamp()))
+	m.Conditions.Set(Verdict{Reason: condition, Message: message}.Condition(condition, in.Timestamp()))
 }
 
 // RaiseConditionAbout is RaiseCondition for a message whose subject a report compares.
 func RaiseConditionAbout(in *Input, m *clusterstate.MachineState, condition, subject string, message diag.Message) {
 	c := Verdict{Reason: condition, Message: message}.Condition(condition, in.Timestamp())
 	c.Subject = diag.New(subject)
-	SetCondition(m, c)
-}
-
-func DropCondition(m *clusterstate.MachineState, condition string) {
-	for i := range m.Conditions {
-		if m.Conditions[i].Type == condition {
-			m.Conditions = append(m.Conditions[:i:i], m.Conditions[i+1:]...)
-			if len(m.Conditions) == 0 {
-				m.Conditions = nil // Match the decoded form.
-			}
-			return
-		}
-	}
+	m.Conditions.Set(c)
 }
 
 // Verdictf returns a Verdict with a formatted message.

@@ -19,45 +19,39 @@ type momentCounts map[moment]int
 // momentsIn finds every timestamp by its type, so that a new field can start a wait without being listed.
 func momentsIn(s *clusterstate.State) momentCounts {
 	counts := momentCounts{}
-	counts.add(reflect.ValueOf(s), 1)
+	counts.add(reflect.ValueOf(s))
 	return counts
 }
 
-var (
-	timeType      = reflect.TypeFor[time.Time]()
-	conditionType = reflect.TypeFor[clusterstate.Condition]()
-)
+var timeType = reflect.TypeFor[time.Time]()
 
-func (c momentCounts) add(v reflect.Value, weight int) {
+func (c momentCounts) add(v reflect.Value) {
 	switch v.Kind() {
 	case reflect.Pointer:
-		c.add(v.Elem(), weight)
+		c.add(v.Elem())
 	case reflect.Slice:
 		for n := range v.Len() {
-			c.add(v.Index(n), weight)
+			c.add(v.Index(n))
 		}
 	case reflect.Map:
 		for entry := v.MapRange(); entry.Next(); {
-			c.add(entry.Value(), weight)
+			c.add(entry.Value())
 		}
 	case reflect.Struct:
-		c.addStruct(v, weight)
+		c.addStruct(v)
 	}
 }
 
-func (c momentCounts) addStruct(v reflect.Value, weight int) {
+func (c momentCounts) addStruct(v reflect.Value) {
 	if v.Type() == timeType {
 		at, _ := reflect.TypeAssert[time.Time](v)
 		if !at.IsZero() {
-			c[momentOf(at)] += weight
+			c[momentOf(at)]++
 		}
 		return
 	}
-	if v.Type() == conditionType {
-		weight = 0 // A condition may repeat the start of the wait that it reports.
-	}
 	for _, n := range timeFields(v.Type()) {
-		c.add(v.Field(n), weight)
+		c.add(v.Field(n))
 	}
 }
 

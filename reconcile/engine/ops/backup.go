@@ -61,10 +61,7 @@ func nextBackup(s Situation) move {
 	m := move{Step: stepRequested}
 	switch {
 	case mine && request.Started.IsZero() && request.Done.IsZero():
-		m.Wait = diag.Newf("waiting for backup %s to start the snapshot", name)
-		if !memory.Ready.Status && memory.Ready.Message != diag.None {
-			m.Wait = diag.Newf("%s: %s", m.Wait, memory.Ready.Message)
-		}
+		m.Wait = memory.Ready.Explain(diag.Newf("waiting for backup %s to start the snapshot", name))
 	case mine && request.Done.IsZero():
 		m.Wait = diag.Newf("taking and uploading a snapshot (backup %s)", name)
 		if len(request.Survivors) > 0 {

@@ -113,9 +113,7 @@ func reportObsoleteShutdowns(in *core.Input, s *clusterstate.State) {
 		why = why.With(remedy.Apply.As("end the operation"))
 		op.Failure = why
 		op.Message = why
-		if s.Ready.Reason == "OperationPaused" {
-			s.Ready.Message = diag.Newf("%s: %s", op.Name, why)
-		}
+		s.Ready.Reword("OperationPaused", diag.Newf("%s: %s", op.Name, why))
 	}
 }
 

@@ -128,7 +128,7 @@ func ReportReturn(in *core.Input, s *clusterstate.State) {
 	}
 	op.Step = clusterstate.ShutdownReturning
 	op.Message = diag.Newf("%d of %s restarted", back, plural.Count(stopped, "machine")).With(remedies...)
-	s.Ready.Message = diag.Newf("%s: %s", op.Name, op.Message)
+	s.Ready.Reword("ShutDown", diag.Newf("%s: %s", op.Name, op.Message))
 }
 
 // stillRuns returns why a machine in its old boot contradicts the phase ShutDown, or diag.None. The

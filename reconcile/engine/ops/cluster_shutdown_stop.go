@@ -257,6 +257,6 @@ func ShutdownSent(s *clusterstate.State, intent clusterstate.Intent) {
 		recordStep(op, clusterstate.ShutdownOff, intent.At)
 		core.ReleaseLock(s, core.OperationLock(op.Digest))
 		s.Standing = clusterstate.StandingShutDown
-		s.Ready = clusterstate.Condition{Type: "Ready", Reason: "ShutDown", Message: diag.Newf("%s: %s", op.Name, op.Message), Since: intent.At}
+		s.Ready.Set(false, "ShutDown", diag.Newf("%s: %s", op.Name, op.Message), intent.At)
 	}
 }

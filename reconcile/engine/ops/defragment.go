@@ -58,7 +58,7 @@ func nextDefragment(s Situation) move {
 	name := s.Spec.Node.MachineRef.Name
 	seen, _ := s.In.Observed(name)
 	if s.sent(core.ActDefragment) > 0 {
-		core.DropCondition(s.Next.Machines[name], core.ConditionDefragmentFailed)
+		s.Next.Machines[name].Conditions.Drop(core.ConditionDefragmentFailed)
 		return move{Step: stepDefragment, Done: diag.Newf("defragmented etcd on %s (%s)%s", name, converge.DatabaseSize(seen), s.alarmNote())}
 	}
 	refuse, wait := refuseDefragment(s)

@@ -19,13 +19,14 @@ func ActiveBackup(c core.Cluster) *schema.TalosEtcdBackup {
 // is stuck for a while and then requests another.
 func AwaitSnapshot(d *Decision, order core.BackupOrder) Progress {
 	memory := cmp.Or(d.In.State.Backups[order.Backup], &clusterstate.BackupState{})
-	failed := func(why diag.Message) Progress { return Progress{Stuck: cmp.Or(why, diag.New("it has not started"))} }
+	notStarted := diag.New("it has not started")
+	failed := func(why diag.Message) Progress { return Progress{Stuck: cmp.Or(why, notStarted)} }
 	if hold := BackupHold(d.Next, *d.In); hold.Reason != "" {
 		return failed(diag.New(hold.Message))
 	}
 	switch snapshotPhaseOf(d.In, memory.Request, order.Digest) {
 	case snapshotOverdue:
-		return failed(memory.Ready.Message)
+		return failed(memory.Ready.Explain(notStarted))
 	case snapshotStored:
 		return Progress{}
 	case snapshotFailed:

@@ -73,7 +73,7 @@ func forgetAcceptedLosses(d *steps.Decision) {
 		return
 	}
 	for _, memory := range d.Next.Machines {
-		core.DropCondition(memory, core.WorkloadLossAccepted)
+		memory.Conditions.Drop(core.WorkloadLossAccepted)
 	}
 }
 

@@ -113,7 +113,7 @@ func startMachines(d *steps.Decision, t *clusterstate.Trial, names []string) {
 		m.PassedHold = slices.Contains(passed, name)
 		if read {
 			takeBefore(d, t, name, scene)
-			core.DropCondition(d.Next.Machines[name], core.WorkloadsUnchecked)
+			d.Next.Machines[name].Conditions.Drop(core.WorkloadsUnchecked)
 		}
 	}
 }

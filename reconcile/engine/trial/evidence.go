@@ -169,7 +169,7 @@ func noteExcused(d *steps.Decision, t *clusterstate.Trial) {
 
 // dropDoubts forgets what the previous change left in doubt, so that no later outcome repeats it.
 func dropDoubts(memory *clusterstate.MachineState) {
-	core.DropCondition(memory, core.FailingPodsVanished)
-	core.DropCondition(memory, core.FailingPodExcused)
-	core.DropCondition(memory, core.NewPodsUntested)
+	memory.Conditions.Drop(core.FailingPodsVanished)
+	memory.Conditions.Drop(core.FailingPodExcused)
+	memory.Conditions.Drop(core.NewPodsUntested)
 }

@@ -166,7 +166,7 @@ func checkProbes(d *steps.Decision, t *clusterstate.Trial, scene regression.Scen
 			found = append(found, awaitProbe(d, job, result, earlier))
 			continue
 		}
-		core.DropCondition(d.Next.Machines[name], core.NewPodsUntested)
+		d.Next.Machines[name].Conditions.Drop(core.NewPodsUntested)
 		if skipped {
 			noteUntested(d, name, result.Output)
 		}

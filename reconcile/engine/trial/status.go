@@ -28,7 +28,7 @@ func report(d *steps.Decision) {
 	for name, memory := range d.Next.Machines {
 		outdated := d.In.Previous() != nil && len(d.Plan.Actions) == 0 && !steps.BeingChanged(d.Next, name)
 		if outdated || memory.Removed {
-			core.DropCondition(memory, core.WorkloadsUnchecked)
+			memory.Conditions.Drop(core.WorkloadsUnchecked)
 			dropDoubts(memory)
 		}
 		reportRegression(d, name, memory)
@@ -39,16 +39,10 @@ func report(d *steps.Decision) {
 func reportRegression(d *steps.Decision, name string, memory *clusterstate.MachineState) {
 	v := regressionOf(d, name)
 	if v.None() {
-		core.DropCondition(memory, core.WorkloadsRegressed)
+		memory.Conditions.Drop(core.WorkloadsRegressed)
 		return
 	}
-	since := d.In.Timestamp()
-	if had := core.FindCondition(memory, core.WorkloadsRegressed); had != nil {
-		since = had.Since
-	}
-	condition := clusterstate.Condition{Type: core.WorkloadsRegressed, Status: true, Reason: v.Reason, Since: since}
-	condition.Message = v.Message
-	core.SetCondition(memory, condition)
+	memory.Conditions.Continue(v.Condition(core.WorkloadsRegressed, d.In.Timestamp()))
 }
 
 // reportWarning shows the findings of a machine that have outlasted a pod's usual start, until one is reported.
@@ -63,7 +57,7 @@ func reportWarning(d *steps.Decision, name string, memory *clusterstate.MachineS
 	}
 	if len(lasting) == 0 || slices.ContainsFunc(findings, isReported) {
 		memory.WorkloadsWarned = time.Time{}
-		core.DropCondition(memory, core.WorkloadsWorse)
+		memory.Conditions.Drop(core.WorkloadsWorse)
 		return
 	}
 	memory.WorkloadsWarned = cmp.Or(memory.WorkloadsWarned, d.In.Timestamp())

@@ -26,7 +26,7 @@ func reportSyncHealth(d *steps.Decision) {
 		if cause != "" && slices.Contains(core.ControlPlaneNames(d.In), name) {
 			core.RaiseCondition(d.In, memory, conditionPodsFailing, diag.New(cause))
 		} else {
-			core.DropCondition(memory, conditionPodsFailing)
+			memory.Conditions.Drop(conditionPodsFailing)
 		}
 	}
 }

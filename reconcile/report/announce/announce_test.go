@@ -12,6 +12,7 @@ import (
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 )
 
 // bench is a state that a test changes. The real assessment and history are derived from it.
@@ -45,15 +46,19 @@ func (b *bench) condition(reason string) clusterstate.Condition {
 	return clusterstate.Condition{Status: reason == "Ready" || reason == "Succeeded", Reason: reason, Message: diag.New("why"), Since: b.now}
 }
 
-func (b *bench) cluster(reason string) { b.state.Ready = b.condition(reason) }
+func (b *bench) cluster(reason string) {
+	b.state.Ready = clusterstate.NewReadiness(b.condition(reason))
+}
 
-func (b *bench) backup(reason string) { b.state.Backups["daily"].Ready = b.condition(reason) }
+func (b *bench) backup(reason string) {
+	b.state.Backups["daily"].Ready = clusterstate.NewReadiness(b.condition(reason))
+}
 
 func (b *bench) machine(name, reason string) {
-	b.state.Machines[name].Ready = b.condition(reason)
+	b.state.Machines[name].Ready = clusterstate.NewReadiness(b.condition(reason))
 	b.cluster("Ready")
 	for _, m := range b.state.Machines {
-		if !m.Ready.Status {
+		if !readout.Of(m.Ready).Status {
 			b.cluster("MachinesNotReady")
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 )
 
 // maxEventAge keeps an agent whose notifications were off from sending weeks of events.
@@ -122,7 +123,7 @@ func deletionEvents(o Observation) []event {
 	if o.Status.Reason != "NoCluster" {
 		return nil
 	}
-	return []event{{key: fmt.Sprint("deleted ", o.State.Ready.Since.UnixMilli()), at: o.State.Ready.Since, priority: notice.Normal,
+	return []event{{key: fmt.Sprint("deleted ", readout.Of(o.State.Ready).Since.UnixMilli()), at: readout.Of(o.State.Ready).Since, priority: notice.Normal,
 		title: "the cluster was deleted from Git", lines: []string{"Effect: its machines keep running, and Ichor no longer manages, observes or backs them up"}}}
 }
 

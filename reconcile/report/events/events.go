@@ -56,13 +56,13 @@ func Between(prev, next *clusterstate.State, resolved ...*core.ResolvedIntent) [
 	if prev.InitialManifests != nil && next.InitialManifests == nil {
 		events = append(events, audited(statefile.Event{Action: "InitialManifestsEnded", Message: "no more objects of the initial manifests will be created"}))
 	}
-	events = appendStatus(events, ClusterChanged, "", next.Cluster.Name, prev.Ready, next.Ready)
+	events = appendStatus(events, ClusterChanged, "", next.Cluster.Name, readout.Of(prev.Ready), readout.Of(next.Ready))
 	for _, name := range slices.Sorted(maps.Keys(next.Machines)) {
 		var from clusterstate.Condition
 		if m := prev.Machines[name]; m != nil {
-			from = m.Ready
+			from = readout.Of(m.Ready)
 		}
-		events = appendStatus(events, MachineChanged, name, next.Cluster.Name, from, next.Machines[name].Ready)
+		events = appendStatus(events, MachineChanged, name, next.Cluster.Name, from, readout.Of(next.Machines[name].Ready))
 	}
 	events = append(events, operationEvents(prev, next)...)
 	if old, r := prev.Revision.Refused, next.Revision.Refused; r != nil && (old == nil || old.Commit != r.Commit || !slices.Equal(old.Findings, r.Findings)) {

@@ -15,17 +15,18 @@ import (
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/readout"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 func busyState() *clusterstate.State {
 	return &clusterstate.State{
 		Origin:    clusterstate.OriginLost,
 		Bootstrap: &clusterstate.BootstrapRecord{Machine: "cp-1", Adopted: true},
-		Ready:     clusterstate.Condition{Reason: "MachinesNotReady", Message: diag.New("1 of 3")},
+		Ready:     clusterstate.NewReadiness(clusterstate.Condition{Reason: "MachinesNotReady", Message: diag.New("1 of 3")}),
 		Machines: map[string]*clusterstate.MachineState{
-			"w-2":  {Ready: clusterstate.Condition{Reason: "NeedsApproval", Message: diag.New("wiped")}},
-			"w-1":  {Ready: clusterstate.Condition{Reason: "Unreachable", Message: diag.New("timeout")}},
-			"cp-1": {Ready: clusterstate.Condition{Status: true, Reason: "Ready", Message: diag.New("fine")}},
+			"w-2":  {Ready: clusterstate.NewReadiness(clusterstate.Condition{Reason: "NeedsApproval", Message: diag.New("wiped")})},
+			"w-1":  {Ready: clusterstate.NewReadiness(clusterstate.Condition{Reason: "Unreachable", Message: diag.New("timeout")})},
+			"cp-1": {Ready: clusterstate.NewReadiness(clusterstate.Condition{Status: true, Reason: "Ready", Message: diag.New("fine")})},
 		},
 		Operations: []*clusterstate.OperationState{{Name: "reboot", Digest: "d1", File: "reboot.yaml", Source: "git", Kind: "node", Action: "reboot",
 			Target: "w-1", Signer: "alice", AcceptedAt: time.Unix(1, 0), Phase: clusterstate.OperationRunning, Step: "drain", Message: diag.New("draining")}},
@@ -79,12 +80,13 @@ func TestBetween_OperationPhases(t *testing.T) {
 
 func TestBetween_ReportsOnlyChanges(t *testing.T) {
 	prev, next := busyState(), busyState()
-	next.Ready.Since, next.Operations[0].Message = time.Unix(2, 0), diag.New("still draining")
+	statetest.SetSince(&next.Ready, time.Unix(2, 0))
+	next.Operations[0].Message = diag.New("still draining")
 	require.Empty(t, Between(prev, next, nil))
 
-	next.Machines["w-1"].Ready = clusterstate.Condition{Status: true, Reason: "Ready"}
+	next.Machines["w-1"].Ready = clusterstate.NewReadiness(clusterstate.Condition{Status: true, Reason: "Ready"})
 	require.Equal(t, []Event{{Event: statefile.Event{Action: MachineChanged, Machine: "w-1"},
-		From: readout.Show(prev.Machines["w-1"].Ready, ""), To: readout.Show(next.Machines["w-1"].Ready, "")}}, Between(prev, next, nil))
+		From: readout.Show(readout.Of(prev.Machines["w-1"].Ready), ""), To: readout.Show(readout.Of(next.Machines["w-1"].Ready), "")}}, Between(prev, next, nil))
 }
 
 func TestLog(t *testing.T) {

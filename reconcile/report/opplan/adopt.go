@@ -10,6 +10,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/ops"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile/readout"
 )
 
 func describeAdopt(d *description) {
@@ -19,9 +20,9 @@ func describeAdopt(d *description) {
 	d.step("Ichor takes over %s and applies the config in Git, staging changes that need a reboot", name)
 	d.warn("settings that are not in Git are removed; 'ichor plan --live' shows the changes")
 	d.warn("if another Ichor instance manages %s, stop it first", name)
-	if d.state != nil && d.state.Machines[name] != nil && core.FindCondition(d.state.Machines[name], core.ConditionKubeletTooNew) != nil {
+	if d.state != nil && d.state.Machines[name] != nil && readout.Find(d.state.Machines[name], core.ConditionKubeletTooNew) != nil {
 		d.step("each kubelet that is newer than an API server gets the version in Git")
-	} else if d.state == nil || d.state.Machines[name] == nil || core.FindCondition(d.state.Machines[name], core.ConditionUpgradePending) != nil {
+	} else if d.state == nil || d.state.Machines[name] == nil || readout.Find(d.state.Machines[name], core.ConditionUpgradePending) != nil {
 		d.warn("if %s is behind the versions in Git, this starts its Talos upgrade and the cluster's Kubernetes upgrade", name)
 	} else if d.state.Machines[name].Managed && d.lastSeen(name) != "ManagedElsewhere" {
 		d.block("%s is already managed by this Ichor instance", name)

@@ -10,6 +10,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/ops"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/reconcile/healthgate"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/talos/bundles"
 	"ichor.maesh.dev/talos/secretbundle"
 )
@@ -81,8 +82,8 @@ func (d *description) rotationBlockers(signed secretbundle.Rotation) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(d.state.Machines)) {
 		m := d.state.Machines[name]
-		if reason.Status.Of(m.Ready.Reason).Is(reason.BlocksRotation) || m.Ready.Reason == "Unmanaged" && m.Managed && !m.Removed {
-			d.block("every machine must take part, but %s", m.Ready.Message)
+		if reason.Status.Of(readout.Of(m.Ready).Reason).Is(reason.BlocksRotation) || readout.Of(m.Ready).Reason == "Unmanaged" && m.Managed && !m.Removed {
+			d.block("every machine must take part, but %s", readout.Of(m.Ready).Message)
 		}
 	}
 }

@@ -21,6 +21,7 @@ import (
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 )
 
 // OperationPlan describes to a user what an operation would do.
@@ -84,8 +85,8 @@ func describe(cluster core.Cluster, state *clusterstate.State, op *schema.TalosO
 	if cluster.Object != nil && cluster.Object.Spec.Observes() && !ops.ChangesNothing(op.Spec.Kind) {
 		d.refuse(diag.New(ops.ObserveMode).With(remedy.Edit("remove spec.mode from its TalosCluster to take control")))
 	}
-	if state != nil && state.Ready.Reason == "InContainer" && op.Spec.Cancel == nil {
-		d.refuse(state.Ready.Message)
+	if state != nil && readout.Of(state.Ready).Reason == "InContainer" && op.Spec.Cancel == nil {
+		d.refuse(readout.Of(state.Ready).Message)
 	}
 	d.confirmed()
 	d.others()

@@ -6,6 +6,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/ops"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 )
 
@@ -22,7 +23,7 @@ func (d *description) bootEntries() {
 		if memory == nil || !d.endsBootOf(m) {
 			continue
 		}
-		doubt := core.FindCondition(memory, core.ConditionBootEntryUnknown)
+		doubt := readout.Find(memory, core.ConditionBootEntryUnknown)
 		switch {
 		case doubt == nil:
 		case ops.NeedsWorkingDefault(d.spec.Node):
@@ -43,7 +44,7 @@ func (d *description) overwrittenEntry(name string, node schema.NodeOperation) {
 		return
 	}
 	memory := d.state.Machines[name]
-	doubt := core.FindCondition(memory, core.ConditionBootEntryUnknown)
+	doubt := readout.Find(memory, core.ConditionBootEntryUnknown)
 	if doubt == nil {
 		return
 	}

@@ -5,6 +5,7 @@ import (
 
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile/readout"
 )
 
 // endingConnections are the node actions after which a machine has to connect to its peers again.
@@ -20,7 +21,7 @@ func (d *description) closedPorts() {
 		if memory == nil || !core.IsControlPlane(m) {
 			continue
 		}
-		if closed := core.FindCondition(memory, core.ConditionPortClosed); closed != nil {
+		if closed := readout.Find(memory, core.ConditionPortClosed); closed != nil {
 			d.warn("connections that work now may fail after the next boot; %s: %s", m.Metadata.Name, closed.Message)
 			return // Control planes usually share their firewall, and the status lists the others.
 		}

@@ -11,6 +11,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/ops"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 )
 
 // onNode adds the checks that all node actions share to a description. The machine is nil if Git
@@ -27,10 +28,10 @@ func onNode(describe func(*description, *schema.TalosMachine, schema.NodeOperati
 
 // lastSeen returns the recorded reason why a machine was not Ready, or "".
 func (d *description) lastSeen(name string) string {
-	if d.state == nil || d.state.Machines[name] == nil || d.state.Machines[name].Ready.Status {
+	if d.state == nil || d.state.Machines[name] == nil || readout.Of(d.state.Machines[name].Ready).Status {
 		return ""
 	}
-	return d.state.Machines[name].Ready.Reason
+	return readout.Of(d.state.Machines[name].Ready).Reason
 }
 
 // operationNamed returns the operation that a pause, resume or cancel names, or nil.

@@ -16,6 +16,8 @@ import (
 	"ichor.maesh.dev/reconcile/report/opplan"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
+	"ichor.maesh.dev/test/support/statetest"
 )
 
 var update = flag.Bool("update", false, "rewrite testdata/plans.txt")
@@ -67,9 +69,9 @@ func nodeSpec(action, machine string, change ...func(*schema.NodeOperation)) sch
 // alarmed is a state of three members with an alarm, in which cp-2 has the conditions.
 func alarmed(reason string, conditions ...string) *clusterstate.State {
 	s := remembered("cp-1", "cp-2", "cp-3")
-	s.Ready = clusterstate.Condition{Reason: reason, Message: diag.New("the alarm and its remedy")}
+	s.Ready = clusterstate.NewReadiness(clusterstate.Condition{Reason: reason, Message: diag.New("the alarm and its remedy")})
 	for _, kind := range conditions {
-		s.Machines["cp-2"].Conditions = append(s.Machines["cp-2"].Conditions, clusterstate.Condition{Type: kind})
+		s.Machines["cp-2"].Conditions = clusterstate.NewConditions(append(readout.All(s.Machines["cp-2"].Conditions), clusterstate.Condition{Type: kind}))
 	}
 	return s
 }
@@ -134,22 +136,25 @@ func plans() []planned {
 		{story: "a control plane of three is rebooted, and nobody said where the state is", controlPlanes: 3, spec: nodeSpec("reboot", "cp-1")},
 		planned{story: "another control plane and the machine itself were last seen to be unwell", controlPlanes: 3, spec: nodeSpec("reboot", "cp-1"), state: remembered(three...)}.
 			with(func(s *clusterstate.State) {
-				s.Machines["cp-1"].Ready.Reason, s.Machines["cp-3"].Ready.Reason = "NotReady", "Unreachable"
+				statetest.SetReason(&s.Machines["cp-1"].Ready, "NotReady")
+				statetest.SetReason(&s.Machines["cp-3"].Ready, "Unreachable")
 			}),
 		planned{story: "the machine that the agent runs on is rebooted", controlPlanes: 3, workers: 2, spec: nodeSpec("reboot", "w-1"), state: remembered(three...)}.
 			with(func(s *clusterstate.State) { s.AgentOn = "w-1" }),
 		{story: "a machine that is managed already is adopted", controlPlanes: 3, spec: adopt, state: remembered(three...)},
 		planned{story: "a machine that another Ichor took over is adopted", controlPlanes: 3, spec: adopt, state: remembered(three...)}.
-			with(func(s *clusterstate.State) { s.Machines["cp-1"].Ready.Reason = "ManagedElsewhere" }),
+			with(func(s *clusterstate.State) { statetest.SetReason(&s.Machines["cp-1"].Ready, "ManagedElsewhere") }),
 		planned{story: "a machine whose default boot entry is unknown is upgraded", controlPlanes: 3, workers: 2, state: remembered(three...),
 			spec: nodeSpec("upgrade", "w-1", func(n *schema.NodeOperation) { n.Image = "example.com/installer:v1.13.7" })}.
 			with(func(s *clusterstate.State) {
-				s.Machines["w-1"].Conditions = []clusterstate.Condition{{Type: "BootEntryUnknown", Message: diag.New("check the boot entry")}}
+				s.Machines["w-1"].Conditions = clusterstate.NewConditions([]clusterstate.Condition{{Type: "BootEntryUnknown", Message: diag.New("check the boot entry")}})
 			}),
 		{story: "the only control plane is rebooted", controlPlanes: 1, spec: nodeSpec("reboot", "cp-1"), state: remembered("cp-1")},
 		{story: "one of two members is rebooted while the cluster grows to three", controlPlanes: 3, spec: nodeSpec("reboot", "cp-1"), state: remembered("cp-1", "cp-2")},
 		planned{story: "the failing one of two members is rebooted", controlPlanes: 3, spec: nodeSpec("reboot", "cp-1"), state: remembered("cp-1", "cp-2")}.
-			with(func(s *clusterstate.State) { s.Machines["cp-1"].Ready = clusterstate.Condition{Reason: "NotReady"} }),
+			with(func(s *clusterstate.State) {
+				s.Machines["cp-1"].Ready = clusterstate.NewReadiness(clusterstate.Condition{Reason: "NotReady"})
+			}),
 		{story: "a control plane is rebooted while a fourth one replaces another", controlPlanes: 4, count: 3, spec: nodeSpec("reboot", "cp-1"),
 			state: remembered("cp-1", "cp-2", "cp-3", "cp-4")},
 		{story: "pods without a controller may go", controlPlanes: 1, workers: 2, spec: nodeSpec("reboot", "w-1"), state: remembered("cp-1", "w-1"),

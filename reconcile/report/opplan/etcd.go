@@ -7,6 +7,7 @@ import (
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile/readout"
 )
 
 func describeBackup(d *description) {
@@ -40,7 +41,7 @@ func describeDefragment(d *description, _ *schema.TalosMachine, node schema.Node
 	switch {
 	case only:
 		d.warn("%s is the only etcd member, so the Kubernetes API of %s is unavailable during the defragmentation", name, d.cluster.Name())
-	case d.state != nil && d.state.Ready.Reason == core.ReasonEtcdNoSpace:
+	case d.state != nil && readout.Of(d.state.Ready).Reason == core.ReasonEtcdNoSpace:
 	case allowLeader:
 		d.warn("if %s is the etcd leader, writes pause during the defragmentation", name)
 	default:
@@ -57,12 +58,12 @@ func describeDisarm(d *description, _ *schema.TalosMachine, node schema.NodeOper
 	if d.state == nil {
 		return
 	}
-	if d.state.Ready.Reason == core.ReasonEtcdCorrupt && !node.AllowCorrupt {
-		d.block("Talos would also disarm the CORRUPT alarm, which needs --allow-corrupt; the status is: %s", d.state.Ready.Message)
+	if readout.Of(d.state.Ready).Reason == core.ReasonEtcdCorrupt && !node.AllowCorrupt {
+		d.block("Talos would also disarm the CORRUPT alarm, which needs --allow-corrupt; the status is: %s", readout.Of(d.state.Ready).Message)
 	}
 	for _, name := range d.controlPlanes() {
-		if memory := d.state.Machines[name]; memory != nil && memory.Ready.Reason != "Unreachable" && core.FindCondition(memory, core.ConditionEtcdOverQuota) != nil {
-			d.block("the alarm would return at once, because %s is over its quota; the status is: %s", name, d.state.Ready.Message)
+		if memory := d.state.Machines[name]; memory != nil && readout.Of(memory.Ready).Reason != "Unreachable" && readout.Find(memory, core.ConditionEtcdOverQuota) != nil {
+			d.block("the alarm would return at once, because %s is over its quota; the status is: %s", name, readout.Of(d.state.Ready).Message)
 			return
 		}
 	}
@@ -72,7 +73,7 @@ func describeDisarm(d *description, _ *schema.TalosMachine, node schema.NodeOper
 func (d *description) undrainedUnderAlarm(name string) bool {
 	m := d.cluster.Machine(name)
 	return d.state != nil && m != nil && core.IsControlPlane(m) && d.spec.Node.Action != schema.ActionUpgrade &&
-		(d.state.Ready.Reason == core.ReasonEtcdNoSpace || d.state.Ready.Reason == core.ReasonEtcdCorrupt)
+		(readout.Of(d.state.Ready).Reason == core.ReasonEtcdNoSpace || readout.Of(d.state.Ready).Reason == core.ReasonEtcdCorrupt)
 }
 
 func describeForfeit(d *description, _ *schema.TalosMachine, node schema.NodeOperation) {
@@ -96,7 +97,7 @@ func describeRejoin(d *description, _ *schema.TalosMachine, node schema.NodeOper
 	}
 	switch {
 	case d.state == nil || d.state.Machines[name] == nil || d.state.Machines[name].MemberID == "":
-	case d.state.Ready.Reason == core.ReasonEtcdCorrupt:
+	case readout.Of(d.state.Ready).Reason == core.ReasonEtcdCorrupt:
 		d.step("the member is removed from etcd")
 		d.warn("%s will copy the data of the leader; take a snapshot first", name)
 	case core.RecordedDown(d.state, name):

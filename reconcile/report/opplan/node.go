@@ -10,6 +10,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/upgrade"
 	"ichor.maesh.dev/reconcile/healthgate"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 )
@@ -163,5 +164,5 @@ func (d *description) runsDeclared(name, version string) bool {
 		return false
 	}
 	m := d.state.Machines[name]
-	return version != "" && m.TalosVersion == version && m.Upgrade == nil && core.FindCondition(m, "UpgradePending") == nil
+	return version != "" && m.TalosVersion == version && m.Upgrade == nil && readout.Find(m, "UpgradePending") == nil
 }

@@ -11,6 +11,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/talos"
 )
 
@@ -25,7 +26,7 @@ func (d *description) rehearse(m *schema.TalosMachine) {
 		return
 	} else if d.failing(name) {
 		// The state does not record which components fail, and the checks of a repair depend on that.
-		d.warn("%s is not Ready (%s); the operation pauses if it would cost etcd its quorum", name, memory.Ready.Reason)
+		d.warn("%s is not Ready (%s); the operation pauses if it would cost etcd its quorum", name, readout.Of(memory.Ready).Reason)
 		return
 	}
 	if !core.Bootstrapped(d.state) {
@@ -87,7 +88,7 @@ func (d *description) unreachable(name string) bool {
 	memory := d.state.Machines[name]
 	silent := core.RecordedDown(d.state, name) && memory.Unhealthy.Since.IsZero()
 	busy := []string{"Upgrading", "UpgradeStopped", "RollingOut", "RolloutStopped", "Rebooting", "Operating", "ShutDown"}
-	return memory.Ready.Reason == "Unreachable" || silent && slices.Contains(busy, memory.Ready.Reason)
+	return readout.Of(memory.Ready).Reason == "Unreachable" || silent && slices.Contains(busy, readout.Of(memory.Ready).Reason)
 }
 
 // failing reports whether a machine responded and was not ready when the agent last observed it.
@@ -112,7 +113,7 @@ func (d *description) recordedInput() *core.Input {
 		}
 		o := talos.Observation{Mode: talos.ModeConfigured, UUID: in.UUID(name), BootID: "recorded", Stage: "running", Ready: !d.failing(name),
 			NodeReady: fact.Yes, Unschedulable: fact.No}
-		if id, is := core.MemberKey(memory.MemberID); is && memory.Ready.Reason != "EtcdUnhealthy" {
+		if id, is := core.MemberKey(memory.MemberID); is && readout.Of(memory.Ready).Reason != "EtcdUnhealthy" {
 			o.Etcd = talos.EtcdObservation{MemberID: id, Members: members, ServiceHealthy: fact.Yes}
 		}
 		in.Seen[name] = core.Seen{Observation: o, Config: core.ConfigView{Active: "recorded"}}

@@ -84,7 +84,7 @@ func FreshnessOf(s *clusterstate.State, h statefile.Heartbeat, now time.Time) *F
 	confirmed := h.ObservedAt
 	if h.Current {
 		confirmed = h.RenewedAt
-	} else if since := s.Ready.Since; since.After(confirmed) && since.Before(h.RenewedAt.Add(statefile.LeaseTTL)) {
+	} else if since := readout.Of(s.Ready).Since; since.After(confirmed) && since.Before(h.RenewedAt.Add(statefile.LeaseTTL)) {
 		confirmed = since // a pass changed the verdict after the progress was published
 	}
 	dead := h.Lease.Held && now.Sub(h.RenewedAt) > statefile.LeaseTTL

@@ -11,6 +11,7 @@ import (
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 )
 
@@ -222,7 +223,7 @@ func upgradeStatus(s *clusterstate.State) *UpgradeStatus {
 	if u == nil {
 		return nil
 	}
-	status := &UpgradeStatus{Stage: string(u.Stage), Done: u.Done, Left: u.Left, Reason: u.Reason, Since: OptionalTime(u.Since)}
+	status := &UpgradeStatus{Stage: string(u.Stage), Done: u.Done, Left: u.Left, Reason: readout.Of(u.Ready).Reason, Since: OptionalTime(u.Since)}
 	f := leading(s, func(f clusterstate.Flight) clusterstate.Flight {
 		return clusterstate.Flight{Node: f.Node, Component: f.Component}
 	})

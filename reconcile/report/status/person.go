@@ -6,19 +6,20 @@ import (
 	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 )
 
 // NeedsWatching reports whether a cluster can advance at any moment, so that it is polled often.
 // That is not so while it is Ready, or while only a person or the delay of a retry can help.
 func NeedsWatching(plan core.Plan) bool {
 	s, waits := plan.Next, plan.Waits
-	if s.Ready.Status {
+	if readout.Of(s.Ready).Status {
 		return false
 	}
 	if waits.Preparing || waits.Runs(core.ForStep) || quietPeriodRuns(s) {
 		return true
 	}
-	if needsPerson(s.Ready.Reason) {
+	if needsPerson(readout.Of(s.Ready).Reason) {
 		return false
 	}
 	inBackground := slices.ContainsFunc(plan.Jobs, func(job core.Action) bool { return !core.Polled(job) })
@@ -32,9 +33,9 @@ func onlyPersonHelps(s *clusterstate.State, waits core.Waits) bool {
 	}
 	var needsAction, needsRepair bool
 	for name, m := range s.Machines {
-		why := reason.Status.Of(m.Ready.Reason)
+		why := reason.Status.Of(readout.Of(m.Ready).Reason)
 		switch {
-		case m.Ready.Status, !isMember(m.Removed, m.Ready.Reason):
+		case readout.Of(m.Ready).Status, !isMember(m.Removed, readout.Of(m.Ready).Reason):
 		case why.Is(reason.NeedsOperator):
 			needsAction = true
 			needsRepair = needsRepair || !isHealthy(s, name)

@@ -18,6 +18,7 @@ import (
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/objectstore"
+	"ichor.maesh.dev/statefile/readout"
 )
 
 // StatusReader reads cluster status from a state backend. It writes nothing and needs no agent.
@@ -143,7 +144,7 @@ func (r StatusReader) cluster(ctx context.Context, name string, sealer *statefil
 	heartbeat := r.Shards.heartbeat(ctx, r.Store, name, r.Now)
 	freshness := FreshnessOf(state, heartbeat, r.Now())
 	freshness.Shared = strings.HasPrefix(r.Store.Location(), "s3://")
-	if r.shouldObserve(freshness) && state.Ready.Reason != "NoCluster" {
+	if r.shouldObserve(freshness) && readout.Of(state.Ready).Reason != "NoCluster" {
 		if observed, details, err := r.Observe(ctx, state); err != nil {
 			freshness.NotObserved = err.Error()
 		} else {
@@ -151,8 +152,8 @@ func (r StatusReader) cluster(ctx context.Context, name string, sealer *statefil
 				details.Snapshots, details.Reasons = stored.Snapshots, stored.Reasons
 				details.Revision = stored.Revision
 			}
-			if observed.Ready.Reason == core.ReasonCheckingWorkloads {
-				observed.Ready.Message = diag.New("the workload check of the last change has not finished, and nothing is running it")
+			if readout.Of(observed.Ready).Reason == core.ReasonCheckingWorkloads {
+				observed.Ready.Reword(core.ReasonCheckingWorkloads, diag.New("the workload check of the last change has not finished, and nothing is running it"))
 			}
 			state, heartbeat.Details, freshness.Observed = observed, details, true
 			freshness.AgentDown = !freshness.Agentless && freshness.tooOld(r.MaxAge)

@@ -11,6 +11,7 @@ import (
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/exclusion"
+	"ichor.maesh.dev/statefile/readout"
 )
 
 // RestOfBlocked is RestOf for a pass that ended without a decision.
@@ -242,7 +243,7 @@ func OperationsAtRest(s *clusterstate.State, digests []string) bool {
 		}
 	}
 	// A restore or an upgrade ends with a sync, whose outcome only the pass after it stores.
-	if s.Manifests.Pending() && !upgradeRemains(s) || s.Ready.Reason == "SyncingManifests" {
+	if s.Manifests.Pending() && !upgradeRemains(s) || readout.Of(s.Ready).Reason == "SyncingManifests" {
 		return false
 	}
 	if trial.Settling(s.Trial) {

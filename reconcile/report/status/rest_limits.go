@@ -7,6 +7,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 )
 
 // Rest is what a foreground run waits for, and for how long it does so without progress.
@@ -48,7 +49,7 @@ func (l Limits) ownWork() time.Duration {
 // beforeStall is how long a wait may last before it is a problem. A step that has a timeout gets that time in addition.
 func (l Limits) beforeStall(s *clusterstate.State, waits core.Waits) Rest {
 	limit := l.withoutProgress()
-	if core.Restoring(s) != nil || s.Ready.Reason == "Locked" {
+	if core.Restoring(s) != nil || readout.Of(s.Ready).Reason == "Locked" {
 		return Rest{core.OwnWork, limit + recovery.DefaultTiming().All} // One step transfers the whole snapshot.
 	}
 	if hasTimeout(s, waits) {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/statefile/readout"
 )
 
 // RestTimer adds up the time that a run has spent in each Rest since its last progress.
@@ -54,7 +55,7 @@ func (t *RestTimer) NoteProgress(plan core.Plan) bool {
 		t.reach(plannedCall{a.Kind, a.Machine, a.Digest, a.Image, a.Operation})
 	}
 	for name, m := range plan.Next.Machines {
-		t.reach(machineReason{name, m.Ready.Reason})
+		t.reach(machineReason{name, readout.Of(m.Ready).Reason})
 	}
 	for _, f := range plan.Next.Flights {
 		if r := f.Rollout; r != nil {

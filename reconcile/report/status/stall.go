@@ -6,6 +6,7 @@ import (
 	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 )
 
 // conditionStalled marks the machines whose wait has outlasted its limit. Its reason is that of the wait.
@@ -34,11 +35,11 @@ func (w *StallWatch) Mark(stored *clusterstate.State, plan core.Plan, limits Lim
 	overdue := w.unfinished.advance(plan, len(waits) > 0, limits, now)
 	for name, m := range plan.Next.Machines {
 		if wait, waiting := waits[name]; waiting && w.since != nil {
-			core.SetCondition(m, wait.Condition(conditionStalled, *w.since))
+			m.Conditions.Set(wait.Condition(conditionStalled, *w.since))
 		} else if stall, is := overdue[name]; is {
-			core.SetCondition(m, stall)
+			m.Conditions.Set(stall)
 		} else {
-			core.DropCondition(m, conditionStalled)
+			m.Conditions.Drop(conditionStalled)
 		}
 	}
 }
@@ -67,7 +68,7 @@ func hasTimeout(s *clusterstate.State, waits core.Waits) bool {
 // stalledSince returns the start of the stall of work that a state records, or nil.
 func stalledSince(s *clusterstate.State) *time.Time {
 	for _, m := range s.Machines {
-		if c := core.FindCondition(m, conditionStalled); c != nil && reason.WaitOf(c.Reason) != nil {
+		if c := readout.Find(m, conditionStalled); c != nil && reason.WaitOf(c.Reason) != nil {
 			return new(c.Since)
 		}
 	}
@@ -80,8 +81,8 @@ func DropEndedStalls(s *clusterstate.State, waits core.Waits) {
 	remaining := limitedWaits(s, waits)
 	unfinished := unfinishedChanges(s, waits, len(remaining) > 0)
 	for name, m := range s.Machines {
-		if c := core.FindCondition(m, conditionStalled); c != nil && remaining[name].Reason != c.Reason && unfinished[name].Reason != c.Reason {
-			core.DropCondition(m, conditionStalled)
+		if c := readout.Find(m, conditionStalled); c != nil && remaining[name].Reason != c.Reason && unfinished[name].Reason != c.Reason {
+			m.Conditions.Drop(conditionStalled)
 		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 )
 
 // unfinishedWatch times what Git declares and Ichor does not complete by itself. Only the time without
@@ -28,7 +29,7 @@ func (w *unfinishedWatch) advance(plan core.Plan, working bool, limits Limits, n
 			spent += passed
 		}
 		rested[name] = spent
-		if earlier := core.FindCondition(plan.Next.Machines[name], conditionStalled); earlier != nil && earlier.Reason == change.Reason {
+		if earlier := readout.Find(plan.Next.Machines[name], conditionStalled); earlier != nil && earlier.Reason == change.Reason {
 			overdue[name] = change.Condition(conditionStalled, earlier.Since)
 		} else if spent >= limits.withoutProgress() {
 			overdue[name] = change.Condition(conditionStalled, core.Stamp(now.Add(-spent)))
@@ -41,7 +42,7 @@ func (w *unfinishedWatch) advance(plan core.Plan, working bool, limits Limits, n
 // unfinishedChanges returns, by machine, the replacement of a control plane, or else the versions and
 // settings that are not in effect. It returns none while an operation or an upgrade may be completing them.
 func unfinishedChanges(s *clusterstate.State, waits core.Waits, working bool) map[string]core.Verdict {
-	replacing := s.Ready.Reason == "Transitioning"
+	replacing := readout.Of(s.Ready).Reason == "Transitioning"
 	if s.Observing || stopsAllWork(s) || holdsUpOthers(s) {
 		return nil
 	}
@@ -51,15 +52,15 @@ func unfinishedChanges(s *clusterstate.State, waits core.Waits, working bool) ma
 	found := map[string]core.Verdict{}
 	if replacing {
 		for _, name := range orControlPlanes(s, nil) {
-			found[name] = withExit(reason.Status.Of(s.Ready.Reason), s.Ready.Message)
+			found[name] = withExit(reason.Status.Of(readout.Of(s.Ready).Reason), readout.Of(s.Ready).Message)
 		}
 		return found
 	}
 	for name, m := range s.Machines {
 		for _, kind := range core.NotInEffect {
-			c := core.FindCondition(m, kind)
+			c := readout.Find(m, kind)
 			postponed := waits.Declared && kind != core.ConditionAhead // A manifest sync follows the upgrade.
-			if c != nil && !postponed && isMember(m.Removed, m.Ready.Reason) {
+			if c != nil && !postponed && isMember(m.Removed, readout.Of(m.Ready).Reason) {
 				found[name] = withExit(reason.Condition.Of(kind), c.Message)
 			}
 		}

@@ -11,6 +11,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 )
 
 // limitedWaits returns, by machine, the waits that nobody has asked for and that no problem reports.
@@ -26,8 +27,8 @@ func limitedWaits(s *clusterstate.State, waits core.Waits) map[string]core.Verdi
 		return nil
 	}
 	// MachinesNotReady only counts the machines, which have their own reasons.
-	if why := s.Ready.Reason; reason.WaitOf(why) != nil && why != "MachinesNotReady" {
-		return sharedWait(awaitedMachines(s, waits), why, s.Ready.Message, waits)
+	if why := readout.Of(s.Ready).Reason; reason.WaitOf(why) != nil && why != "MachinesNotReady" {
+		return sharedWait(awaitedMachines(s, waits), why, readout.Of(s.Ready).Message, waits)
 	}
 	if op := core.FindOperation(s, isOpen); op != nil {
 		message := diag.Newf("operation %s: %s", op.Name, op.Message)
@@ -36,7 +37,7 @@ func limitedWaits(s *clusterstate.State, waits core.Waits) map[string]core.Verdi
 		}
 		return sharedWait(orControlPlanes(s, []string{op.Target}), "Operating", message, waits)
 	}
-	if s.Ready.Reason == "Transitioning" {
+	if readout.Of(s.Ready).Reason == "Transitioning" {
 		return nil // The other changes follow the replacement, which unfinishedChanges has.
 	}
 	awaited := awaitedMachines(s, waits)
@@ -52,7 +53,7 @@ func isOpen(op *clusterstate.OperationState) bool {
 
 // stopsAllWork reports whether the whole cluster is stopped on purpose, or already has a problem.
 func stopsAllWork(s *clusterstate.State) bool {
-	why := s.Ready.Reason
+	why := readout.Of(s.Ready).Reason
 	return why == "Paused" || why == "ShutDown" || reason.Status.Of(why).Severity >= reason.Warning
 }
 
@@ -63,10 +64,10 @@ func holdsUpOthers(s *clusterstate.State) bool {
 		return true
 	}
 	for _, m := range s.Machines {
-		info := reason.Status.Of(m.Ready.Reason)
+		info := reason.Status.Of(readout.Of(m.Ready).Reason)
 		switch {
 		case m.Removed, info.Name == "Unmanaged", info.Is(reason.Waits):
-		case core.FindCondition(m, core.ConditionDown) != nil:
+		case readout.Find(m, core.ConditionDown) != nil:
 			return true
 		case info.Is(reason.Down): // Without the condition, the failure is excused and is no problem.
 		case info.Severity >= reason.Warning, info.Name == "Paused", info.Name == "ShutDown":
@@ -80,9 +81,9 @@ func holdsUpOthers(s *clusterstate.State) bool {
 func machineWaits(s *clusterstate.State, waits core.Waits, selects func(machine string, w *reason.Wait) bool) map[string]core.Verdict {
 	found := map[string]core.Verdict{}
 	for name, m := range s.Machines {
-		wait := reason.WaitOf(m.Ready.Reason)
-		if wait != nil && selects(name, wait) && core.FindCondition(m, core.ConditionDown) == nil {
-			maps.Copy(found, sharedWait([]string{name}, m.Ready.Reason, m.Ready.Message, waits))
+		wait := reason.WaitOf(readout.Of(m.Ready).Reason)
+		if wait != nil && selects(name, wait) && readout.Find(m, core.ConditionDown) == nil {
+			maps.Copy(found, sharedWait([]string{name}, readout.Of(m.Ready).Reason, readout.Of(m.Ready).Message, waits))
 		}
 	}
 	return found
@@ -122,7 +123,7 @@ func orControlPlanes(s *clusterstate.State, names []string) []string {
 		return names
 	}
 	for name, m := range s.Machines {
-		if m.Role == string(schema.RoleControlPlane) && !m.Removed && m.Ready.Reason != "NotApproved" && m.Ready.Reason != "Unmanaged" {
+		if m.Role == string(schema.RoleControlPlane) && !m.Removed && readout.Of(m.Ready).Reason != "NotApproved" && readout.Of(m.Ready).Reason != "Unmanaged" {
 			names = append(names, name)
 		}
 	}

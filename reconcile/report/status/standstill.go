@@ -5,6 +5,7 @@ import (
 
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 )
 
 // endsInKubernetes are the reasons that a person ends outside of Git. Ichor cannot tell whether that is on its way.
@@ -13,10 +14,10 @@ var endsInKubernetes = []string{"WaitingForCNI", "KubeProxyNeeded", core.Workloa
 // StandstillOf returns what keeps the work of a decision from continuing, or nil if it may continue at any time.
 func StandstillOf(plan core.Plan, timing core.Timing) *clusterstate.Standstill {
 	s, waits := plan.Next, plan.Waits
-	if plan.Busy || len(plan.Actions) > 0 || slices.Contains(endsInKubernetes, s.Ready.Reason) {
+	if plan.Busy || len(plan.Actions) > 0 || slices.Contains(endsInKubernetes, readout.Of(s.Ready).Reason) {
 		return nil
 	}
-	if s.Ready.Status && !anyNotInEffect(s) {
+	if readout.Of(s.Ready).Status && !anyNotInEffect(s) {
 		return nil
 	}
 	if RestOf(StatusOf(s, nil), s, waits, LimitsOf(timing, waits)).For != core.Person {
@@ -25,12 +26,12 @@ func StandstillOf(plan core.Plan, timing core.Timing) *clusterstate.Standstill {
 	if waits.ForUpstream && waits.NotBefore.IsZero() {
 		return nil // The other cluster may succeed at any moment.
 	}
-	return &clusterstate.Standstill{Commit: s.Revision.Applied, Reason: s.Ready.Reason, Until: waits.NotBefore.UTC()}
+	return &clusterstate.Standstill{Commit: s.Revision.Applied, Reason: readout.Of(s.Ready).Reason, Until: waits.NotBefore.UTC()}
 }
 
 func anyNotInEffect(s *clusterstate.State) bool {
 	for _, m := range s.Machines {
-		if slices.ContainsFunc(m.Conditions, func(c clusterstate.Condition) bool { return slices.Contains(core.NotInEffect, c.Type) }) {
+		if slices.ContainsFunc(readout.All(m.Conditions), func(c clusterstate.Condition) bool { return slices.Contains(core.NotInEffect, c.Type) }) {
 			return true
 		}
 	}

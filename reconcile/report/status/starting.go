@@ -7,12 +7,13 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 )
 
 // Failing reports whether a machine that should be running was not when the state was written.
 func Failing(s *clusterstate.State, name string) bool {
 	m := s.Machines[name]
-	if reason.Status.Of(m.Ready.Reason).Is(reason.Down) {
+	if reason.Status.Of(readout.Of(m.Ready).Reason).Is(reason.Down) {
 		return !m.Removed
 	}
 	return core.RecordedDown(s, name) && (m.Managed || m.BootID != "")
@@ -32,10 +33,10 @@ func Starting(s *clusterstate.State, name string, now time.Time) bool {
 		return true // Its Node waits for the CNI, which has its own status.
 	case failsToStart(m):
 		return now.Sub(m.Unhealthy.Since) < core.Startup
-	case reason.Status.Of(m.Ready.Reason).Is(reason.Down):
-		return now.Sub(m.Ready.Since) < core.Startup
+	case reason.Status.Of(readout.Of(m.Ready).Reason).Is(reason.Down):
+		return now.Sub(readout.Of(m.Ready).Since) < core.Startup
 	}
-	return now.Sub(m.Ready.Since) < core.DefaultTiming().Return
+	return now.Sub(readout.Of(m.Ready).Since) < core.DefaultTiming().Return
 }
 
 // bootedFromDisk reports whether a new machine has been seen to run its installed system. It also answers
@@ -52,5 +53,5 @@ func failsToStart(m *clusterstate.MachineState) bool {
 	if m.Role == string(schema.RoleControlPlane) && m.MemberID == "" {
 		return false // It may be waiting for its turn to join etcd.
 	}
-	return m.Ready.Reason == "ChangePending" || m.Ready.Reason == "RebootRequired" || reason.Status.Of(m.Ready.Reason).Is(reason.Down)
+	return readout.Of(m.Ready).Reason == "ChangePending" || readout.Of(m.Ready).Reason == "RebootRequired" || reason.Status.Of(readout.Of(m.Ready).Reason).Is(reason.Down)
 }

@@ -13,7 +13,7 @@ import (
 func TestStarting_ExcusesTheRebootAfterTheInstall(t *testing.T) {
 	now := time.Date(2026, 11, 29, 12, 0, 0, 0, time.UTC)
 	silent := &clusterstate.MachineState{Managed: true, ConfigSentTo: "fingerprint", ConfigDigest: "a", PersistentDigest: "a",
-		Unhealthy: &clusterstate.Unhealthy{}, Ready: clusterstate.Condition{Reason: "Unreachable", Since: now}}
+		Unhealthy: &clusterstate.Unhealthy{}, Ready: clusterstate.NewReadiness(clusterstate.Condition{Reason: "Unreachable", Since: now})}
 	state := &clusterstate.State{Machines: map[string]*clusterstate.MachineState{"w-1": silent}}
 	require.True(t, Starting(state, "w-1", now.Add(time.Minute)))
 	require.False(t, Starting(state, "w-1", now.Add(6*time.Minute)))

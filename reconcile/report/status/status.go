@@ -310,7 +310,7 @@ type OperationStepStatus struct {
 
 // StatusOf returns a cluster's status from its state and its shard's lease, which may be nil.
 func StatusOf(s *clusterstate.State, lease *statefile.LeaseStatus) ClusterStatus {
-	ready := readout.Show(s.Ready, s.Cluster.Name)
+	ready := readout.Show(readout.Of(s.Ready), s.Cluster.Name)
 	status := ClusterStatus{
 		Name: s.Cluster.Name, ID: s.Cluster.ID, Ready: ready.Status, Reason: ready.Reason, Message: ready.Message, Observing: s.Observing,
 		Revision: RevisionStatus{Observed: s.Revision.Observed, Applied: s.Revision.Applied, Problem: s.Revision.Problem.String(), NotYet: s.Revision.NotYet},
@@ -376,9 +376,9 @@ func sortMachines(machines []MachineStatus) {
 
 func machineStatus(s *clusterstate.State, name string, planned core.Downtime) MachineStatus {
 	m := s.Machines[name]
-	ready := readout.Show(m.Ready, s.Cluster.Name)
+	ready := readout.Show(readout.Of(m.Ready), s.Cluster.Name)
 	conditions := []readout.Shown{ready}
-	for _, c := range m.Conditions {
+	for _, c := range readout.All(m.Conditions) {
 		conditions = append(conditions, readout.Show(c, s.Cluster.Name))
 	}
 	status := MachineStatus{Name: name, Role: m.Role, Address: m.Address, Ready: ready.Status, Reason: ready.Reason, Message: ready.Message,
@@ -395,18 +395,18 @@ func machineStatus(s *clusterstate.State, name string, planned core.Downtime) Ma
 
 func isHealthy(s *clusterstate.State, name string) bool {
 	m := s.Machines[name]
-	if m.Removed || m.Ready.Reason == "Unmanaged" { // Nothing tracks its health.
+	if m.Removed || readout.Of(m.Ready).Reason == "Unmanaged" { // Nothing tracks its health.
 		return false
 	}
-	observed := m.Managed || m.BootID != "" && isMember(m.Removed, m.Ready.Reason)
-	down := core.RecordedDown(s, name) || core.FindCondition(m, core.ConditionDown) != nil
-	return observed && !down && !reason.Status.Of(m.Ready.Reason).Is(reason.Degrades|reason.Down)
+	observed := m.Managed || m.BootID != "" && isMember(m.Removed, readout.Of(m.Ready).Reason)
+	down := core.RecordedDown(s, name) || readout.Find(m, core.ConditionDown) != nil
+	return observed && !down && !reason.Status.Of(readout.Of(m.Ready).Reason).Is(reason.Degrades|reason.Down)
 }
 
 func backupStatus(name string, b *clusterstate.BackupState) BackupStatus {
-	status := BackupStatus{Name: name, Ready: b.Ready.Status, Reason: b.Ready.Reason, Message: b.Ready.Message.String(), LastAttempt: OptionalTime(b.LastAttempt),
+	status := BackupStatus{Name: name, Ready: readout.Of(b.Ready).Status, Reason: readout.Of(b.Ready).Reason, Message: readout.Of(b.Ready).Message.String(), LastAttempt: OptionalTime(b.LastAttempt),
 		LastSuccess: OptionalTime(b.LastSuccess), LastError: b.LastError.String(), Failures: b.Failures, Drill: b.Drill, Snapshots: []SnapshotStatus{},
-		Destination: backup.DisplayLocation(b.Destination), Suspended: b.Ready.Reason == "Suspended", since: b.Ready.Since}
+		Destination: backup.DisplayLocation(b.Destination), Suspended: readout.Of(b.Ready).Reason == "Suspended", since: readout.Of(b.Ready).Since}
 	for _, one := range b.Snapshots {
 		status.Snapshots = append(status.Snapshots, SnapshotStatus{Name: one.Name, Time: OptionalTime(one.Time), Size: one.Size, Revision: one.Revision, Drill: string(one.Drill),
 			PreRestore: one.PreRestore, Requested: one.Requested, Unavailable: one.Missing || one.Lost || one.Deleting})

@@ -6,6 +6,7 @@ import (
 	"ichor.maesh.dev/kube/drain"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 )
 
@@ -61,7 +62,7 @@ func workOf(f clusterstate.Flight) Work {
 // cordoned reports whether Ichor or anyone else has cordoned a machine.
 func cordoned(s *clusterstate.State, name string) bool {
 	memory := s.Machines[name]
-	return core.FindCondition(memory, core.ConditionUnschedulable) != nil || drain.CordonPending(core.DrainOf(s.FlightOf(name))) ||
+	return readout.Find(memory, core.ConditionUnschedulable) != nil || drain.CordonPending(core.DrainOf(s.FlightOf(name))) ||
 		slices.ContainsFunc(s.Cordons, func(c clusterstate.LeftCordon) bool { return c.Machine == name }) ||
 		slices.ContainsFunc(s.Operations, func(op *clusterstate.OperationState) bool {
 			return op.Target == name && drain.CordonPending(op.Evacuation)

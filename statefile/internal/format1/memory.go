@@ -18,7 +18,10 @@ var standings = map[string]string{
 func extractMemory(state object) {
 	state.set("standing", standings[state.child("ready").text("reason")])
 	upgrade := state.child("upgrade")
-	upgrade.set("active", upgrade.text("reason") != "")
+	if reason := upgrade.takeText("reason"); reason != "" {
+		upgrade.set("active", true)
+		upgrade.set("ready", object{"reason": reason})
+	}
 	for _, backup := range state.children("backups") {
 		backup.set("seesRestore", backup.child("ready").text("reason") == "RestoreInProgress")
 	}

@@ -20,6 +20,7 @@ import (
 	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/test/support/fleettest"
 )
@@ -207,7 +208,7 @@ func UpWithKubernetes(t *testing.T) *Drive {
 		require.NoError(t, err)
 		d.Model.Advance(2 * time.Second)
 	}
-	require.True(t, d.State.Ready.Status, "%+v", d.State.Ready)
+	require.True(t, readout.Of(d.State.Ready).Status, "%+v", readout.Of(d.State.Ready))
 	d.Model.WithKubernetes("0")
 	return d
 }

@@ -17,6 +17,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/statetest"
@@ -389,7 +390,7 @@ func (s *Story) run(until core.ActionKind) {
 		default:
 			quiet++
 		}
-		if quiet > 30 || s.Drive.State.Ready.Status && quiet > 2 && !s.operating() {
+		if quiet > 30 || readout.Of(s.Drive.State.Ready).Status && quiet > 2 && !s.operating() {
 			return
 		}
 		s.Drive.Model.Advance(2 * time.Second)
@@ -405,7 +406,7 @@ func (s *Story) operating() bool {
 func (s *Story) show(names []string) {
 	state := s.Drive.State
 	if len(names) == 0 {
-		fmt.Fprintf(&s.Out, "cluster %s: %s\n", state.Ready.Reason, statetest.Text(state.Ready.Message))
+		fmt.Fprintf(&s.Out, "cluster %s: %s\n", readout.Of(state.Ready).Reason, statetest.Message(state.Ready))
 		for name := range state.Machines {
 			names = append(names, name)
 		}
@@ -413,12 +414,12 @@ func (s *Story) show(names []string) {
 	}
 	for _, name := range names {
 		if name == "cluster" {
-			fmt.Fprintf(&s.Out, "cluster %s: %s\n", state.Ready.Reason, statetest.Text(state.Ready.Message))
+			fmt.Fprintf(&s.Out, "cluster %s: %s\n", readout.Of(state.Ready).Reason, statetest.Message(state.Ready))
 			continue
 		}
 		if machine, is := strings.CutPrefix(name, "conditions/"); is {
-			fmt.Fprintf(&s.Out, "%s has %d conditions\n", machine, len(state.Machines[machine].Conditions))
-			for _, c := range state.Machines[machine].Conditions {
+			fmt.Fprintf(&s.Out, "%s has %d conditions\n", machine, len(readout.All(state.Machines[machine].Conditions)))
+			for _, c := range readout.All(state.Machines[machine].Conditions) {
 				fmt.Fprintf(&s.Out, "  %s: %s\n", c.Type, statetest.Text(c.Message))
 			}
 			continue
@@ -432,7 +433,7 @@ func (s *Story) show(names []string) {
 			continue
 		}
 		if m := state.Machines[name]; m != nil {
-			fmt.Fprintf(&s.Out, "%s %s: %s\n", name, m.Ready.Reason, statetest.Text(m.Ready.Message))
+			fmt.Fprintf(&s.Out, "%s %s: %s\n", name, readout.Of(m.Ready).Reason, statetest.Message(m.Ready))
 		}
 	}
 }

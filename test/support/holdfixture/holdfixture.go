@@ -25,10 +25,10 @@ func State(now time.Time) *clusterstate.State {
 	s := &clusterstate.State{
 		Cluster:  clusterstate.ClusterIdentity{Name: "prod", ID: "1f3a9c0d2b4e6f78"},
 		Revision: clusterstate.RevisionState{Observed: Held.Hash, Applied: Held.Hash},
-		Ready:    clusterstate.Condition{Reason: "MachinesNotReady", Message: diag.New("2 of 5 machines are waiting or unhealthy"), Since: since},
+		Ready:    clusterstate.NewReadiness(clusterstate.Condition{Reason: "MachinesNotReady", Message: diag.New("2 of 5 machines are waiting or unhealthy"), Since: since}),
 		Machines: map[string]*clusterstate.MachineState{},
 		Backups: map[string]*clusterstate.BackupState{
-			"hourly": {Ready: clusterstate.Condition{Status: true, Reason: "Succeeded"}, LastSuccess: since},
+			"hourly": {Ready: clusterstate.NewReadiness(clusterstate.Condition{Status: true, Reason: "Succeeded"}), LastSuccess: since},
 		},
 		Trial: &clusterstate.Trial{Phase: clusterstate.TrialWatching, Since: since, Commit: Held.Hash, Findings: []clusterstate.Finding{{
 			Machine: "w-1", Kind: "StatefulSet", Name: "shop/db", Symptom: clusterstate.SymptomFails, Message: diag.New(failure),
@@ -38,7 +38,7 @@ func State(now time.Time) *clusterstate.State {
 	for n, name := range []string{"cp-1", "cp-2", "cp-3", "w-1", "w-2"} {
 		m := &clusterstate.MachineState{
 			Role: "worker", Address: fmt.Sprintf("10.0.0.%d", 11+n), Managed: true, TalosVersion: "v1.13.6", Kubernetes: "v1.36.2",
-			Ready: clusterstate.Condition{Type: "Ready", Status: true, Reason: "Ready"},
+			Ready: clusterstate.NewReadiness(clusterstate.Condition{Type: "Ready", Status: true, Reason: "Ready"}),
 		}
 		if n < 3 {
 			m.Role = "controlplane"
@@ -46,15 +46,15 @@ func State(now time.Time) *clusterstate.State {
 		}
 		s.Machines[name] = m
 	}
-	s.Machines["w-1"].Ready = clusterstate.Condition{Type: "Ready", Reason: "CheckingWorkloads", Message: diag.New("waiting for the workloads of w-1 to recover from its change: " + failure)}
-	s.Machines["w-2"].Ready = clusterstate.Condition{Type: "Ready", Reason: "ChangePending", Message: diag.New("the config of w-2 differs from Git; StatefulSet shop/db must recover first")}
+	s.Machines["w-1"].Ready = clusterstate.NewReadiness(clusterstate.Condition{Type: "Ready", Reason: "CheckingWorkloads", Message: diag.New("waiting for the workloads of w-1 to recover from its change: " + failure)})
+	s.Machines["w-2"].Ready = clusterstate.NewReadiness(clusterstate.Condition{Type: "Ready", Reason: "ChangePending", Message: diag.New("the config of w-2 differs from Git; StatefulSet shop/db must recover first")})
 	warning := clusterstate.Condition{Type: "WorkloadsWorse", Status: true, Reason: "WorkloadsWorse", Since: since.Add(2 * time.Minute)}
 	warning.Message = diag.Newf("%s; commit %.12s goes no further until such a pod works on w-1", failure, Held.Hash).With(
 		remedy.Revert, remedy.Correct,
 		remedy.Edit(`set spec.rollout.workloads.accept to "%.12s"`, Held.Hash).When("to continue anyway"),
 		remedy.Edit("add shop/db to spec.rollout.workloads.ignore").When("if the loss is intended on every machine"),
 	)
-	s.Machines["w-1"].Conditions = []clusterstate.Condition{warning}
+	s.Machines["w-1"].Conditions = clusterstate.NewConditions([]clusterstate.Condition{warning})
 	return s
 }
 

@@ -3,10 +3,12 @@ package statetest
 
 import (
 	"cmp"
+	"time"
 
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/readout"
 )
 
 // Calling returns the flights of a state that has one pending call.
@@ -39,3 +41,27 @@ func Alone(s *clusterstate.State) (alone clusterstate.Flight) {
 
 // Text returns a message as the status of the cluster prod shows it.
 func Text(m diag.Message) string { return m.Text(remedy.Renderer{Cluster: "prod"}) }
+
+// Message returns the text of a Ready condition in the cluster prod.
+func Message(r clusterstate.Readiness) string { return Text(readout.Of(r).Message) }
+
+// SetReason changes only the reason of a Ready condition.
+func SetReason(r *clusterstate.Readiness, reason string) {
+	edit(r, func(c *clusterstate.Condition) { c.Reason = reason })
+}
+
+// SetMessage changes only the message of a Ready condition.
+func SetMessage(r *clusterstate.Readiness, message diag.Message) {
+	edit(r, func(c *clusterstate.Condition) { c.Message = message })
+}
+
+// SetSince changes only the time of a Ready condition.
+func SetSince(r *clusterstate.Readiness, since time.Time) {
+	edit(r, func(c *clusterstate.Condition) { c.Since = since })
+}
+
+func edit(r *clusterstate.Readiness, change func(*clusterstate.Condition)) {
+	c := readout.Of(*r)
+	change(&c)
+	*r = clusterstate.NewReadiness(c)
+}

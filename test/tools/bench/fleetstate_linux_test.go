@@ -71,7 +71,7 @@ func (f *fleet) healthyState(c int, applied string) *clusterstate.State {
 		SchemaVersion: clusterstate.SchemaVersion,
 		Cluster:       clusterstate.ClusterIdentity{Name: clusterName(c), ID: fleettest.ID(bundle), BundleFingerprint: bundle.Fingerprint(), CAs: bundle.CAs()},
 		Writer:        clusterstate.Writer{ID: objectstore.NewNonce(), Epoch: 1, Since: born},
-		Origin:        clusterstate.OriginNew, Latest: f.now, Ready: ready,
+		Origin:        clusterstate.OriginNew, Latest: f.now, Ready: clusterstate.NewReadiness(ready),
 		Revision: clusterstate.RevisionState{Observed: applied, Applied: applied}, OperationsFrom: applied,
 		Bootstrap: &clusterstate.BootstrapRecord{Machine: machineName(c, 0), UUID: uuid(c, 0), At: born, Done: born},
 		Machines:  map[string]*clusterstate.MachineState{},
@@ -80,7 +80,7 @@ func (f *fleet) healthyState(c int, applied string) *clusterstate.State {
 		name := machineName(c, m)
 		state.Machines[name] = &clusterstate.MachineState{
 			UUID: uuid(c, m), Role: string(fleettest.Role(name)), Address: address(c, m), Hostname: name, BootID: uuid(c, m),
-			TalosVersion: "v1.13.6", Kubernetes: "v1.36.2", Ready: ready, FirstApproved: born, Managed: true, LastReconciled: f.now,
+			TalosVersion: "v1.13.6", Kubernetes: "v1.36.2", Ready: clusterstate.NewReadiness(ready), FirstApproved: born, Managed: true, LastReconciled: f.now,
 		}
 	}
 	return state
@@ -128,7 +128,7 @@ func (f *fleet) writeSnapshots(b *testing.B, c int, database string) *clustersta
 	require.NoError(b, err)
 
 	prefix := path.Join(f.name, clusterName(c))
-	state := &clusterstate.BackupState{Ready: clusterstate.Condition{Status: true, Reason: "Ready"}, LastAttempt: f.now, LastSuccess: f.now}
+	state := &clusterstate.BackupState{Ready: clusterstate.NewReadiness(clusterstate.Condition{Status: true, Reason: "Ready"}), LastAttempt: f.now, LastSuccess: f.now}
 	var index []backup.Snapshot
 	for n := range countOf(f.snapshots, c) {
 		s := taken.Entry()

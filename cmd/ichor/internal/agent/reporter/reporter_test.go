@@ -203,8 +203,8 @@ func TestStatuses_PendingCommitNamesItsWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		waitFor := func(reason string) {
-			w.report.State = &clusterstate.State{Revision: clusterstate.RevisionState{Applied: "a"}, Ready: clusterstate.Condition{Reason: "MachinesNotReady"},
-				Machines: map[string]*clusterstate.MachineState{"w-1": {Managed: true, Ready: clusterstate.Condition{Reason: reason}}}}
+			w.report.State = &clusterstate.State{Revision: clusterstate.RevisionState{Applied: "a"}, Ready: clusterstate.NewReadiness(clusterstate.Condition{Reason: "MachinesNotReady"}),
+				Machines: map[string]*clusterstate.MachineState{"w-1": {Managed: true, Ready: clusterstate.NewReadiness(clusterstate.Condition{Reason: reason})}}}
 		}
 		w.commit("a", pending)
 		waitFor("RebootRequired")

@@ -12,6 +12,7 @@ import (
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/objectstore"
+	"ichor.maesh.dev/statefile/readout"
 )
 
 // Applied reads the commits that the clusters run, so that a mistake in a newer one hides no machine.
@@ -60,7 +61,7 @@ func (a Applied) Reveal(ctx context.Context, cluster, machine string) (*schema.F
 	var failed error
 	for _, name := range clusters {
 		fleet, state, err := a.Load(ctx, name)
-		if fleet == nil || state.Ready.Reason == "NoCluster" {
+		if fleet == nil || readout.Of(state.Ready).Reason == "NoCluster" {
 			failed = errors.Join(failed, err)
 			continue
 		}

@@ -18,6 +18,7 @@ import (
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/objectstore"
+	"ichor.maesh.dev/statefile/readout"
 )
 
 // Apply applies HEAD to the cluster that args names, or to all.
@@ -192,7 +193,7 @@ func installsMachine(s *clusterstate.State) bool {
 		return false
 	}
 	for _, m := range s.Machines {
-		if m.Ready.Reason == "Configuring" {
+		if readout.Of(m.Ready).Reason == "Configuring" {
 			return true
 		}
 	}

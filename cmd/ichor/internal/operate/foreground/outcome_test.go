@@ -63,7 +63,7 @@ func TestApply_EndsWithTheVerdict(t *testing.T) {
 func TestApply_FailsIfItsLastReportHasExpired(t *testing.T) {
 	observed := time.Date(2026, 12, 1, 10, 0, 0, 0, time.UTC)
 	now := observed.Add(2 * time.Minute)
-	state := &clusterstate.State{Ready: clusterstate.Condition{Reason: "MachinesNotReady"}}
+	state := &clusterstate.State{Ready: clusterstate.NewReadiness(clusterstate.Condition{Reason: "MachinesNotReady"})}
 	state.Cluster.Name = "prod"
 	state.Revision.Applied = "7d1e5ca0c0ffee"
 	report := reconcile.ClusterReport{State: state, Heartbeat: &statefile.Heartbeat{

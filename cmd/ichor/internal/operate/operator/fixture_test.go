@@ -147,9 +147,9 @@ func (f *fixture) createState() {
 	require.NoError(f.t, err)
 	ready := clusterstate.Condition{Status: true, Reason: "Ready"}
 	require.NoError(f.t, f.state.Create(f.t.Context(), &clusterstate.State{
-		SchemaVersion: clusterstate.SchemaVersion, Cluster: clusterstate.ClusterIdentity{Name: "prod", ID: "1f3a9c0d2b4e6f78"}, Ready: ready, OperationsFrom: f.repo.Tip("main"),
+		SchemaVersion: clusterstate.SchemaVersion, Cluster: clusterstate.ClusterIdentity{Name: "prod", ID: "1f3a9c0d2b4e6f78"}, Ready: clusterstate.NewReadiness(ready), OperationsFrom: f.repo.Tip("main"),
 		Machines: map[string]*clusterstate.MachineState{
-			"cp-1": {Role: "controlplane", Managed: true, MemberID: "1f", Ready: ready}, "w-1": {Role: "worker", Managed: true, Ready: ready},
+			"cp-1": {Role: "controlplane", Managed: true, MemberID: "1f", Ready: clusterstate.NewReadiness(ready)}, "w-1": {Role: "worker", Managed: true, Ready: clusterstate.NewReadiness(ready)},
 		},
 	}))
 	lease, err := statefile.NewLease(folder, statefile.LeaseOptions{Holder: "agent", Clocks: leaseClocks{f.clock}})

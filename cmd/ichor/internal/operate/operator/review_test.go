@@ -130,7 +130,9 @@ func TestSubmit_StalePlan(t *testing.T) {
 			f.repo.Commit(f.files)
 		},
 		"a new warning": func(f *fixture) {
-			f.changeState(func(s *clusterstate.State) { s.Machines["w-1"].Ready = clusterstate.Condition{Reason: "NotReady"} })
+			f.changeState(func(s *clusterstate.State) {
+				s.Machines["w-1"].Ready = clusterstate.NewReadiness(clusterstate.Condition{Reason: "NotReady"})
+			})
 		},
 		"a new blocker": func(f *fixture) { f.changeState(func(s *clusterstate.State) { s.Machines["w-1"].Removed = true }) },
 	} {
@@ -192,7 +194,7 @@ func TestApprove(t *testing.T) {
 	require.Contains(t, f.post("/clusters/prod/actions/approve", "target=w-9", http.StatusUnprocessableEntity), "w-9 is already approved")
 
 	f.changeState(func(s *clusterstate.State) {
-		s.Machines["w-9"] = &clusterstate.MachineState{Removed: true, Ready: clusterstate.Condition{Reason: "Removed"}}
+		s.Machines["w-9"] = &clusterstate.MachineState{Removed: true, Ready: clusterstate.NewReadiness(clusterstate.Condition{Reason: "Removed"})}
 	})
 	f.clock.Step(statusTTL)
 	f.seen = talos.Observation{Mode: talos.ModeMaintenance, UUID: newUUID, Fingerprint: newFingerprint, Disks: []talos.Disk{{Path: "/dev/sda", Size: 1 << 40}}}

@@ -15,6 +15,7 @@ import (
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/objectstore"
+	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/validate"
 )
 
@@ -155,7 +156,7 @@ type rollout struct {
 // reached reports whether a machine is known to have all of the applied commit.
 func (r rollout) reached(machine string) bool {
 	m := r.state.Machines[machine]
-	return r.succeeded || m != nil && m.Ready.Status
+	return r.succeeded || m != nil && readout.Of(m.Ready).Status
 }
 
 func hasSucceeded(ctx context.Context, store objectstore.Store, state *clusterstate.State) bool {

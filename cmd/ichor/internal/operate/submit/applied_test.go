@@ -58,8 +58,8 @@ spec: {id: 1f3a9c0d2b4e6f78, endpoint: "https://10.0.0.10:6443", talosVersion: v
 		return declaration{fleet, &runop.Target{Cluster: core.Cluster{Object: fleet.Clusters[0]}, Machine: &schema.TalosMachine{}}}
 	}
 	state := &clusterstate.State{Machines: map[string]*clusterstate.MachineState{
-		"in-sync": {Ready: clusterstate.Condition{Status: true}},
-		"waiting": {Ready: clusterstate.Condition{Reason: "RebootRequired"}},
+		"in-sync": {Ready: clusterstate.NewReadiness(clusterstate.Condition{Status: true})},
+		"waiting": {Ready: clusterstate.NewReadiness(clusterstate.Condition{Reason: "RebootRequired"})},
 	}}
 	applied := declare("", "patches: {all: [{inline: {machine: {env: {A: b}}}}]}")
 	needs := func(machine string, newest declaration) bool {
