@@ -15,6 +15,7 @@ import (
 
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/problem/diag"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/problem/remedy"
 )
 
@@ -58,7 +59,7 @@ func (c *Client) KubeProxy(ctx context.Context) (proxy KubeProxy, err error) {
 		return proxy, failure(doing, err)
 	}
 	proxy.UID = string(live.UID)
-	proxy.Needed, proxy.Diagnosis = diag.Store(found.shortfall())
+	proxy.Needed, proxy.Diagnosis = display.Split(found.shortfall())
 	return proxy, nil
 }
 

@@ -8,6 +8,8 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"ichor.maesh.dev/problem/display"
 )
 
 func TestCiliumShortfall(t *testing.T) {
@@ -46,6 +48,6 @@ func TestCiliumShortfall(t *testing.T) {
 			}},
 		}
 		c.change(&found)
-		require.Regexp(t, c.want, found.shortfall().String())
+		require.Regexp(t, c.want, display.Text(found.shortfall()))
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/internal/helper/fact"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
@@ -86,11 +87,11 @@ func TestASignedAdoptTakesMachinesOver(t *testing.T) {
 		adopted := func(machine, state string) *clusterstate.OperationState {
 			l.push("adopt-"+machine, "ichor-operation@prod", state+adoptBody(machine, l.uuid(machine)))
 			op := decidetest.OperationNamed(l.run(l.config("adopts-"+machine), inPhase("adopt-"+machine, clusterstate.OperationCompleted)).Clusters[0].State, "adopt-"+machine)
-			require.Equal(t, clusterstate.OperationCompleted, op.Phase, op.Message.String())
+			require.Equal(t, clusterstate.OperationCompleted, op.Phase, display.Text(op.Message))
 			return op // the rollout that follows may have the lock already
 		}
 		op := adopted("w-1", "")
-		require.Contains(t, op.Message.String(), "taken over from the Ichor instance with state ID elsewhere")
+		require.Contains(t, display.Text(op.Message), "taken over from the Ichor instance with state ID elsewhere")
 		report = l.run(l.config("agent-2"), func(r Report) bool {
 			return saysOf(r, "w-1").Status && len(r.Clusters) > 0 && statetest.Alone(r.Clusters[0].State).Rollout == nil && r.Clusters[0].State.Machines["w-1"].TakenFrom == ""
 		})
@@ -111,7 +112,7 @@ func TestASignedAdoptTakesMachinesOver(t *testing.T) {
 		require.Equal(t, map[string]int{"cp-1": 1}, l.accepted("Bootstrap"))
 		require.Empty(t, l.cordonedNodes())
 		op = l.does("adopt-again", forThisState+adoptBody("w-1", l.uuid("w-1")), clusterstate.OperationPaused)
-		require.Contains(t, op.Failure.String(), "w-1 is already managed by this Ichor instance")
+		require.Contains(t, display.Text(op.Failure), "w-1 is already managed by this Ichor instance")
 	})
 }
 
@@ -185,7 +186,7 @@ func TestASignedBootstrapGoesOnBesideASnapshotOnce(t *testing.T) {
 
 		l.push("again", "ichor-override@prod", bootstrapBody("cp-3", l.uuid("cp-3"), "prod"))
 		report = l.run(l.config("agent-4"), inPhase("again", clusterstate.OperationPaused))
-		require.Contains(t, decidetest.OperationNamed(report.Clusters[0].State, "again").Failure.String(), "etcd is already running on ")
+		require.Contains(t, display.Text(decidetest.OperationNamed(report.Clusters[0].State, "again").Failure), "etcd is already running on ")
 		require.Equal(t, map[string]int{"cp-2": 1}, l.accepted("Bootstrap"))
 	})
 }

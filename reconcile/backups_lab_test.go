@@ -18,6 +18,7 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/backup/keeper"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/clusterstate"
@@ -122,7 +123,7 @@ func TestASnapshotIsTakenStoredAndDrilledWithoutBeingAskedFor(t *testing.T) {
 	b := backupIn(report, "hourly")
 	require.True(t, readout.Of(b.Ready).Status, "%+v %v", b, report.Problems())
 	require.Equal(t, "Succeeded", readout.Of(b.Ready).Reason)
-	require.True(t, b.Drill.Passed, b.Drill.Problem.String())
+	require.True(t, b.Drill.Passed, display.Text(b.Drill.Problem))
 	require.Positive(t, b.Drill.Revision)
 	left, err := os.ReadDir(v.spool)
 	require.NoError(t, err)
@@ -329,7 +330,7 @@ func TestLong_EveryTroubleOfABackupNamesItsPartAndPasses(t *testing.T) {
 			k.ask(t, "digest-1")
 			m := once("cp-1")
 			require.Equal(t, "digest-1", m.Request.Digest)
-			require.True(t, strings.HasPrefix(m.Request.Outcome.String(), "stored etcd-"), m.Request.Outcome.String())
+			require.True(t, strings.HasPrefix(display.Text(m.Request.Outcome), "stored etcd-"), display.Text(m.Request.Outcome))
 			require.True(t, m.LastSuccess.After(before.LastSuccess))
 			require.Equal(t, m.LastSuccess, once("cp-1").LastSuccess)
 
@@ -338,7 +339,7 @@ func TestLong_EveryTroubleOfABackupNamesItsPartAndPasses(t *testing.T) {
 			over := node.Inject(talossim.Fault{Method: "EtcdSnapshot", Kind: talossim.EndEarly})
 			m = once("cp-1")
 			over()
-			require.Contains(t, m.Request.Outcome.String(), "failed: member: ")
+			require.Contains(t, display.Text(m.Request.Outcome), "failed: member: ")
 			require.False(t, m.Request.Done.IsZero())
 			k.clock.Step(5 * time.Minute)
 			require.True(t, readout.Of(once("cp-1").Ready).Status, "the schedule's own retry")

@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"sigs.k8s.io/yaml"
 
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/statefile/clusterstate"
@@ -275,7 +276,7 @@ func TestTheWayOutOfABootstrapWhoseMachineIsGoneForGood(t *testing.T) {
 		l.push("begin", "ichor-override@prod", bootstrapBody("cp-2", l.uuid("cp-2"), "prod"))
 		report = l.run(l.config("agent-3"), inPhase("begin", clusterstate.OperationPaused))
 		op := decidetest.OperationNamed(report.Clusters[0].State, "begin")
-		require.Contains(t, op.Failure.String(), "wait 30 minutes for its discovery entry to expire")
+		require.Contains(t, display.Text(op.Failure), "wait 30 minutes for its discovery entry to expire")
 		l.run(l.config("agent-4"), func(Report) bool {
 			for _, name := range []string{"cp-2", "cp-3"} {
 				seen := l.observe(name)
@@ -292,7 +293,7 @@ func TestTheWayOutOfABootstrapWhoseMachineIsGoneForGood(t *testing.T) {
 			return inPhase("begin", clusterstate.OperationCompleted)(r) || inPhase("begin", clusterstate.OperationPaused)(r) && op.Pause < decidetest.OperationNamed(stateOf(r), "begin").Pause
 		})
 		op = decidetest.OperationNamed(report.Clusters[0].State, "begin")
-		require.Equal(t, clusterstate.OperationCompleted, op.Phase, op.Message.String())
+		require.Equal(t, clusterstate.OperationCompleted, op.Phase, display.Text(op.Message))
 		require.Equal(t, map[string]int{"cp-2": 1}, l.accepted("Bootstrap"))
 	})
 }

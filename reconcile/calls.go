@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/internal/helper/xslices"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/reconcile/engine/converge"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/gate"
@@ -179,7 +180,7 @@ func (cs *callSender) call(desired core.Cluster, action core.Action, in core.Inp
 	}
 	switch {
 	case action.Kind == core.ActBootstrap:
-		c.Objection = converge.BootstrapObjection(in, base, action.Operation != "").String()
+		c.Objection = display.Text(converge.BootstrapObjection(in, base, action.Operation != ""))
 	case action.Kind == core.ActCreateManifests:
 		c.Manifests = initialmanifest.Load(cs.revision.contents().Fleet, desired.Object, cs.machines.identities())
 		cs.keys.hideOpened(cs.machines.identities())

@@ -12,6 +12,7 @@ import (
 
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/operation"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/schema"
@@ -188,7 +189,7 @@ func TestASignerThatIsAddedLaterMakesACommitGoodWithoutAnother(t *testing.T) {
 	b.machine("prod", 0, "prod-w1", "worker", true)
 	second := b.branch.Push(b.branch.SignedBy(bob, b.commit()))
 	b.until("prod", func(c ClusterReport) bool {
-		return c.State != nil && c.State.Revision.Refused != nil && strings.Contains(c.State.Revision.Refused.Findings[0].String(), "which is not in the allowed signers")
+		return c.State != nil && c.State.Revision.Refused != nil && strings.Contains(display.Text(c.State.Revision.Refused.Findings[0]), "which is not in the allowed signers")
 	})
 	b.mu.Lock()
 	allowed = both

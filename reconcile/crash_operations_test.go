@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/problem/diag"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/clusterstate"
@@ -219,10 +220,10 @@ func (k killed) kill(t *testing.T, m *mortals, deaths []int) (signed bool) {
 	w.live(nil, k.settled(w))
 	op := decidetest.OperationNamed(w.state(), "asked")
 	if !paused {
-		require.Equal(t, clusterstate.OperationCompleted, op.Phase, "killed %s: %s", where, op.Message.String())
+		require.Equal(t, clusterstate.OperationCompleted, op.Phase, "killed %s: %s", where, display.Text(op.Message))
 	} else {
-		require.Equal(t, clusterstate.OperationPaused, op.Phase, "killed %s: %s", where, op.Message.String())
-		require.NotEmpty(t, op.Failure.String(), "killed %s", where)
+		require.Equal(t, clusterstate.OperationPaused, op.Phase, "killed %s: %s", where, display.Text(op.Message))
+		require.NotEmpty(t, display.Text(op.Failure), "killed %s", where)
 		k.goOn(t, w, op)
 	}
 	k.completed(t, w)
@@ -270,7 +271,7 @@ func (k killed) completed(t *testing.T, w *world) {
 			resumed = 1
 		}
 		require.True(t, op.Phase == clusterstate.OperationCompleted || op.Phase == clusterstate.OperationCancelled && decidetest.OperationNamed(state, "away-with-it") != nil,
-			"%s is %s: %s", op.Name, op.Phase, op.Message.String())
+			"%s is %s: %s", op.Name, op.Phase, display.Text(op.Message))
 	}
 	for call, count := range w.model.Accepted {
 		kind := core.ActionKind(strings.Fields(call)[0])
@@ -358,7 +359,7 @@ func TestAnIntentOfWhichOnlyTheAcknowledgementIsLostIsTakenBack(t *testing.T) {
 				w.live(nil, k.settled(w))
 				require.NotEmpty(t, where)
 				op := decidetest.OperationNamed(w.state(), "asked")
-				require.Equal(t, clusterstate.OperationCompleted, op.Phase, "%s: %s %s", where, op.Message.String(), op.Failure.String())
+				require.Equal(t, clusterstate.OperationCompleted, op.Phase, "%s: %s %s", where, display.Text(op.Message), display.Text(op.Failure))
 				k.completed(t, w)
 				for _, call := range k.calls {
 					require.Equal(t, 1, w.model.Accepted[call], "%s: %v", where, w.model.Accepted)
@@ -379,8 +380,8 @@ func TestAShutdownThatNobodySawIsNoSuccess(t *testing.T) {
 	w.model.Advance(aTurn)
 	w.live(nil, k.settled(w))
 	op := decidetest.OperationNamed(w.state(), "asked")
-	require.Equal(t, clusterstate.OperationPaused, op.Phase, op.Message.String())
-	require.Contains(t, op.Failure.String(), "the shutdown request may not have reached it")
+	require.Equal(t, clusterstate.OperationPaused, op.Phase, display.Text(op.Message))
+	require.Contains(t, display.Text(op.Failure), "the shutdown request may not have reached it")
 	require.Zero(t, w.model.Accepted["shutdown w-1"])
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/problem/diag"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
@@ -138,7 +139,7 @@ func (u unasked) over(w *world) func(*clusterstate.State) bool {
 // stuck says why an agent goes no further by itself; empty while it does.
 func (u unasked) stuck(s *clusterstate.State) string {
 	if statetest.Alone(s).Rollout != nil && statetest.Alone(s).Rollout.Stopped != diag.None {
-		return statetest.Alone(s).Rollout.Stopped.String()
+		return display.Text(statetest.Alone(s).Rollout.Stopped)
 	}
 	for _, m := range s.Machines {
 		if readout.Of(m.Ready).Reason == "MendFailed" {

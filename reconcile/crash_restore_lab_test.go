@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/support/crashmatrix"
@@ -129,8 +130,8 @@ func (l *restoreLab) untilWhole(name string) func(Report) bool {
 			op := decidetest.OperationNamed(c.State, name)
 			switch {
 			case op == nil:
-			case op.Message.String() != said:
-				said, since = op.Message.String(), time.Now()
+			case display.Text(op.Message) != said:
+				said, since = display.Text(op.Message), time.Now()
 			case l.model == nil && waitsForTime(said) && time.Since(since) > 3*time.Second:
 				since = time.Now()
 				l.turn(recovery.DefaultTiming().Again/4 + time.Second)

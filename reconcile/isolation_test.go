@@ -13,6 +13,7 @@ import (
 
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/problem/diag"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -40,7 +41,7 @@ func TestAFindingStopsOnlyItsOwnCluster(t *testing.T) {
 	staging := b.until("staging", func(c ClusterReport) bool { return c.State != nil && c.State.Revision.Refused != nil })
 	require.Equal(t, first, staging.State.Revision.Applied)
 	require.Equal(t, second, staging.State.Revision.Refused.Commit)
-	require.Contains(t, diag.Join(staging.State.Revision.Refused.Findings...).String(), "clusters/staging/cluster.yaml")
+	require.Contains(t, display.Text(diag.Join(staging.State.Revision.Refused.Findings...)), "clusters/staging/cluster.yaml")
 	require.Contains(t, b.log.String(), "revision refused; the cluster stays on the last good revision")
 	require.Equal(t, first, b.source.Good(), "a revision is good once every cluster is on it")
 
@@ -151,7 +152,7 @@ func TestEachTroubleIsOneSentenceAndPassesWithItsCause(t *testing.T) {
 
 	b.source.fail(errors.New("the Git server at git.example.com doesn't answer; check the network"))
 	b.until("prod", func(c ClusterReport) bool {
-		return c.State != nil && strings.Contains(c.State.Revision.Problem.String(), "git.example.com doesn't answer")
+		return c.State != nil && strings.Contains(display.Text(c.State.Revision.Problem), "git.example.com doesn't answer")
 	})
 	require.Contains(t, strings.Join(b.agent.Report().Problems(), "\n"), "git.example.com doesn't answer")
 	b.source.fail(nil)

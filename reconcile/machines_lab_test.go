@@ -20,6 +20,7 @@ import (
 
 	"ichor.maesh.dev/internal/network/nodeproxy"
 	"ichor.maesh.dev/problem/diag"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/reconcile/report/status"
@@ -79,7 +80,7 @@ func (l *restoreLab) backsUpAndRestores() {
 	m := l.moment()
 	l.restores("restore", m, accepting)
 	op := l.operation(l.agent(stands("restore")), "restore")
-	require.Equal(l.t, clusterstate.OperationCompleted, op.Phase, op.Failure.String())
+	require.Equal(l.t, clusterstate.OperationCompleted, op.Phase, display.Text(op.Failure))
 }
 
 func withModelLab(t *testing.T, controlPlanes, workers int, scenario func(*testing.T, *lab)) {
@@ -287,14 +288,14 @@ func TestNodeProxy_SilenceNeedsAWitness(t *testing.T) {
 
 		l.push("all", override, fmt.Sprintf("  kind: shutdown\n  shutdown: {confirm: prod, machines: {cp-1: %s, w-1: %s}}\n",
 			l.uuid("cp-1"), l.uuid("w-1")))
-		require.Contains(t, l.behindProxy("all", clusterstate.OperationPaused).Message.String(), "cannot confirm that cp-1 is off: nothing responds through the node proxy")
+		require.Contains(t, display.Text(l.behindProxy("all", clusterstate.OperationPaused).Message), "cannot confirm that cp-1 is off: nothing responds through the node proxy")
 	})
 	onModel(t, 1, 1, func(t *testing.T, l *lab) {
 		l.run(l.config("bring-up"), allReady)
 		require.NoError(t, l.farm.Node("w-1").PowerOff())
 		require.NoError(t, l.farm.Node("cp-1").PowerOff())
 		l.push("gone", override, fleettest.NodeAction("w-1", l.uuid("w-1"), "remove")+"    confirm: w-1\n    gone: true\n")
-		require.Contains(t, l.behindProxy("gone", clusterstate.OperationPending).Message.String(), "its silence proves nothing")
+		require.Contains(t, display.Text(l.behindProxy("gone", clusterstate.OperationPending).Message), "its silence proves nothing")
 	})
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/problem/diag"
+	"ichor.maesh.dev/problem/display"
 )
 
 // pushMoved commits the working tree with clusters/ renamed to infra/talos/.
@@ -39,7 +40,7 @@ func TestAgent_FollowsAMovedFleet(t *testing.T) {
 		refused := l.run(config, func(r Report) bool {
 			return len(r.Clusters) == 1 && r.Clusters[0].State != nil && r.Clusters[0].State.Revision.Refused != nil
 		}).Clusters[0].State
-		require.Contains(t, diag.Join(refused.Revision.Refused.Findings...).String(), "role-immutable")
+		require.Contains(t, display.Text(diag.Join(refused.Revision.Refused.Findings...)), "role-immutable")
 		require.Equal(t, first, refused.Revision.Applied)
 
 		l.replace("clusters/prod/machines/cp-1.yaml", "role: worker", "role: controlplane")
@@ -76,7 +77,7 @@ func TestAgent_ReportsAnUnreadableMove(t *testing.T) {
 			}
 			return r.Clusters[0].State.Revision.Refused.Commit == typo
 		}).Clusters[0].State.Revision.Refused
-		require.Contains(t, diag.Join(refused.Findings...).String(), "talosVerison")
+		require.Contains(t, display.Text(diag.Join(refused.Findings...)), "talosVerison")
 
 		l.replace(cluster, "talosVerison:", "talosVersion:")
 		fixed := l.pushMoved()

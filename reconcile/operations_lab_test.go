@@ -14,6 +14,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/schema"
@@ -66,7 +67,7 @@ func TestASignedFileInGitRebootsAMachineOnce(t *testing.T) {
 		report := l.run(l.config("agent-2"), inPhase("reboot-w1", clusterstate.OperationCompleted))
 		op := decidetest.OperationNamed(report.Clusters[0].State, "reboot-w1")
 		require.NotNil(t, op)
-		require.Equal(t, clusterstate.OperationCompleted, op.Phase, op.Message.String())
+		require.Equal(t, clusterstate.OperationCompleted, op.Phase, display.Text(op.Message))
 		require.Equal(t, map[string]int{"w-1": 1}, l.accepted("Reboot"))
 		require.Nil(t, report.Clusters[0].State.Lock)
 		require.Contains(t, op.Signer, "alice")
@@ -90,7 +91,7 @@ func (l *lab) comes(name string, phase clusterstate.OperationPhase) *clusterstat
 	report := l.run(config, inPhase(name, phase))
 	op := decidetest.OperationNamed(report.Clusters[0].State, name)
 	require.NotNil(l.t, op, name)
-	require.Equal(l.t, phase, op.Phase, "%s at %s: %s", name, op.Step, op.Message.String())
+	require.Equal(l.t, phase, op.Phase, "%s at %s: %s", name, op.Step, display.Text(op.Message))
 	require.Nil(l.t, report.Clusters[0].State.Lock, name)
 	return op
 }
@@ -124,7 +125,7 @@ func TestEveryNodeAction(t *testing.T) {
 		require.Equal(t, 1, l.accepted("ServiceRestart")["w-1"])
 
 		op := l.does("cri", node("w-1", "restart-service", "    service: cri\n"), clusterstate.OperationPaused)
-		require.Contains(t, op.Failure.String(), `service "cri" doesn't support restart operation via API`)
+		require.Contains(t, display.Text(op.Failure), `service "cri" doesn't support restart operation via API`)
 		l.push("cancel-cri", "ichor-override@prod", fmt.Sprintf("  kind: cancel\n  cancel:\n    operation: cri\n    digest: %s\n", op.Digest))
 		l.comes("cri", clusterstate.OperationCancelled)
 
@@ -142,7 +143,7 @@ func TestEveryNodeAction(t *testing.T) {
 		l.await(func() bool { return !l.farm.Node("w-1").Powered() })
 		l.farm.Node("w-1").PowerOn()
 		op = l.comes("stop", clusterstate.OperationCompleted)
-		require.Contains(t, op.Message.String(), "is running again")
+		require.Contains(t, display.Text(op.Message), "is running again")
 		require.Equal(t, 1, l.accepted("Shutdown")["w-1"])
 
 		l.does("remove-w-2", node("w-2", "remove", "    confirm: w-2\n    then: reboot\n"), clusterstate.OperationCompleted)
@@ -156,7 +157,7 @@ func TestEveryNodeAction(t *testing.T) {
 		for _, n := range l.accepted("EtcdRemoveMemberByID") {
 			removed += n
 		}
-		require.Equal(t, 1, removed, op.Message.String())
+		require.Equal(t, 1, removed, display.Text(op.Message))
 		require.Empty(t, l.cordonedNodes())
 		l.acceptedOnceEach()
 	})
@@ -239,7 +240,7 @@ func TestAStuckDrainPausesAndAResumeGoesOn(t *testing.T) {
 		turned := false
 		report := l.run(l.config("agent-1"), func(r Report) bool {
 			if state := stateOf(r); state != nil && !turned {
-				if op := decidetest.OperationNamed(state, "reboot"); op != nil && strings.Contains(op.Message.String(), "is held by the budget") {
+				if op := decidetest.OperationNamed(state, "reboot"); op != nil && strings.Contains(display.Text(op.Message), "is held by the budget") {
 					turned = true
 					l.turn(limit)
 				}
@@ -247,8 +248,8 @@ func TestAStuckDrainPausesAndAResumeGoesOn(t *testing.T) {
 			return inPhase("reboot", clusterstate.OperationPaused)(r)
 		})
 		op := decidetest.OperationNamed(report.Clusters[0].State, "reboot")
-		require.Equal(t, clusterstate.OperationPaused, op.Phase, op.Message.String())
-		require.Contains(t, op.Failure.String(), "shop/web-0 is held by the budget shop/web")
+		require.Equal(t, clusterstate.OperationPaused, op.Phase, display.Text(op.Message))
+		require.Contains(t, display.Text(op.Failure), "shop/web-0 is held by the budget shop/web")
 		require.Empty(t, l.cordonedNodes())
 		require.Empty(t, l.accepted("Reboot"))
 
@@ -277,8 +278,8 @@ func TestARequestThatTalosDropsPausesAndIsNotMadeTwice(t *testing.T) {
 			return inPhase("reboot", clusterstate.OperationPaused)(r)
 		})
 		op := decidetest.OperationNamed(report.Clusters[0].State, "reboot")
-		require.Equal(t, clusterstate.OperationPaused, op.Phase, op.Message.String())
-		require.Contains(t, op.Failure.String(), "w-1 did not reboot within "+config.Timing.Return.String())
+		require.Equal(t, clusterstate.OperationPaused, op.Phase, display.Text(op.Message))
+		require.Contains(t, display.Text(op.Failure), "w-1 did not reboot within "+config.Timing.Return.String())
 		require.Empty(t, l.cordonedNodes())
 
 		// Somebody cycles its power, which completes the operation without a resume or another call.
@@ -313,7 +314,7 @@ func TestLong_ClusterShutdown(t *testing.T) {
 		})
 		l.farm.Node("cp-1").PowerOn()
 		l.farm.Node("cp-2").PowerOn()
-		require.Contains(t, l.comes("power-cut", clusterstate.OperationCompleted).Message.String(), "4 machines restarted and Ready, and 3 of 3 etcd members are healthy")
+		require.Contains(t, display.Text(l.comes("power-cut", clusterstate.OperationCompleted).Message), "4 machines restarted and Ready, and 3 of 3 etcd members are healthy")
 		l.await(func() bool { return core.SameMembers(members, l.observe("cp-2").Etcd.Members) }, "the same members as before")
 		require.Empty(t, l.accepted("Reset"))
 		l.acceptedOnceEach()

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/operation"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/intake"
 	"ichor.maesh.dev/reconcile/report/opplan"
@@ -51,9 +52,9 @@ func TestRemove_WaitsUntilReplacementVotes(t *testing.T) {
 	passes := 0
 	w.live(nil, func(*clusterstate.State) bool { passes++; return passes == 20 })
 	op := decidetest.OperationNamed(w.state(), "remove")
-	require.Equal(t, clusterstate.OperationPending, op.Phase, op.Message.String())
-	require.Contains(t, op.Message.String(), "cp-4")
-	require.Contains(t, op.Message.String(), "ichor operation cancel remove")
+	require.Equal(t, clusterstate.OperationPending, op.Phase, display.Text(op.Message))
+	require.Contains(t, display.Text(op.Message), "cp-4")
+	require.Contains(t, display.Text(op.Message), "ichor operation cancel remove")
 	require.Empty(t, w.model.Accepted)
 	require.Nil(t, w.state().Lock)
 	require.Contains(t, steps, "replacement (cp-4)")
@@ -88,8 +89,8 @@ func TestShutdown_DrainsFirst(t *testing.T) {
 	w := newMortals(t).newWorld(t, threeMachines+"machine w-1 held=is_held_by_a_budget")
 	w.sign("blocked", aboutNode("w-1", "shutdown")(w))
 	op := w.reach("blocked", clusterstate.OperationPaused)
-	require.Contains(t, op.Message.String(), "is held by a budget")
-	require.Contains(t, op.Message.String(), "ichor node shutdown w-1 --skip-drain")
+	require.Contains(t, display.Text(op.Message), "is held by a budget")
+	require.Contains(t, display.Text(op.Message), "ichor node shutdown w-1 --skip-drain")
 	require.True(t, w.model.Nodes["w-1"].Powered)
 	require.Empty(t, w.cordoned())
 
@@ -126,7 +127,7 @@ func TestReboot_DrainsOnlyIfPodsCanMove(t *testing.T) {
 			w.sign("reboot", aboutNode("cp-1", "reboot")(w))
 			op := w.reach("reboot", clusterstate.OperationCompleted)
 			require.Equal(t, test.drains, w.model.Nodes["cp-1"].Node.Pods == 0)
-			require.Equal(t, !test.drains, strings.Contains(op.Message.String(), "not drained"), op.Message.String())
+			require.Equal(t, !test.drains, strings.Contains(display.Text(op.Message), "not drained"), display.Text(op.Message))
 		})
 	}
 }
@@ -156,7 +157,7 @@ func TestPause_BlocksNothingIfNothingChanged(t *testing.T) {
 		w.reach("reboot-w-1", clusterstate.OperationPaused)
 		w.sign("next", aboutNode("cp-1", "reboot")(w))
 		require.NotEmpty(t, w.planOf().Blockers)
-		require.Contains(t, w.reach("next", clusterstate.OperationPending).Message.String(), "which is paused")
+		require.Contains(t, display.Text(w.reach("next", clusterstate.OperationPending).Message), "which is paused")
 	})
 }
 
@@ -213,7 +214,7 @@ func TestPlan_MatchesCalls(t *testing.T) {
 			}, k.settled(w))
 			op := decidetest.OperationNamed(w.state(), "asked")
 			planned := plannedCalls(plan, op.Target)
-			if op.Evacuation != nil && strings.Contains(op.Evacuation.Undrained.String(), "its Node was not Ready") {
+			if op.Evacuation != nil && strings.Contains(display.Text(op.Evacuation.Undrained), "its Node was not Ready") {
 				require.Contains(t, strings.Join(plan.Warnings, "\n"), "or its Node is not Ready", "the plan must announce a skipped drain")
 				planned = slices.DeleteFunc(planned, func(call string) bool { return call == "evict "+op.Target })
 			}

@@ -13,6 +13,7 @@ import (
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/problem/diag"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -214,9 +215,9 @@ func TestWhatMayNotBeginIsPausedAndKeepsNothingElseWaiting(t *testing.T) {
 	}
 	state, _ := w.secrets.writableState().Known()
 	op := decidetest.OperationNamed(state, "reboot-w-3")
-	require.Equal(t, clusterstate.OperationPaused, op.Phase, op.Message.String())
-	require.Contains(t, op.Failure.String(), "nothing was done")
-	require.Contains(t, op.Failure.String(), objectstore.ErrPermission.Error())
+	require.Equal(t, clusterstate.OperationPaused, op.Phase, display.Text(op.Message))
+	require.Contains(t, display.Text(op.Failure), "nothing was done")
+	require.Contains(t, display.Text(op.Failure), objectstore.ErrPermission.Error())
 	require.Nil(t, state.Lock)
 }
 

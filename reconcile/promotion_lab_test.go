@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile"
@@ -150,7 +151,7 @@ func (l *promotionLab) upgrade(name, machine, version, options string, phase clu
 	l.t.Helper()
 	l.push(name, "ichor-override@prod", fleettest.NodeAction(machine, l.uuid(machine), "upgrade")+"    image: ghcr.io/siderolabs/installer:"+version+"\n"+options)
 	l.await(func() bool { return inPhase(name, phase)(l.prod.Report()) }, name)
-	return decidetest.OperationNamed(l.state("prod"), name).Message.String()
+	return display.Text(decidetest.OperationNamed(l.state("prod"), name).Message)
 }
 
 func TestPromotion_RemedyOfAHeldConfigNamesTheSoak(t *testing.T) {

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/operation"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/objectstore"
@@ -69,7 +70,7 @@ func TestNoStateOfThePastBringsAnOperationBack(t *testing.T) {
 			require.NoError(t, err)
 			report = l.run(l.config("agent-5"), inPhase("today", clusterstate.OperationRefused))
 			op := decidetest.OperationNamed(report.Clusters[0].State, "today")
-			require.Equal(t, "AlreadyRan", op.Refusal, "%s: %s", op.Phase, op.Message.String())
+			require.Equal(t, "AlreadyRan", op.Refusal, "%s: %s", op.Phase, display.Text(op.Message))
 			require.Equal(t, reboots, l.accepted("Reboot")["w-1"])
 		})
 		step(t, "a state from the middle of an operation is paused by its acceptance", func(t *testing.T) {
@@ -79,7 +80,7 @@ func TestNoStateOfThePastBringsAnOperationBack(t *testing.T) {
 			report := l.run(l.config("agent-6"), inPhase("today", clusterstate.OperationPaused))
 			op := decidetest.OperationNamed(report.Clusters[0].State, "today")
 			require.Equal(t, clusterstate.OperationPaused, op.Phase)
-			require.Contains(t, op.Failure.String(), "the state was rolled back")
+			require.Contains(t, display.Text(op.Failure), "the state was rolled back")
 			require.Nil(t, report.Clusters[0].State.Lock)
 			require.Equal(t, reboots, l.accepted("Reboot")["w-1"])
 		})
@@ -139,7 +140,7 @@ func TestNoStateOfThePastBringsAnOperationBack(t *testing.T) {
 			report := l.run(config, inPhase("waits", clusterstate.OperationRefused))
 			op := decidetest.OperationNamed(report.Clusters[0].State, "waits")
 			require.Equal(t, "SignersUnreadable", op.Refusal)
-			require.Contains(t, op.Message.String(), "allowed_signers:3: nonsense")
+			require.Contains(t, display.Text(op.Message), "allowed_signers:3: nonsense")
 			l.push("second-try", "ichor-operation@prod", fleettest.NodeAction("w-1", l.uuid("w-1"), "reboot"))
 			report = l.run(l.config("agent-14"), inPhase("second-try", clusterstate.OperationCompleted))
 			require.Equal(t, clusterstate.OperationRefused, l.phaseOf(report, "waits"))

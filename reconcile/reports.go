@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/problem/diag"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/report/events"
 	"ichor.maesh.dev/reconcile/report/status"
@@ -106,7 +107,7 @@ func (rb *reportBoard) notePass(report ClusterReport, err error) {
 	case errors.As(err, &why):
 		report.Blocked = true
 		report.Ready = readout.Shown{Reason: why.Reason}
-		report.Ready.SetMessage(diag.Of(why).Redact(rb.scrubber.Text))
+		report.Ready.SetMessage(display.Rewrite(diag.Of(why), rb.scrubber.Text))
 	case err != nil:
 		report.Blocked = true
 		report.Ready = readout.Shown{Reason: "Failed", Message: rb.scrubber.Text(err.Error())}

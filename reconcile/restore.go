@@ -15,6 +15,7 @@ import (
 	"ichor.maesh.dev/backup/revision"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/problem/diag"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/ops"
@@ -112,7 +113,7 @@ func (rd *restoreDriver) step(ctx context.Context, desired core.Cluster, order *
 		case errors.As(err, &away), errors.As(err, &fenced):
 			view.Say = err.Error()
 		case err != nil:
-			view.Problem, view.Diagnosis = diag.Store(diag.Of(err))
+			view.Problem, view.Diagnosis = display.Split(diag.Of(err))
 		}
 		rd.keep(r, view)
 		return
@@ -136,7 +137,7 @@ func (rd *restoreDriver) advance(ctx context.Context, r *restoration) {
 	case errors.Is(err, recovery.ErrOtherDriver):
 		view.Problem = "another process has taken over this restore: " + err.Error()
 	case errors.As(err, &stopped):
-		view.Problem, view.Diagnosis = diag.Store(stopped.Diagnose())
+		view.Problem, view.Diagnosis = display.Split(stopped.Diagnose())
 	case errors.As(err, &fenced):
 		view.Say = fenced.Why
 	case err != nil:
@@ -150,7 +151,7 @@ func (rd *restoreDriver) advance(ctx context.Context, r *restoration) {
 // keep keeps a view. A restore that cannot continue is closed, because a resume starts from the marker.
 func (rd *restoreDriver) keep(r *restoration, view core.RestoreView) {
 	view.Say, view.Problem = rd.scrubber.Text(view.Say), rd.scrubber.Text(view.Problem)
-	view.Diagnosis = view.Diagnosis.Redact(rd.scrubber.Text)
+	view.Diagnosis = display.Rewrite(view.Diagnosis, rd.scrubber.Text)
 	if view.Problem != "" || view.Done {
 		r.close()
 	}
@@ -262,7 +263,7 @@ func (rd *restoreDriver) begin(ctx context.Context, desired core.Cluster, r *res
 			found.ID, found.Snapshot.Name, found.Began.Format("2006-01-02T15:04:05Z"), backup.DisplayLocation(file.Location())),
 			remedy.Do("finish that restore first"))
 	case r.order.Refuse != diag.None:
-		return errors.New(r.order.Refuse.String())
+		return errors.New(display.Text(r.order.Refuse))
 	}
 	view.RestoredSince = ops.RestoredSince(r.order, found, r.state.LastRestore)
 	if view.RestoredSince != nil {

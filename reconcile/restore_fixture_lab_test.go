@@ -19,6 +19,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/readout"
@@ -234,7 +235,7 @@ func (l *restoreLab) operation(report Report, name string) *clusterstate.Operati
 func (l *restoreLab) paused(name string) *clusterstate.OperationState {
 	l.t.Helper()
 	op := l.operation(l.agent(stands(name)), name)
-	require.Equal(l.t, clusterstate.OperationPaused, op.Phase, "%s: %s", op.Step, op.Message.String())
+	require.Equal(l.t, clusterstate.OperationPaused, op.Phase, "%s: %s", op.Step, display.Text(op.Message))
 	return op
 }
 
@@ -250,7 +251,7 @@ func (l *restoreLab) cancelled(op *clusterstate.OperationState) {
 func (l *restoreLab) cameBack(report Report, name string, m kept, members ...string) {
 	l.t.Helper()
 	op := l.operation(report, name)
-	require.Equal(l.t, clusterstate.OperationCompleted, op.Phase, "%s %s %s", op.Step, op.Message.String(), op.Failure.String())
+	require.Equal(l.t, clusterstate.OperationCompleted, op.Phase, "%s %s %s", op.Step, display.Text(op.Message), display.Text(op.Failure))
 	require.Nil(l.t, report.Clusters[0].State.Lock)
 	if len(members) == 0 {
 		members = l.controlPlanes()
@@ -430,7 +431,7 @@ func (l *restoreLab) turning(name, says string, by time.Duration, stop func(Repo
 	turned := false
 	return func(r Report) bool {
 		for _, c := range r.Clusters {
-			if op := decidetest.OperationNamed(c.State, name); op != nil && !turned && strings.Contains(op.Message.String(), says) {
+			if op := decidetest.OperationNamed(c.State, name); op != nil && !turned && strings.Contains(display.Text(op.Message), says) {
 				turned = true
 				l.turn(by)
 			}

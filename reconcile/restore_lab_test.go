@@ -16,6 +16,7 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/internal/helper/fact"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/ops"
 	"ichor.maesh.dev/reconcile/forecast"
@@ -129,7 +130,7 @@ func singleIsWiped(l *restoreLab) {
 	m := l.moment()
 	l.restores("unaccepted", m, "")
 	op := l.paused("unaccepted")
-	require.Contains(l.t, op.Failure.String(), "nothing was changed: the control planes of prod are schedulable")
+	require.Contains(l.t, display.Text(op.Failure), "nothing was changed: the control planes of prod are schedulable")
 	require.Empty(l.t, l.accepted("Reset"))
 	l.cancelled(op)
 	l.editState(func(s *clusterstate.State) { s.RaisedRevision = 5_000_000_000 }) // by a restore from elsewhere
@@ -138,7 +139,7 @@ func singleIsWiped(l *restoreLab) {
 	l.killed("before state BackupStored") // the snapshot after the restore
 	report := l.agent(whole("single"))
 	l.cameBack(report, "single", m)
-	require.Contains(l.t, l.operation(report, "single").Message.String(), "a snapshot of the restored etcd is stored")
+	require.Contains(l.t, display.Text(l.operation(report, "single").Message), "a snapshot of the restored etcd is stored")
 	require.EqualValues(l.t, 6_000_000_000, l.marker().Snapshot.Raised)
 	require.Equal(l.t, map[string]int{"cp-1": 1}, l.accepted("Reset"))
 	require.Empty(l.t, l.accepted("EtcdLeaveCluster"))
@@ -155,7 +156,7 @@ func singleKeepsItsRevision(l *restoreLab) {
 	snapshot := l.marker().Snapshot
 	require.Zero(l.t, snapshot.Raised)
 	require.Equal(l.t, before, snapshot.Highest(), "the next one that raises it knows")
-	require.Contains(l.t, l.operation(report, "plain").Message.String(), "the revision was not raised, as requested, so restart controllers and pods")
+	require.Contains(l.t, display.Text(l.operation(report, "plain").Message), "the revision was not raised, as requested, so restart controllers and pods")
 }
 
 func singleWithTheAgentIsRefused(l *restoreLab) {
@@ -165,8 +166,8 @@ func singleWithTheAgentIsRefused(l *restoreLab) {
 	since := l.tally("Reset", "EtcdLeaveCluster", "Bootstrap", "Reboot", "EtcdRecover")
 	l.restores("hosted", m, accepting)
 	op := l.paused("hosted")
-	require.Contains(l.t, op.Failure.String(), ops.NothingChanged)
-	require.Contains(l.t, op.Failure.String(), fmt.Sprintf("ichor restore --recover-cluster --cluster prod --backup hourly --snapshot %s --wipe cp-1 --state %s", m.snapshot.Name, l.store.Location()))
+	require.Contains(l.t, display.Text(op.Failure), ops.NothingChanged)
+	require.Contains(l.t, display.Text(op.Failure), fmt.Sprintf("ichor restore --recover-cluster --cluster prod --backup hourly --snapshot %s --wipe cp-1 --state %s", m.snapshot.Name, l.store.Location()))
 	l.tookNothing(since)
 	l.cancelled(op)
 }
@@ -190,8 +191,8 @@ func refusedForAnUnmanaged(l *restoreLab) {
 	l.source.Push(l.fleet.files)
 	l.restores("unmanaged", m, accepting)
 	op := l.paused("unmanaged")
-	require.Contains(l.t, op.Failure.String(), ops.NothingChanged)
-	require.Contains(l.t, op.Failure.String(), "cp-3")
+	require.Contains(l.t, display.Text(op.Failure), ops.NothingChanged)
+	require.Contains(l.t, display.Text(op.Failure), "cp-3")
 	l.tookNothing(since)
 	l.cancelled(op)
 	l.fleet.files[file] = kept
@@ -205,7 +206,7 @@ func refusedForOneThatAnswers(l *restoreLab) {
 	since := l.tally("Reset", "EtcdLeaveCluster", "Bootstrap", "Reboot", "EtcdRecover")
 	l.restores("without", m, accepting, "cp-3")
 	op := l.paused("without")
-	require.Contains(l.t, op.Failure.String(), ops.NothingChanged+"the operation declares cp-3 permanently down, but it responds")
+	require.Contains(l.t, display.Text(op.Failure), ops.NothingChanged+"the operation declares cp-3 permanently down, but it responds")
 	l.tookNothing(since)
 	l.cancelled(op)
 }
@@ -300,8 +301,8 @@ func queuedAfterRecovery(l *restoreLab) {
 
 	since := l.tally(mutations()...)
 	op := l.paused("queued")
-	require.Contains(l.t, op.Failure.String(), "etcd was restored from "+m.snapshot.Name)
-	require.Contains(l.t, op.Failure.String(), "ichor operation cancel queued")
+	require.Contains(l.t, display.Text(op.Failure), "etcd was restored from "+m.snapshot.Name)
+	require.Contains(l.t, display.Text(op.Failure), "ichor operation cancel queued")
 	l.cancelled(op)
 	l.tookNothing(since)
 }

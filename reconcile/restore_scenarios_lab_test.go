@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
@@ -163,8 +164,8 @@ func neverRestores(l *restoreLab) {
 	}
 	l.restores("never", m, accepting)
 	op := l.paused("never")
-	require.Contains(l.t, op.Failure.String(), "expected sha256")
-	require.Contains(l.t, op.Failure.String(), "ichor restore --recover-cluster --cluster prod")
+	require.Contains(l.t, display.Text(op.Failure), "expected sha256")
+	require.Contains(l.t, display.Text(op.Failure), "ichor restore --recover-cluster --cluster prod")
 	target := l.target()
 	require.Equal(l.t, map[string]int{target: 3}, since()["EtcdRecover"])
 	require.Equal(l.t, map[string]int{target: 3}, since()["Bootstrap"])
@@ -207,14 +208,14 @@ func away(l *restoreLab) {
 			return op != nil
 		}
 		// A minute for each pass that found the bucket away.
-		if now := r.Clusters[0].Passes.Count; now > passes && strings.Contains(op.Message.String(), "waiting: ") {
+		if now := r.Clusters[0].Passes.Count; now > passes && strings.Contains(display.Text(op.Message), "waiting: ") {
 			passes = now
 			turned++
 			l.turn(time.Minute)
 		}
 		return turned == 10
 	})
-	require.Equal(l.t, 10, turned, "%s", l.operation(report, "away").Failure.String())
+	require.Equal(l.t, 10, turned, "%s", display.Text(l.operation(report, "away").Failure))
 	require.Equal(l.t, left, since(), "nothing is done without the marker")
 	endOutage()
 	l.cameBack(l.agent(whole("away")), "away", m)
@@ -280,7 +281,7 @@ func twoAsked(l *restoreLab) {
 	})
 	require.Equal(l.t, clusterstate.OperationCompleted, l.operation(report, "first-of-two").Phase)
 	second := l.operation(report, "second-of-two")
-	require.Contains(l.t, second.Failure.String(), "after this restore was signed")
+	require.Contains(l.t, display.Text(second.Failure), "after this restore was signed")
 	l.resume(second)
 	report = l.agent(func(r Report) bool {
 		return inPhase("second-of-two", clusterstate.OperationCompleted)(r) && allReady(r)
@@ -322,9 +323,9 @@ func neverBack(l *restoreLab) {
 	holder := l.marker().Holder
 	require.NoError(l.t, l.farm.Node(holder).PowerOff())
 	op := l.operation(l.agent(l.turning("gone", holder+" is unreachable", recovery.DefaultTiming().Recover+time.Minute, stands("gone"))), "gone")
-	require.Equal(l.t, clusterstate.OperationPaused, op.Phase, op.Message.String())
-	require.Contains(l.t, op.Failure.String(), holder+" is unreachable")
-	require.Contains(l.t, op.Failure.String(), "ichor restore --recover-cluster --cluster prod")
+	require.Equal(l.t, clusterstate.OperationPaused, op.Phase, display.Text(op.Message))
+	require.Contains(l.t, display.Text(op.Failure), holder+" is unreachable")
+	require.Contains(l.t, display.Text(op.Failure), "ichor restore --recover-cluster --cluster prod")
 	l.farm.Node(holder).PowerOn()
 	l.resume(op)
 	l.cameBack(l.agent(l.turning("gone", " to wipe its ", recovery.DefaultTiming().Again+time.Minute, resumed(op))), "gone", m)

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/internal/secret/scrub"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/ops"
 	"ichor.maesh.dev/recovery"
@@ -27,12 +28,12 @@ func TestEveryFailurePastTheMarkerEndsWithTheCommandThatEndsItByHand(t *testing.
 		w.keep(r, core.RestoreView{Problem: why, Marked: true})
 		r.view.Digest = s.Op.Digest
 		s.In.Restore = r.view
-		require.Equal(t, why+"; fix the cause, then resume this operation; or stop this agent, then finish it with '"+command+"'", ops.NextRestore(s).Pause.String())
+		require.Equal(t, why+"; fix the cause, then resume this operation; or stop this agent, then finish it with '"+command+"'", display.Text(ops.NextRestore(s).Pause))
 
 		w.keep(r, core.RestoreView{Problem: why})
 		s.Op.Marked, r.view.Digest = false, s.Op.Digest
 		s.In.Restore = r.view
-		require.Equal(t, ops.NothingChanged+why, ops.NextRestore(s).Pause.String(), "before the marker")
+		require.Equal(t, ops.NothingChanged+why, display.Text(ops.NextRestore(s).Pause), "before the marker")
 	}
 }
 

@@ -20,6 +20,7 @@ import (
 
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/problem/diag"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/readout"
@@ -469,8 +470,8 @@ func TestRollout_LogsLastLinesOnce(t *testing.T) {
 func TestRollout_RollsBackWithoutLog(t *testing.T) {
 	onModel(t, 1, 0, func(t *testing.T, l *lab) {
 		state := pushAndRun(l, configWithLog(t, l, ""), withPatches("{inline: {cluster: {apiServer: {extraArgs: {"+model.FlagStopsAPIServer+": x}}}}}"), rolloutStopped)
-		require.Contains(t, statetest.Alone(state).Rollout.Stopped.String(), "was rolled back")
-		require.NotContains(t, statetest.Alone(state).Rollout.Stopped.String(), "agent's log")
+		require.Contains(t, display.Text(statetest.Alone(state).Rollout.Stopped), "was rolled back")
+		require.NotContains(t, display.Text(statetest.Alone(state).Rollout.Stopped), "agent's log")
 		require.Equal(t, 1, strings.Count(l.log.String(), "cannot read the log"))
 	})
 }

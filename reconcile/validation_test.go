@@ -18,6 +18,7 @@ import (
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/problem/diag"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/reconcile/forecast"
 	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/reconcile/revisions"
@@ -45,7 +46,7 @@ func (b *bench) verdictOn() string {
 	if revision.Refused == nil {
 		return ""
 	}
-	return diag.Join(revision.Refused.Findings...).String()
+	return display.Text(diag.Join(revision.Refused.Findings...))
 }
 
 func TestAgent_RefusesWhatValidateRefuses(t *testing.T) {

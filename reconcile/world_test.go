@@ -15,6 +15,7 @@ import (
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/problem/diag"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/reconcile/decide"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/gate"
@@ -245,7 +246,7 @@ func (w *world) live(dies func(string) bool, done func(*clusterstate.State) bool
 	}
 	state := w.state()
 	for _, op := range state.Operations {
-		w.t.Logf("%s %s (%s): %s", op.Name, op.Phase, op.Step, op.Message.String())
+		w.t.Logf("%s %s (%s): %s", op.Name, op.Phase, op.Step, display.Text(op.Message))
 	}
 	require.Fail(w.t, "it never ends", "intent %+v, lock %+v, rollout %+v, cordoned %v, last error %v", state.LoneIntent(), state.Lock, statetest.Alone(state).Rollout, w.cordoned(), last)
 	return false, ""

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -144,7 +145,7 @@ func (sw *stateWriter) ousted(ctx context.Context) error {
 	case state.Lock != nil && !core.OwnLock(state.Lock):
 		sw.quietSince = now
 		return trouble("OtherWriter", "another process took over the state of %s and holds the cluster lock (%s: %s); waiting for its release",
-			sw.name, state.Lock.Holder, state.Lock.Reason.String())
+			sw.name, state.Lock.Holder, display.Text(state.Lock.Reason))
 	case now.Monotonic-sw.quietSince.Monotonic < statefile.LeaseTTL:
 		return trouble("OtherWriter", "another agent took over the state of %s although this agent holds the lease; "+
 			"resuming once it has written nothing for %s; if this repeats, check for an agent with a different --shards", sw.name, statefile.LeaseTTL)

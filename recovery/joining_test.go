@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/internal/helper/fact"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/test/model"
 )
@@ -162,7 +163,7 @@ func TestNothingRecoversBesideAnOldEtcdOfWhichNothingIsKnown(t *testing.T) {
 			step := decide(*in)
 			if test.waits != "" {
 				require.Nil(t, step.Action)
-				require.Contains(t, step.Wait.String(), test.waits)
+				require.Contains(t, display.Text(step.Wait), test.waits)
 				return
 			}
 			require.NotNil(t, step.Action, "%+v", step)

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/internal/helper/fact"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/crashmatrix"
@@ -231,10 +232,10 @@ func TestAHolderThatIsLeftAloneWithoutAQuorumIsWipedAllTheSame(t *testing.T) {
 			test.change(m, seen)
 			step := decide(input{Marker: m, Seen: seen, Now: now, Timing: timing})
 			if !test.goesOn {
-				require.Contains(t, step.Wait.String(), "etcd on cp-2, which the others must leave, is not responding")
+				require.Contains(t, display.Text(step.Wait), "etcd on cp-2, which the others must leave, is not responding")
 				return
 			}
-			require.Equal(t, PhaseConfiguring, step.Phase, step.Wait.String())
+			require.Equal(t, PhaseConfiguring, step.Phase, display.Text(step.Wait))
 			require.Equal(t, "etcd on cp-2 stopped responding after all other members left", step.Note)
 		})
 	}
@@ -284,5 +285,5 @@ func TestLeave_RemovedMemberNamesItsWipe(t *testing.T) {
 	holder.Etcd.Members = []talos.EtcdMember{{ID: 1, Name: "cp-1"}}
 	seen["cp-1"] = holder
 	step := decide(input{Marker: m, Seen: seen, Now: time.Now().Add(20 * time.Minute), Timing: DefaultTiming()})
-	require.Contains(t, step.Stop.String(), "'talosctl -n 10.0.0.2 reset --graceful=false")
+	require.Contains(t, display.Text(step.Stop), "'talosctl -n 10.0.0.2 reset --graceful=false")
 }

@@ -11,6 +11,7 @@ import (
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/problem/diag"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/talos"
 )
@@ -113,7 +114,7 @@ func (d *decision) mend() (next nextStep, open []string) {
 		settled[kubelet.Machine] = step.none()
 		take(step)
 		if !step.none() {
-			open = append(open, step.says().String())
+			open = append(open, display.Text(step.says()))
 		}
 	}
 	held := false // by a pod that is under way: they go one by one
@@ -122,7 +123,7 @@ func (d *decision) mend() (next nextStep, open []string) {
 		if step.none() {
 			continue
 		}
-		open = append(open, step.says().String())
+		open = append(open, display.Text(step.says()))
 		if !settled[pod.Machine] || held {
 			continue
 		}

@@ -20,6 +20,7 @@ import (
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/problem/diag"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/recovery/restorecheck"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/objectstore"
@@ -256,19 +257,19 @@ func (r *Run) once(ctx context.Context) (waits bool, err error) {
 	switch {
 	case step.Stop != diag.None:
 		err := r.write(ctx, func(m *Marker) error {
-			m.Problem = step.Stop.String()
+			m.Problem = display.Text(step.Stop)
 			return nil
 		})
 		if errors.Is(err, ErrOtherDriver) {
 			return false, err
 		}
-		return false, &StoppedError{Why: step.Stop.String(), message: step.Stop} // whether or not the marker has it
+		return false, &StoppedError{Why: display.Text(step.Stop), message: step.Stop} // whether or not the marker has it
 	case step.Phase != "", step.Survivors != nil:
 		err = r.enter(ctx, step)
 	case step.Action != nil:
 		err = r.doAll(ctx, in, step.Action)
 	default:
-		r.progress(step.Wait.String())
+		r.progress(display.Text(step.Wait))
 		return true, nil
 	}
 	var fenced *FenceError
@@ -367,8 +368,8 @@ func (a *action) batched() bool {
 // redact removes secrets from a step's messages, which quote machines. Facts stay exact, because later
 // decisions compare them.
 func (r *Run) redact(step nextStep) nextStep {
-	step.Wait = step.Wait.Redact(r.Scrubber.Text)
-	step.Stop = step.Stop.Redact(r.Scrubber.Text)
+	step.Wait = display.Rewrite(step.Wait, r.Scrubber.Text)
+	step.Stop = display.Rewrite(step.Stop, r.Scrubber.Text)
 	messages := []*string{&step.Note, &step.Unhealthy}
 	if a := step.Action; a != nil {
 		messages = append(messages, &a.Why, &a.Note, &a.Undrained)

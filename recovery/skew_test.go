@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/talos"
 )
 
@@ -86,8 +87,8 @@ func TestAClockThatIsSetForwardHasNothingDoneTwice(t *testing.T) {
 					whose(in, passed)
 					return decide(*in)
 				}
-				require.Contains(t, decided(test.soon).Wait.String(), test.says)
-				require.NotContains(t, decided(11*time.Minute).Wait.String(), test.says)
+				require.Contains(t, display.Text(decided(test.soon).Wait), test.says)
+				require.NotContains(t, display.Text(decided(11*time.Minute).Wait), test.says)
 			})
 		}
 	}

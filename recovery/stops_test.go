@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/internal/helper/fact"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/talos"
 )
 
@@ -192,10 +193,10 @@ func TestEverySentenceWithWhichARestoreStopsNamesTheMachineAndTheNumber(t *testi
 			one.make(in)
 			step := decide(*in)
 			require.Equal(t, nextStep{Stop: step.Stop}, step)
-			require.Equal(t, one.says, step.Stop.String())
+			require.Equal(t, one.says, display.Text(step.Stop))
 			longest := ""
 			for format, pattern := range sentences {
-				if pattern.MatchString(step.Stop.Cause()) && len(format) > len(longest) {
+				if pattern.MatchString(display.Cause(step.Stop)) && len(format) > len(longest) {
 					longest = format
 				}
 			}
@@ -258,6 +259,6 @@ func TestConfigure_WaitsWhenFingerprintChangesAfterConfig(t *testing.T) {
 		in := stopping(PhaseConfiguring)
 		in.begun(ActConfig, "cp-2", 1, OutcomeOK, "").At = in.Now.Add(-time.Second)
 		in.Seen["cp-2"] = Seen{ConfigProblem: problem, Observation: talos.Observation{Mode: talos.ModeMaintenance, UUID: "uuid-of-cp-2", Fingerprint: "renewed"}}
-		require.Contains(t, decide(*in).Wait.String(), "waiting for it to leave maintenance mode")
+		require.Contains(t, display.Text(decide(*in).Wait), "waiting for it to leave maintenance mode")
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"ichor.maesh.dev/internal/file/boundedfile"
 	"ichor.maesh.dev/internal/file/wholefile"
 	"ichor.maesh.dev/problem/diag"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/statefile/objectstore"
 )
@@ -21,7 +22,7 @@ type StateRolledBackError struct {
 	Why     string
 }
 
-func (e *StateRolledBackError) Error() string { return e.Diagnose().String() }
+func (e *StateRolledBackError) Error() string { return display.Text(e.Diagnose()) }
 
 // Diagnose returns the cause and the remedy.
 func (e *StateRolledBackError) Diagnose() diag.Message {

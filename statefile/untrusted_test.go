@@ -84,7 +84,8 @@ func TestAForgedStateStopsTheCluster(t *testing.T) {
 
 func TestAStateOfANewerProgramIsRefusedAndLeftAlone(t *testing.T) {
 	for name, content := range map[string]string{
-		"a newer schemaVersion": `{"schemaVersion":2,"cluster":{}}`,
+		"a newer schemaVersion":        `{"schemaVersion":3,"cluster":{}}`,
+		"an unknown field in format 2": `{"schemaVersion":2,"surprise":true}`,
 		"a field that this program doesn't know": `{"schemaVersion":1,"cluster":{"name":"prod","id":"","bundleFingerprint":""},` +
 			`"writer":{"id":"x","epoch":1},"surprise":true}`,
 	} {
@@ -123,7 +124,7 @@ func TestAStateWithNothingWhereAnEntryShouldBeIsNoState(t *testing.T) {
 			kinds[name] = `[null]`
 		}
 	}
-	require.Len(t, kinds, 6, "machines, joins, operations, backups, gate waits and workload checks")
+	require.Len(t, kinds, 5, "machines, joins, operations, backups and gate waits")
 	for name, value := range kinds {
 		t.Run(name, func(t *testing.T) {
 			store := storetest.NewMemory()

@@ -10,6 +10,7 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/backup/keyspace"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/objectstore"
@@ -120,7 +121,7 @@ func TestADrillThatTakesTooLongSaysWhatTookLongerThanWhat(t *testing.T) {
 	k.keeper.Once(t.Context(), k.want)
 	m := k.memory()
 	require.False(t, m.LastDrillAttempt.IsZero())
-	require.Regexp(t, `^the drill of etcd-\S+ timed out after 50ms: `, m.DrillProblem.String())
+	require.Regexp(t, `^the drill of etcd-\S+ timed out after 50ms: `, display.Text(m.DrillProblem))
 }
 
 func TestASnapshotThatIsAskedForInTheSecondOfTheNewestWaitsForTheNextSecond(t *testing.T) {
@@ -142,6 +143,6 @@ func TestASnapshotThatIsAskedForInTheSecondOfTheNewestWaitsForTheNextSecond(t *t
 	require.True(t, readout.Of(second.Ready).Status, "%+v", readout.Of(second.Ready))
 	require.NotNil(t, second.Request)
 	require.Equal(t, h.clock.Now(), second.Request.Done)
-	require.Contains(t, second.Request.Outcome.String(), "etcd-20261129T100001Z.snapshot.age")
+	require.Contains(t, display.Text(second.Request.Outcome), "etcd-20261129T100001Z.snapshot.age")
 	require.Equal(t, h.clock.Now(), second.LastSuccess)
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/statefile/readout"
@@ -140,7 +141,7 @@ func TestKeeper_RetakesAnInterruptedSnapshot(t *testing.T) {
 	}))
 	k.keeper.Once(t.Context(), k.want)
 	m := k.memory()
-	require.True(t, m.Request.Stored, m.Request.Outcome.String())
+	require.True(t, m.Request.Stored, display.Text(m.Request.Outcome))
 	require.Zero(t, m.Failures)
 	require.Len(t, m.Snapshots, 2)
 }
@@ -158,9 +159,9 @@ func TestKeeper_FailsASnapshotThatIsInterruptedTwice(t *testing.T) {
 		k.keeper.Once(t.Context(), k.want)
 	}
 	leave(clusterstate.BackupAttempt{At: h.clock.Now()})
-	require.Empty(t, k.memory().LastError.String())
+	require.Empty(t, display.Text(k.memory().LastError))
 	leave(second)
-	require.Contains(t, k.memory().LastError.String(), "stopped twice")
+	require.Contains(t, display.Text(k.memory().LastError), "stopped twice")
 }
 
 func TestDestination_UnusableNewOneShowsNoOldSnapshots(t *testing.T) {

@@ -20,6 +20,7 @@ import (
 	"ichor.maesh.dev/backup/keyspace"
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/problem/diag"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/clusterstate"
@@ -169,12 +170,12 @@ func TestANodeThatHangsDelaysNoOtherClustersBackup(t *testing.T) {
 	m = hanging.memory()
 	require.NotNil(t, m.Attempt, "the other was done while this one hung: no time has passed")
 	require.True(t, m.LastSuccess.IsZero())
-	require.Empty(t, m.LastError.String())
+	require.Empty(t, display.Text(m.LastError))
 
 	// Once the time is up the hanging one is given up.
 	require.Eventually(t, func() bool {
 		h.clock.Step(time.Second)
 		return hanging.memory().LastError != diag.None
 	}, time.Minute*5, 10*time.Millisecond)
-	require.Contains(t, hanging.memory().LastError.String(), "its stream stalled for 2m0s")
+	require.Contains(t, display.Text(hanging.memory().LastError), "its stream stalled for 2m0s")
 }

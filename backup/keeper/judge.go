@@ -7,6 +7,7 @@ import (
 
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/problem/diag"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/readout"
 )
@@ -102,7 +103,7 @@ func (s situation) faults() (list []Verdict) {
 	case s.stale():
 		list = append(list, Verdict{"Stale", s.staleness()})
 	case m.LastError != diag.None:
-		list = append(list, Verdict{m.LastReason, m.LastError.String() + s.newest()})
+		list = append(list, Verdict{m.LastReason, display.Text(m.LastError) + s.newest()})
 	case m.LastSuccess.IsZero() && !m.LastPrune.IsZero(): // Pruning follows each snapshot, so this backup is not new.
 		list = append(list, Verdict{"NoSnapshot", "the destination has no usable snapshot, so a new one is due now"})
 	}
@@ -127,7 +128,7 @@ func (s situation) faults() (list []Verdict) {
 	}
 	if m.Drill != nil && !m.Drill.Passed {
 		list = append(list, Verdict{"DrillFailed", fmt.Sprintf("the drill could not restore snapshot %s: %s; drill an "+
-			"older one (ichor backup drill), and find the cause before you need a restore", m.Drill.Snapshot, m.Drill.Problem.String())})
+			"older one (ichor backup drill), and find the cause before you need a restore", m.Drill.Snapshot, display.Text(m.Drill.Problem))})
 	}
 	return list
 }
@@ -143,7 +144,7 @@ func (s situation) stale() bool {
 func (s situation) staleness() string {
 	text := "the newest snapshot is older than 2.5 intervals" + s.newest()
 	if s.Memory.LastError != diag.None {
-		return text + "; the last attempt failed: " + s.Memory.LastError.String()
+		return text + "; the last attempt failed: " + display.Text(s.Memory.LastError)
 	}
 	return text
 }
@@ -163,10 +164,10 @@ func (s situation) wellDone() string {
 		parts = append(parts, fmt.Sprintf("a drill restored %s (%d keys)", m.Drill.Snapshot, m.Drill.Keys))
 	}
 	if m.DrillProblem != diag.None {
-		parts = append(parts, "the last drill could not run: "+m.DrillProblem.String())
+		parts = append(parts, "the last drill could not run: "+display.Text(m.DrillProblem))
 	}
 	if m.PruneProblem != diag.None {
-		parts = append(parts, "pruning is incomplete: "+m.PruneProblem.String())
+		parts = append(parts, "pruning is incomplete: "+display.Text(m.PruneProblem))
 	}
 	if s.Seen.NoDelete {
 		parts = append(parts, "pruning is off because the credentials cannot delete")

@@ -15,6 +15,7 @@ import (
 	"ichor.maesh.dev/internal/helper/sleep"
 	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/problem/diag"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/clusterstate"
@@ -184,7 +185,7 @@ func (t *tender) settle(ctx context.Context, a *clusterstate.BackupAttempt, stor
 	case stored:
 		return t.succeed(ctx, described(a.Snapshot), "")
 	case a.Problem != diag.None:
-		return t.fail(ctx, Verdict{a.Reason, a.Problem.String()})
+		return t.fail(ctx, Verdict{a.Reason, display.Text(a.Problem)})
 	}
 	return t.retake(ctx, a)
 }

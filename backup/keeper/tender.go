@@ -13,6 +13,7 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/problem/diag"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -260,9 +261,9 @@ func (t *tender) tell() {
 		return
 	}
 	c := readout.Of(s.Backups[t.name].Ready)
-	if text := c.Reason + c.Message.String(); text != t.told {
+	if text := c.Reason + display.Text(c.Message); text != t.told {
 		t.told = text
-		t.log.Log(context.Background(), reason.Backup.Of(cmp.Or(c.Reason, "Pending")).Severity.Level(), "backup", "ready", c.Status, "reason", c.Reason, "message", c.Message.String())
+		t.log.Log(context.Background(), reason.Backup.Of(cmp.Or(c.Reason, "Pending")).Severity.Level(), "backup", "ready", c.Status, "reason", c.Reason, "message", display.Text(c.Message))
 	}
 }
 

@@ -13,7 +13,7 @@ type remedied struct {
 	message Message
 }
 
-func (e *remedied) Error() string     { return e.message.String() }
+func (e *remedied) Error() string     { return e.message.text(remedy.Renderer{}) }
 func (e *remedied) Unwrap() error     { return e.err }
 func (e *remedied) Diagnose() Message { return e.message }
 

@@ -7,12 +7,18 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/internal/helper/xslices"
+	"ichor.maesh.dev/problem/internal/key"
 	"ichor.maesh.dev/problem/remedy"
 )
 
 // Message is a cause, which has no advice, and the remedies for it. Like a string, it is immutable
 // and comparable, and its zero value means that there is nothing to report.
+//
+// It has no method that returns its text, so that a decision can quote it and cannot depend on its
+// words. Package display turns it into text; format it only with [Newf].
 type Message struct {
+	// This field makes go vet report a Message that is passed to fmt for %s.
+	_     [0]int
 	cause string
 	// remedies is not a slice, which would make the verdicts and conditions that hold it incomparable.
 	remedies list[frozenRemedy]
@@ -54,8 +60,8 @@ func Join(messages ...Message) Message {
 	return New(strings.Join(causes, "; ")).With(remedies...)
 }
 
-// Cause returns what was observed.
-func (m Message) Cause() string { return m.cause }
+// Read returns the cause. Package display has the functions that call it.
+func (m Message) Read(key.Key) string { return m.cause }
 
 // Remedies returns the alternatives, with the preferred one first.
 func (m Message) Remedies() []remedy.Remedy { return xslices.Map(m.remedies.values(), thaw) }
@@ -67,7 +73,7 @@ func (m Message) HasRemedies() bool { return !m.remedies.empty() }
 func (m Message) Bare() Message { return New(m.cause) }
 
 // Flatten returns the message with its remedies as part of the cause, as a renderer words them.
-func (m Message) Flatten(renderer remedy.Renderer) Message { return New(m.Text(renderer)) }
+func (m Message) Flatten(renderer remedy.Renderer) Message { return New(m.text(renderer)) }
 
 // Compare orders messages by their causes.
 func Compare(a, b Message) int { return strings.Compare(a.cause, b.cause) }
@@ -94,32 +100,10 @@ func (m Message) Map(change func(remedy.Remedy) remedy.Remedy) Message {
 	return New(m.cause).With(remedies...)
 }
 
-// Redact applies a filter to all text in the message.
-func (m Message) Redact(filter func(string) string) Message {
-	if m.remedies.empty() {
-		return New(filter(m.cause))
-	}
-	return m.WithCause(filter(m.cause)).Map(func(r remedy.Remedy) remedy.Remedy {
-		r.Condition = filter(r.Condition)
-		r.Awaits = filter(r.Awaits)
-		for n := range r.Steps {
-			step := &r.Steps[n]
-			step.Text = filter(step.Text)
-			for k, word := range step.Command {
-				step.Command[k] = filter(word)
-			}
-		}
-		return r
-	})
-}
-
-// Text returns the cause and the remedies on one line.
-func (m Message) Text(renderer remedy.Renderer) string {
+// text returns the cause and the remedies on one line.
+func (m Message) text(renderer remedy.Renderer) string {
 	if m.remedies.empty() {
 		return m.cause
 	}
 	return m.cause + "; " + renderer.Text(m.Remedies()...)
 }
-
-// String is Text for a reader of whom nothing is known, such as that of a log.
-func (m Message) String() string { return m.Text(remedy.Renderer{}) }

@@ -8,17 +8,7 @@ import (
 	"ichor.maesh.dev/problem/remedy"
 )
 
-// Reports and observations have a field with the whole text of a message, and its parts beside that.
-
-// Store returns both fields. parts is empty unless the message has remedies.
-func Store(m Message) (text string, parts Message) {
-	if m.remedies.empty() {
-		return m.cause, None
-	}
-	return m.String(), m
-}
-
-// Load is the inverse of Store. If only the text is stored, it is the cause.
+// Load is the inverse of display.Split. If there is only the text, it is the cause.
 func Load(text string, parts Message) Message {
 	if parts != None && strings.HasPrefix(text, parts.cause+"; ") {
 		return parts

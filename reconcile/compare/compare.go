@@ -16,7 +16,7 @@ import (
 	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/internal/text/plural"
-	"ichor.maesh.dev/problem/diag"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/effect"
 	"ichor.maesh.dev/reconcile/engine/nodeaddress"
@@ -322,7 +322,7 @@ func (c *Comparer) View(m *schema.TalosMachine, o talos.Observation) core.Config
 		if c.state != nil && c.state.Machines[m.Metadata.Name] != nil {
 			change = core.FollowKeys(c.state.Machines[m.Metadata.Name].Keys, core.Seen{Observation: o, Config: known})
 		}
-		known.Unsafe, known.Diagnosis = diag.Store(locksOut(m.Metadata.Name, change, o, wanted.Config))
+		known.Unsafe, known.Diagnosis = display.Split(locksOut(m.Metadata.Name, change, o, wanted.Config))
 	}
 	known.Unsafe = cmp.Or(known.Unsafe, known.Networks.Refusal) // It comes last, so that accepting it hides no other.
 	return known

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/reconcile/engine/ops"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
@@ -123,11 +124,11 @@ func TestTheMarkOfAnotherIchorIsReadOnEveryMachine(t *testing.T) {
 			s.In.Seen["cp-3"] = comparer.seen(in, o)
 			s.Spec = schema.OperationSpec{Node: &schema.NodeOperation{MachineRef: schema.MachineRef{Name: "cp-3", UUID: "uuid-cp-3"}, Action: schema.ActionRemove, Confirm: "cp-3"}}
 			why, _ := ops.RefuseRemove(s)
-			require.Contains(t, why.String(), "cp-3 is managed by another Ichor instance")
+			require.Contains(t, display.Text(why), "cp-3 is managed by another Ichor instance")
 			o.Active = nil
 			s.In.Seen["cp-3"] = comparer.seen(in, o)
 			why, _ = ops.RefuseRemove(s)
-			require.Contains(t, why.String(), "to check whether another Ichor instance manages it")
+			require.Contains(t, display.Text(why), "to check whether another Ichor instance manages it")
 			o.Active = rendered.Config
 			s.In.Seen["cp-3"] = comparer.seen(in, o)
 			refusal := ops.CheckTarget(s.Decision, &clusterstate.OperationState{Phase: clusterstate.OperationPending}, s.Spec)

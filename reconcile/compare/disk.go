@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"strings"
 
-	"ichor.maesh.dev/problem/diag"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
@@ -17,7 +17,7 @@ func (c *Comparer) viewDisks(v *core.ConfigView, m *schema.TalosMachine, wanted 
 	install := wanted.InstallDisk(c.cluster, m)
 	predicted := installdisk.Predict(m, install, disks)
 	v.DiskOutcome = predicted.Outcome
-	v.DiskProblem, v.Diagnosis = diag.Store(predicted.Problem)
+	v.DiskProblem, v.Diagnosis = display.Split(predicted.Problem)
 	v.DiskText = cmp.Or(strings.Join(predicted.Disks, " or "), install.Shown)
 	if len(predicted.Disks) > 0 {
 		v.Disk = predicted.Disks[0]

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/operation"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/reconcile/decide"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/ops"
@@ -107,8 +108,8 @@ func TestVerdictsThatChangeAllAtOnceAreTakenInAFewAtATime(t *testing.T) {
 	p.change(func(f core.Submitted) []byte { return p.alice.Sign(string(f.Data), "ichor-operation@prod") })
 	p.settle()
 	for _, op := range p.in.State.Operations {
-		require.False(t, op.AcceptedAt.IsZero(), "%s: %s", op.Name, op.Message.String())
-		require.False(t, strings.Contains(op.Message.String(), "forged"))
+		require.False(t, op.AcceptedAt.IsZero(), "%s: %s", op.Name, display.Text(op.Message))
+		require.False(t, strings.Contains(display.Text(op.Message), "forged"))
 	}
 }
 
@@ -217,7 +218,7 @@ func TestRefusal_SurvivesAChangeOfSigners(t *testing.T) {
 				require.False(t, p.accepted("refused"))
 				refused := decidetest.OperationNamed(p.in.State, "refused")
 				require.Equal(t, reason, refused.Refusal)
-				require.Contains(t, refused.Message.String(), "this refusal is final")
+				require.Contains(t, display.Text(refused.Message), "this refusal is final")
 				require.True(t, p.accepted("unsigned"), "a signature that arrives later counts")
 				require.True(t, p.accepted("new"))
 			})

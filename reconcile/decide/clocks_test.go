@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/internal/helper/fact"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/reconcile/decide"
 	"ichor.maesh.dev/reconcile/engine/converge"
 	"ichor.maesh.dev/reconcile/engine/core"
@@ -266,7 +267,7 @@ func TestACallOfAWriterWithAnotherClockIsSettledInTime(t *testing.T) {
 			next := core.CloneState(in.State)
 			next.AddIntent(&intent)
 			got, say := decide.Resolve(in, next, core.ViewEtcd(in), *next.LoneIntent())
-			require.Equal(t, test.want, got, say.String())
+			require.Equal(t, test.want, got, display.Text(say))
 		})
 	}
 }
@@ -280,12 +281,12 @@ func TestACallThatOnlyALostEtcdCouldSettleSaysTheWayOut(t *testing.T) {
 		next := core.CloneState(s.In.State)
 		next.AddIntent(&clusterstate.Intent{Action: string(core.ActRemoveMember), Machine: "cp-3", Member: "3", Owner: owner, Operation: operation, At: s.In.Now})
 		_, say := decide.Resolve(s.In, next, s.Etcd, *next.LoneIntent())
-		require.Contains(t, say.String(), "etcd has not returned a member list since")
-		require.NotContains(t, say.String(), "recover-cluster")
+		require.Contains(t, display.Text(say), "etcd has not returned a member list since")
+		require.NotContains(t, display.Text(say), "recover-cluster")
 		next.LoneIntent().At = s.In.Now.Add(-s.In.Timing.Return)
 		got, say := decide.Resolve(s.In, next, s.Etcd, *next.LoneIntent())
 		require.Equal(t, steps.ResolveWait, got)
-		require.Contains(t, say.String(), "ichor restore --recover-cluster")
+		require.Contains(t, display.Text(say), "ichor restore --recover-cluster")
 	}
 }
 
@@ -310,7 +311,7 @@ func TestAWindowIsOpenByBothClocks(t *testing.T) {
 			in.Now, in.Cluster.Object.Spec.Rollout.Windows = test.now, []schema.Window{{Schedule: "0 2 * * *", Duration: schema.Duration(time.Hour)}}
 			open, next := in.WindowOpen(&clusterstate.State{Latest: test.latest})
 			require.Equal(t, test.open, open)
-			require.Contains(t, next.String(), test.says)
+			require.Contains(t, display.Text(next), test.says)
 		})
 	}
 }

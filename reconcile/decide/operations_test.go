@@ -9,6 +9,7 @@ import (
 
 	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/kube"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/reconcile/decide"
 	"ichor.maesh.dev/reconcile/engine/converge"
 	"ichor.maesh.dev/reconcile/engine/core"
@@ -27,11 +28,11 @@ func TestAnOperationWhoseCallIsNeverBegunPausesAndItsMachineTakesPodsAgain(t *te
 	d := decidetest.UpWithKubernetes(t)
 	d.Operation(t, "reboot-w-1", "reboot", "w-1", map[string]string{})
 	op := d.Without(t, 15, "reboot-w-1", core.ActReboot)
-	require.Equal(t, clusterstate.OperationRunning, op.Phase, op.Message.String())
+	require.Equal(t, clusterstate.OperationRunning, op.Phase, display.Text(op.Message))
 	require.Equal(t, ops.StepRebooted, op.Step)
 	op = d.Without(t, 20, "reboot-w-1", core.ActReboot)
-	require.Equal(t, clusterstate.OperationPaused, op.Phase, op.Message.String())
-	require.Contains(t, op.Failure.String(), "the reboot call for w-1 could not be sent for 20m")
+	require.Equal(t, clusterstate.OperationPaused, op.Phase, display.Text(op.Message))
+	require.Contains(t, display.Text(op.Failure), "the reboot call for w-1 could not be sent for 20m")
 	require.Zero(t, op.Sent[string(core.ActReboot)])
 	require.Nil(t, d.State.Lock)
 	require.False(t, d.Model.Nodes["w-1"].Node.Unschedulable)
@@ -41,8 +42,8 @@ func TestARebootedMachineThatCannotBeUncordonedPausesItsOperation(t *testing.T) 
 	d := decidetest.UpWithKubernetes(t)
 	d.Operation(t, "reboot-w-1", "reboot", "w-1", map[string]string{})
 	op := d.Without(t, 40, "reboot-w-1", core.ActUncordon)
-	require.Equal(t, clusterstate.OperationPaused, op.Phase, op.Message.String())
-	require.Contains(t, op.Failure.String(), "kubectl uncordon w-1")
+	require.Equal(t, clusterstate.OperationPaused, op.Phase, display.Text(op.Message))
+	require.Contains(t, display.Text(op.Failure), "kubectl uncordon w-1")
 	require.Equal(t, 1, op.Sent[string(core.ActReboot)])
 	require.True(t, d.Model.Nodes["w-1"].Node.Unschedulable)
 	d.Without(t, 5, "reboot-w-1")
@@ -53,8 +54,8 @@ func TestADrainOfANodeThatCannotBeCordonedEnds(t *testing.T) {
 	d := decidetest.UpWithKubernetes(t)
 	d.Operation(t, "reboot-w-1", "reboot", "w-1", map[string]string{})
 	op := d.Without(t, 20, "reboot-w-1", core.ActCordon)
-	require.Equal(t, clusterstate.OperationPaused, op.Phase, op.Message.String())
-	require.Contains(t, op.Failure.String(), "could not cordon w-1")
+	require.Equal(t, clusterstate.OperationPaused, op.Phase, display.Text(op.Message))
+	require.Contains(t, display.Text(op.Failure), "could not cordon w-1")
 }
 
 func TestAMachineOfWhichNobodyKnowsWhetherItTakesPodsIsNotTheOneThatTakesThem(t *testing.T) {
@@ -69,8 +70,8 @@ func TestAMachineOfWhichNobodyKnowsWhetherItTakesPodsIsNotTheOneThatTakesThem(t 
 			d.Overlay = map[string]func(*core.Seen){"w-2": change}
 			d.Operation(t, "reboot-w-1", "reboot", "w-1", map[string]string{})
 			op := d.Without(t, 10, "reboot-w-1")
-			require.Equal(t, clusterstate.OperationPaused, op.Phase, op.Message.String())
-			require.Contains(t, op.Failure.String(), "no other Ready machine can take the pods")
+			require.Equal(t, clusterstate.OperationPaused, op.Phase, display.Text(op.Message))
+			require.Contains(t, display.Text(op.Failure), "no other Ready machine can take the pods")
 			require.False(t, d.Model.Nodes["w-1"].Node.Unschedulable)
 		})
 	}
@@ -112,7 +113,7 @@ func TestAnOperationThatDidNothingYetWaitsWithoutTheLockForTheRemovalThatEndsIts
 				_, err := d.Pass()
 				require.NoError(t, err)
 				op := decidetest.OperationNamed(d.State, action)
-				require.Equal(t, clusterstate.OperationPending, op.Phase, op.Message.String())
+				require.Equal(t, clusterstate.OperationPending, op.Phase, display.Text(op.Message))
 				require.Nil(t, d.State.Lock)
 				d.Operation(t, "remove", "remove", "cp-4", map[string]string{"confirm": "cp-4"})
 				for range 200 {
@@ -120,7 +121,7 @@ func TestAnOperationThatDidNothingYetWaitsWithoutTheLockForTheRemovalThatEndsIts
 					require.NoError(t, err)
 					d.Model.Advance(5 * time.Second)
 				}
-				require.Equal(t, clusterstate.OperationCompleted, decidetest.OperationNamed(d.State, "remove").Phase, decidetest.OperationNamed(d.State, "remove").Message.String())
+				require.Equal(t, clusterstate.OperationCompleted, decidetest.OperationNamed(d.State, "remove").Phase, display.Text(decidetest.OperationNamed(d.State, "remove").Message))
 				require.False(t, d.Model.Nodes["cp-1"].Node.Unschedulable)
 			})
 		}
@@ -136,8 +137,8 @@ func TestAnOperationWhoseMachineIsBeingEmptiedPausesWhenEtcdKeepsTooManyMembers(
 	require.NoError(t, err)
 	require.Equal(t, clusterstate.OperationRunning, decidetest.OperationNamed(d.State, "reboot").Phase, "a moment is waited")
 	op := d.Without(t, 10, "reboot")
-	require.Equal(t, clusterstate.OperationPaused, op.Phase, op.Message.String())
-	require.Contains(t, op.Failure.String(), "etcd has 4 members and count is 3")
+	require.Equal(t, clusterstate.OperationPaused, op.Phase, display.Text(op.Message))
+	require.Contains(t, display.Text(op.Failure), "etcd has 4 members and count is 3")
 	require.Zero(t, op.Sent[string(core.ActReboot)])
 	require.Nil(t, d.State.Lock)
 	require.False(t, d.Model.Nodes["cp-1"].Node.Unschedulable, "its cordon is lifted")
@@ -182,8 +183,8 @@ func TestARolledRebootThatCutsItsMachineOffStopsWithTheWayToItsConsole(t *testin
 	next.Flights = statetest.RollingOut(&clusterstate.RolloutState{Machine: "w-1", Phase: clusterstate.PhaseReboot})
 	intent := clusterstate.Intent{Action: string(core.ActReboot), Owner: clusterstate.OwnerRollout, Machine: "w-1", BootID: "boot-2", Digest: "new", Attempt: 1, Outcome: clusterstate.OutcomeOK, At: in.Now.Add(-in.Timing.Return)}
 	converge.Resolver(intent)(&steps.Decision{In: &in, Next: next}, intent)
-	require.Contains(t, statetest.Alone(next).Rollout.Stopped.String(), "check its console")
-	require.NotContains(t, statetest.Alone(next).Rollout.Stopped.String(), "ichor node reboot", "no call reaches it")
+	require.Contains(t, display.Text(statetest.Alone(next).Rollout.Stopped), "check its console")
+	require.NotContains(t, display.Text(statetest.Alone(next).Rollout.Stopped), "ichor node reboot", "no call reaches it")
 }
 
 func TestAnOperationThatWaitsWritesNothing(t *testing.T) {
@@ -221,8 +222,8 @@ func TestAnOperationThatWaitsWritesNothing(t *testing.T) {
 				d.Model.Advance(2 * time.Second)
 			}
 			if op := decidetest.OperationNamed(d.State, "one"); op != nil {
-				require.Equal(t, clusterstate.OperationPending, op.Phase, op.Message.String())
-				require.Contains(t, op.Message.String(), c.says)
+				require.Equal(t, clusterstate.OperationPending, op.Phase, display.Text(op.Message))
+				require.Contains(t, display.Text(op.Message), c.says)
 			} else {
 				require.Contains(t, statetest.Message(d.State.Ready), c.says)
 			}
@@ -259,29 +260,29 @@ func TestARemovalThatEtcdRefusesForMinutesIsAskedForUntilItIsDone(t *testing.T) 
 	d := leaving(t)
 	heal := d.Model.Nodes["cp-1"].Inject(unhealthyEtcd)
 	op, writes := d.Passes(t, 9*time.Minute)
-	require.Equal(t, clusterstate.OperationRunning, op.Phase, op.Message.String())
-	require.Contains(t, op.Message.String(), "etcdserver: unhealthy cluster; retrying at ")
-	require.Equal(t, "etcdserver: unhealthy cluster", op.Answer.String())
+	require.Equal(t, clusterstate.OperationRunning, op.Phase, display.Text(op.Message))
+	require.Contains(t, display.Text(op.Message), "etcdserver: unhealthy cluster; retrying at ")
+	require.Equal(t, "etcdserver: unhealthy cluster", display.Text(op.Answer))
 	require.Less(t, writes, 60, "not each of the 270 passes writes the state")
 	heal()
 	op, _ = d.Passes(t, 15*time.Minute)
-	require.Equal(t, clusterstate.OperationCompleted, op.Phase, op.Message.String())
-	require.Empty(t, op.Answer.String())
+	require.Equal(t, clusterstate.OperationCompleted, op.Phase, display.Text(op.Message))
+	require.Empty(t, display.Text(op.Answer))
 }
 
 func TestARemovalThatEtcdRefusesForTooLongPausesWithItsLastWord(t *testing.T) {
 	d := leaving(t)
 	d.Model.Nodes["cp-1"].Inject(unhealthyEtcd)
 	op, _ := d.Passes(t, 19*time.Minute)
-	require.Equal(t, clusterstate.OperationRunning, op.Phase, op.Message.String())
+	require.Equal(t, clusterstate.OperationRunning, op.Phase, display.Text(op.Message))
 	op, _ = d.Passes(t, 3*time.Minute)
-	require.Equal(t, clusterstate.OperationPaused, op.Phase, op.Message.String())
-	require.Regexp(t, `etcd did not remove member [0-9a-f]+ \(cp-4\) after 20m0s and 1[01] requests: etcdserver: unhealthy cluster; check etcd, then resume this operation`, op.Failure.String())
+	require.Equal(t, clusterstate.OperationPaused, op.Phase, display.Text(op.Message))
+	require.Regexp(t, `etcd did not remove member [0-9a-f]+ \(cp-4\) after 20m0s and 1[01] requests: etcdserver: unhealthy cluster; check etcd, then resume this operation`, display.Text(op.Failure))
 	require.Zero(t, d.Model.Accepted["reset-machine cp-4"])
 
 	d.Resume(t, "remove-cp-4")
 	op, _ = d.Passes(t, 10*time.Minute)
-	require.Equal(t, clusterstate.OperationRunning, op.Phase, "a resume has all its time again: %s", op.Message.String())
+	require.Equal(t, clusterstate.OperationRunning, op.Phase, "a resume has all its time again: %s", display.Text(op.Message))
 }
 
 func TestANodeThatCannotBeDeletedIsAskedForUntilItsTimeIsUp(t *testing.T) {
@@ -289,16 +290,16 @@ func TestANodeThatCannotBeDeletedIsAskedForUntilItsTimeIsUp(t *testing.T) {
 	const problem = "the server is currently unable to handle the request"
 	heal := d.Model.Nodes["cp-4"].Inject(model.Fault{Method: "DeleteNode", Kind: model.Fail, Text: problem})
 	op, _ := d.Passes(t, 8*time.Minute)
-	require.Equal(t, clusterstate.OperationRunning, op.Phase, op.Message.String())
+	require.Equal(t, clusterstate.OperationRunning, op.Phase, display.Text(op.Message))
 	require.Equal(t, ops.StepDelete, op.Step)
 	op, _ = d.Passes(t, 12*time.Minute)
-	require.Equal(t, clusterstate.OperationPaused, op.Phase, op.Message.String())
-	require.Contains(t, op.Failure.String(), "could not delete the Node of cp-4 after 10m0s")
-	require.Contains(t, op.Failure.String(), problem)
+	require.Equal(t, clusterstate.OperationPaused, op.Phase, display.Text(op.Message))
+	require.Contains(t, display.Text(op.Failure), "could not delete the Node of cp-4 after 10m0s")
+	require.Contains(t, display.Text(op.Failure), problem)
 	heal()
 	d.Resume(t, "remove-cp-4")
 	op, _ = d.Passes(t, 2*time.Minute)
-	require.Equal(t, clusterstate.OperationCompleted, op.Phase, op.Message.String())
+	require.Equal(t, clusterstate.OperationCompleted, op.Phase, display.Text(op.Message))
 }
 
 // That no Node was found for a machine doesn't mean that it has none: where one may be its, nothing is taken down undrained, nor forgotten.
@@ -311,20 +312,20 @@ func TestAMachineWhoseNodeIsInDoubtIsNeitherTakenForEmptyNorForGone(t *testing.T
 	var kept *clusterstate.Evacuation
 	stranger := kube.Node{Name: "cp-1", UID: "u", SystemUUID: "uuid of no machine here", Addresses: []string{"10.9.9.9"}, Ready: fact.Yes}
 	look(stranger)
-	require.Contains(t, steps.Drain(s.In, "cp-1", "op-1", &kept).Stuck.String(), "cannot drain cp-1: Node cp-1 matches the name of cp-1")
-	require.Empty(t, kept.Undrained.String())
-	require.Contains(t, s.Runs("cp-1").String(), "cannot tell whether it is still running")
+	require.Contains(t, display.Text(steps.Drain(s.In, "cp-1", "op-1", &kept).Stuck), "cannot drain cp-1: Node cp-1 matches the name of cp-1")
+	require.Empty(t, display.Text(kept.Undrained))
+	require.Contains(t, display.Text(s.Runs("cp-1")), "cannot tell whether it is still running")
 
 	its := stranger
 	its.Addresses = []string{"10.0.0.11"}
 	look(its, kube.Node{Name: "other", UID: "o", Ready: fact.Yes}) // Without another node there is no drain.
 	kept = nil
 	require.Equal(t, core.ActCordon, steps.Drain(s.In, "cp-1", "op-1", &kept).Act.Kind)
-	require.Contains(t, s.Runs("cp-1").String(), "its Node is Ready")
+	require.Contains(t, display.Text(s.Runs("cp-1")), "its Node is Ready")
 
 	look()
 	kept = nil
 	require.Empty(t, steps.Drain(s.In, "cp-1", "op-1", &kept))
-	require.Contains(t, kept.Undrained.String(), "has no Node in Kubernetes")
-	require.Empty(t, s.Runs("cp-1").String())
+	require.Contains(t, display.Text(kept.Undrained), "has no Node in Kubernetes")
+	require.Empty(t, display.Text(s.Runs("cp-1")))
 }

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/reconcile/decide"
 	"ichor.maesh.dev/reconcile/engine/converge"
 	"ichor.maesh.dev/reconcile/engine/core"
@@ -254,7 +255,7 @@ func (f *forecaster) refusals(state *clusterstate.State) func(core.Action) strin
 			UUID: action.UUID, Boot: action.Boot, Facts: action.Facts, State: state, Etcd: etcd(), LeaseHeld: true, HasDeadline: true,
 			Worker: !core.IsControlPlane(target), Mode: gate.CallSpecs[action.Kind].Mode, Partitions: gate.CallSpecs[action.Kind].Partitions}
 		if action.Kind == core.ActBootstrap {
-			a.Objection = converge.BootstrapObjection(in, state, action.Operation != "").String()
+			a.Objection = display.Text(converge.BootstrapObjection(in, state, action.Operation != ""))
 		}
 		if err := gate.Refuse(a); err != nil {
 			return err.Error()

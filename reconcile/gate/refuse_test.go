@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/problem/diag"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
@@ -64,7 +65,7 @@ func TestAFirstConfigAndTheEndOfACordonWaitForNoLockOfTheAgentsOwnActs(t *testin
 		a.Action.Lock = ""
 		a.State.Lock = &clusterstate.Lock{Holder: core.OperationLock("0123456789abcdef"), Reason: diag.New("reboot of w-1")}
 		harmless := kind == core.ActFirstConfig || kind == core.ActUncordon
-		require.Equal(t, harmless, refuseLease(a) == diag.None, "%s: %s", kind, refuseLease(a))
+		require.Equal(t, harmless, refuseLease(a) == diag.None, "%s: %s", kind, display.Text(refuseLease(a)))
 		a.State.Lock.Holder = "restore"
 		require.NotEmpty(t, refuseLease(a), "%s while somebody else has the cluster", kind)
 	}

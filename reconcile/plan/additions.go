@@ -3,6 +3,7 @@ package plan
 import (
 	"slices"
 
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/reconcile/decide"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/talos/render"
@@ -42,7 +43,7 @@ func (c *clusterPlan) noteMode(in core.Input) {
 	case is:
 		c.note("the cluster is in observe mode: Ichor reports differences and takes backups, but changes no machine")
 	case !refusal.None():
-		c.note("the commit will fail: %s", refusal.Message.String())
+		c.note("the commit will fail: %s", display.Text(refusal.Message))
 	case was && c.options.Look != nil:
 		c.out.TakesControl = true
 	case was:

@@ -4,6 +4,7 @@ import (
 	"reflect"
 
 	"ichor.maesh.dev/internal/helper/xslices"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/trial"
 	"ichor.maesh.dev/reconcile/forecast"
@@ -63,7 +64,7 @@ func (c *clusterPlan) noteWorkloads(in core.Input) {
 		return
 	}
 	held := trial.SuspectCommits(in.State.Trial)
-	losses := c.clean(trial.Describe(worse).String())
+	losses := c.clean(display.Text(trial.Describe(worse)))
 	if trial.AcceptsHold(&in, in.State.Trial) {
 		c.note("workloads.accept ends the hold, and accepts this: %s", losses)
 	} else if len(held) > 0 {

@@ -8,6 +8,7 @@ import (
 
 	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/problem/diag"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/effect"
 	"ichor.maesh.dev/reconcile/engine/upgrade"
@@ -45,9 +46,9 @@ func (c *clusterPlan) describeDeferred(in core.Input, m *schema.TalosMachine, di
 
 	pending := upgrade.ForVersion(seen, effect.Explain(effect.AtUpgrade, fields))
 	if bootloader == fact.Unknown && slices.Contains(fields, effect.InstallOptions) {
-		pending = pending.WithCause(pending.Cause() + " (the installer's options only with GRUB, because systemd-boot ignores them)")
+		pending = pending.WithCause(display.Cause(pending) + " (the installer's options only with GRUB, because systemd-boot ignores them)")
 	}
-	return pending.String(), diag.Join(ignored, effect.Explain(effect.Never, fields)).String()
+	return display.Text(pending), display.Text(diag.Join(ignored, effect.Explain(effect.Never, fields)))
 }
 
 // bootsWithSystemd also knows the answer for an offline plan with Secure Boot, which GRUB does not support.

@@ -8,6 +8,7 @@ import (
 
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/text/plural"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/reconcile/engine/converge"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
@@ -227,7 +228,7 @@ func (c *clusterPlan) step(s forecast.Step, in core.Input) Step {
 		step.Sentence, step.PointOfNoReturn = c.clean(upgradeSentence(s, in)), s.PointOfNoReturn
 		return step
 	}
-	sentence := c.clean(s.Action.Why.String())
+	sentence := c.clean(display.Text(s.Action.Why))
 	switch s.Action.Kind {
 	case core.ActFirstConfig:
 		sentence = c.clean(firstConfigSentence(s.Machine, in.Seen[s.Machine]))
@@ -242,12 +243,12 @@ func (c *clusterPlan) step(s forecast.Step, in core.Input) Step {
 		sentence = fmt.Sprintf("%s stages the new config (changing %s needs a reboot)", s.Machine,
 			cmp.Or(c.clean(in.Seen[s.Machine].Config.Why), "it"))
 		if converge.Unstages(*s.Action) {
-			sentence = c.clean(s.Action.Why.String())
+			sentence = c.clean(display.Text(s.Action.Why))
 		}
 	case core.ActBootstrap:
-		sentence = fmt.Sprintf("etcd is bootstrapped on %s: %s", s.Machine, c.clean(s.Action.Why.String()))
+		sentence = fmt.Sprintf("etcd is bootstrapped on %s: %s", s.Machine, c.clean(display.Text(s.Action.Why)))
 	case core.ActReset:
-		sentence = fmt.Sprintf("%s wipes EPHEMERAL and reboots: %s", s.Machine, c.clean(s.Action.Why.String()))
+		sentence = fmt.Sprintf("%s wipes EPHEMERAL and reboots: %s", s.Machine, c.clean(display.Text(s.Action.Why)))
 	case core.ActCreateManifests:
 		sentence = c.initialManifestsSentence()
 	case core.ActDeleteKubeProxy:
@@ -259,9 +260,9 @@ func (c *clusterPlan) step(s forecast.Step, in core.Input) Step {
 	case core.ActUncordon:
 		sentence = fmt.Sprintf("%s is uncordoned", s.Machine)
 	case core.ActReboot:
-		sentence = fmt.Sprintf("%s reboots: %s", s.Machine, c.clean(s.Action.Why.String()))
+		sentence = fmt.Sprintf("%s reboots: %s", s.Machine, c.clean(display.Text(s.Action.Why)))
 	case core.ActRemoveMember:
-		sentence = fmt.Sprintf("the etcd member of %s is removed through %s: %s", s.Machine, s.Action.Via, c.clean(s.Action.Why.String()))
+		sentence = fmt.Sprintf("the etcd member of %s is removed through %s: %s", s.Machine, s.Action.Via, c.clean(display.Text(s.Action.Why)))
 	}
 	step.Sentence = sentence
 	return step

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/reconcile/engine/trial"
@@ -16,7 +17,7 @@ func (c *clusterPlan) noteStranding(ctx context.Context, api gate.KubernetesAPI,
 	in.Workloads = core.Workloads{Readable: true}
 	for { // Each read covers more, so this ends.
 		d := steps.NewDecision(&in)
-		if why := trial.PreviewStranding(d).String(); why != "" {
+		if why := display.Text(trial.PreviewStranding(d)); why != "" {
 			c.note("the change will be held, and the commit fails with WouldStrandWorkloads: %s", why)
 		}
 		if d.Plan.NeedWorkloads.Empty() {

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/operation"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/intake"
 	"ichor.maesh.dev/reconcile/engine/ops"
@@ -98,7 +99,7 @@ func (c *clusterPlan) describeOperations(in core.Input, f forecast.Forecast) {
 		case before != nil && before.Phase != op.Phase && op.Phase == clusterstate.OperationCompleted:
 			c.note("operation %s has made its calls, and is only recorded as completed", op.Name)
 		case before == nil || before.Phase != op.Phase:
-			c.note("operation %s does not run (%s): %s", op.Name, op.Phase, c.clean(op.Message.String()))
+			c.note("operation %s does not run (%s): %s", op.Name, op.Phase, c.clean(display.Text(op.Message)))
 		}
 	}
 }
@@ -107,9 +108,9 @@ func (c *clusterPlan) listOperation(in core.Input, op *clusterstate.OperationSta
 	sentence := spec.Summary() + "; it is signed"
 	switch op.Phase {
 	case clusterstate.OperationPaused:
-		sentence += ", and pauses if this still holds: " + op.Message.String()
+		sentence += ", and pauses if this still holds: " + display.Text(op.Message)
 	case clusterstate.OperationPending:
-		sentence += ", and waits: " + op.Message.String()
+		sentence += ", and waits: " + display.Text(op.Message)
 	}
 	c.addOperation(op, spec, sentence)
 	c.out.Terms.Disruptions = append(c.out.Terms.Disruptions, ops.Disruptions(in.Cluster, in.State, op, spec)...)

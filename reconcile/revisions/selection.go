@@ -10,6 +10,7 @@ import (
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/problem/diag"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/validate"
 )
@@ -107,7 +108,7 @@ func (h *History) Select(ctx context.Context, cluster string, at Position, head 
 	result := h.walk(cluster, base, commits[:signed], last, at)
 	if why != "" {
 		result.Diagnosis = unsignedCommit(why, result.Good.Revision.Commit, head.Commit)
-		result.Refused = []string{result.Diagnosis.String()}
+		result.Refused = []string{display.Text(result.Diagnosis)}
 		result.unsigned, result.unsignedWhy = commits[signed], why
 	}
 	return result, nil
@@ -196,7 +197,7 @@ func (h *History) rewind(cluster string, head *gitsource.Revision, at Position) 
 func (h *History) Standalone(cluster string, revision *gitsource.Revision, now time.Time) Selection {
 	if why := h.Unsigned(revision, now); why != "" {
 		refusal := unsignedCommit(why, "", revision.Commit)
-		return Selection{Refused: []string{refusal.String()}, Diagnosis: refusal, unsigned: revision, unsignedWhy: why}
+		return Selection{Refused: []string{display.Text(refusal)}, Diagnosis: refusal, unsigned: revision, unsignedWhy: why}
 	}
 	stopped := h.Validate(nil, revision)
 	if findings := stopped.Of(cluster); len(findings) > 0 {

@@ -14,7 +14,6 @@ import (
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // follow shows one look after the other, and gives what was said.
@@ -138,7 +137,7 @@ func TestAListHoldsWhatTheStateKnowsAndTheFilesThatItDoesNot(t *testing.T) {
 	require.Len(t, runop.List(nil, []status.ClusterStatus{current}, now, true), 2)
 
 	digest := entries[1].Digest
-	current.Lock = &clusterstate.Lock{Holder: "operation-" + digest[:12]}
+	current.Lock = &status.Lock{Holder: "operation-" + digest[:12]}
 	current.Waiting = &status.IntentStatus{Action: "reboot", Machine: "cp-1"}
 	detail := runop.Describe(entries[1], &current, []statefile.Event{{Operation: digest, Action: "OperationAccepted"}, {Operation: "another", Action: "OperationAccepted"}})
 	require.Len(t, detail.Events, 1)

@@ -11,6 +11,7 @@ import (
 	"ichor.maesh.dev/internal/text/bytesize"
 	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/kube"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/ops"
@@ -167,7 +168,7 @@ func (d *ReclaimDraft) CheckOSDs(ctx context.Context, open func(servers []string
 	osds, problem := d.osds(ctx, open)
 	if problem != "" {
 		d.Warnings = append(d.Warnings, fmt.Sprintf("cannot check %s for Ceph OSDs from this host (%s); the agent checks before it wipes", name, problem))
-	} else if why := reclaim.OSDRefusal(name, osds).String(); why != "" {
+	} else if why := display.Text(reclaim.OSDRefusal(name, osds)); why != "" {
 		d.Blockers = append(d.Blockers, why)
 	}
 }

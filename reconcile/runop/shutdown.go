@@ -1,6 +1,7 @@
 package runop
 
 import (
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/reconcile/engine/ops"
 	"ichor.maesh.dev/statefile/clusterstate"
 )
@@ -11,7 +12,7 @@ func StateBlockers(draft *Draft, state *clusterstate.State, host string) []strin
 	if draft.Operation.Spec.Shutdown == nil {
 		return nil
 	}
-	if why := ops.StateInside(draft.Target.Cluster, host, state != nil && state.AgentOn != "").String(); why != "" {
+	if why := display.Text(ops.StateInside(draft.Target.Cluster, host, state != nil && state.AgentOn != "")); why != "" {
 		return []string{why}
 	}
 	return nil

@@ -5,6 +5,7 @@ import (
 
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/problem/diag"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/engine/activity"
@@ -40,7 +41,7 @@ type remedyCheck struct {
 }
 
 func (d remedyCheck) settle(c clusterstate.Condition) clusterstate.Condition {
-	c.Message = c.Message.WithCause(Stable(c.Message.Cause())).Map(d.feasible)
+	c.Message = c.Message.WithCause(Stable(display.Cause(c.Message))).Map(d.feasible)
 	return c
 }
 
@@ -191,7 +192,7 @@ func isBeingRemoved(s *clusterstate.State, name string) bool {
 func withRejoin(d *steps.Decision, name string, v core.Verdict) core.Verdict {
 	waits := v.Reason == "ChangePending" || v.Reason == "RebootRequired"
 	if waits && d.Etcd.IsVoter(name) && core.EtcdFails(d.In.Seen[name]) {
-		v.Message = diag.New(v.Message.Cause()).With(converge.RejoinRemedy(d, name)).With(v.Message.Remedies()...)
+		v.Message = diag.New(display.Cause(v.Message)).With(converge.RejoinRemedy(d, name)).With(v.Message.Remedies()...)
 	}
 	return v
 }

@@ -11,6 +11,7 @@ import (
 	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/problem/diag"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/engine/activity"
 	"ichor.maesh.dev/reconcile/engine/admit"
@@ -228,7 +229,7 @@ func whyNoChangeStarts(d *steps.Decision) string {
 	if underWay || !d.Plan.Waits.Declared {
 		return ""
 	}
-	return admit.CheckStart(d, admit.Request{Step: admit.Manifests}).Message.Cause()
+	return display.Cause(admit.CheckStart(d, admit.Request{Step: admit.Manifests}).Message)
 }
 
 // readySummary claims that the machines match Git only if every change is in effect.
@@ -270,7 +271,7 @@ func statusSuffix(d *steps.Decision) diag.Message {
 		also = diag.Newf("%s; %s", also, reminder)
 	}
 	if paused := ops.PausedOperations(d.Next); paused != diag.None {
-		also = diag.Newf("%s; %s", also, paused.Cause())
+		also = diag.Newf("%s; %s", also, display.Cause(paused))
 	}
 	return also
 }

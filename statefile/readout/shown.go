@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/problem/diag"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/statefile/clusterstate"
 )
@@ -24,8 +25,8 @@ type Shown struct {
 
 // Show returns a condition of the named cluster with its message as text.
 func Show(c clusterstate.Condition, cluster string) Shown {
-	shown := Shown{Type: c.Type, Status: c.Status, Reason: c.Reason, Since: c.Since, Subject: c.Subject.String()}
-	shown.Message = c.Message.Text(remedy.Renderer{Cluster: cluster})
+	shown := Shown{Type: c.Type, Status: c.Status, Reason: c.Reason, Since: c.Since, Subject: display.Text(c.Subject)}
+	shown.Message = display.TextFor(c.Message, remedy.Renderer{Cluster: cluster})
 	if c.Message.HasRemedies() {
 		shown.Diagnosis = c.Message
 	}
@@ -36,4 +37,4 @@ func Show(c clusterstate.Condition, cluster string) Shown {
 func (c *Shown) Diagnose() diag.Message { return diag.Load(c.Message, c.Diagnosis) }
 
 // SetMessage sets Message and Diagnosis.
-func (c *Shown) SetMessage(m diag.Message) { c.Message, c.Diagnosis = diag.Store(m) }
+func (c *Shown) SetMessage(m diag.Message) { c.Message, c.Diagnosis = display.Split(m) }

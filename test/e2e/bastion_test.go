@@ -21,6 +21,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 
 	"ichor.maesh.dev/kube"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/readout"
@@ -215,12 +216,12 @@ func TestNodeProxy_ThroughSSH(t *testing.T) {
 	var since time.Time
 	w.awaitState("a silence that proves nothing", func(s *clusterstate.State) error {
 		op := remembered(s, "stop", stop)
-		require.Equal(t, clusterstate.OperationRunning, op.Phase, op.Message.String())
-		if since.IsZero() && strings.Contains(op.Message.String(), "its silence proves nothing") {
+		require.Equal(t, clusterstate.OperationRunning, op.Phase, display.Text(op.Message))
+		if since.IsZero() && strings.Contains(display.Text(op.Message), "its silence proves nothing") {
 			since = time.Now()
 		}
 		if since.IsZero() || time.Since(since) < 10*time.Second { // twice the silence that would count
-			return errors.New(op.Message.String())
+			return errors.New(display.Text(op.Message))
 		}
 		return nil
 	})

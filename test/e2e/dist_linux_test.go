@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"sigs.k8s.io/yaml"
 
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/support/keptport"
 	"ichor.maesh.dev/test/support/s3gateway"
@@ -111,7 +112,7 @@ func (w *world) backUp() *clusterstate.BackupState {
 	w.declareBackup()
 	w.push()
 	state := w.awaitState("a drill", backupIs("drilled", func(b *clusterstate.BackupState) bool { return b.Drill != nil })).Backups["hourly"]
-	require.True(w.t, state.Drill.Passed, state.Drill.Problem.String())
+	require.True(w.t, state.Drill.Passed, display.Text(state.Drill.Problem))
 	return state
 }
 

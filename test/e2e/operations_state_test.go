@@ -14,6 +14,7 @@ import (
 
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/problem/diag"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/objectstore"
@@ -135,7 +136,7 @@ func (w *world) forgeState(t *testing.T, ctx context.Context, store objectstore.
 				return nil
 			})
 			op := remembered(found, one.name, text)
-			t.Log(op.Phase, op.Message.String())
+			t.Log(op.Phase, display.Text(op.Message))
 			assert.Contains(t, []clusterstate.OperationPhase{clusterstate.OperationPaused, clusterstate.OperationRefused}, op.Phase)
 			assert.Nil(t, found.Lock)
 			w.passes(b, 3)

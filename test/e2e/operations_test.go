@@ -14,6 +14,7 @@ import (
 
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/problem/diag"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/support/gittest"
@@ -337,7 +338,7 @@ func (w *world) withoutGit(t *testing.T, a *agent, s *signers) {
 	})
 	before["Reboot w-2"]++
 	assert.Equal(t, before, w.disruptions())
-	assert.NotEmpty(t, state.Revision.Problem.String(), "Git is still away")
+	assert.NotEmpty(t, display.Text(state.Revision.Problem), "Git is still away")
 
 	store, ctx := w.store(), context.Background()
 	forged := w.order("forged", w.reboot("w-2"))
@@ -347,7 +348,7 @@ func (w *world) withoutGit(t *testing.T, a *agent, s *signers) {
 	w.git.Start()
 	w.awaitState("Git back", func(s *clusterstate.State) error {
 		if s.Revision.Problem != diag.None {
-			return fmt.Errorf("%s", s.Revision.Problem.String())
+			return fmt.Errorf("%s", display.Text(s.Revision.Problem))
 		}
 		return ready(s)
 	})

@@ -19,6 +19,7 @@ import (
 	"go.uber.org/zap"
 
 	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/test/support/s3gateway"
@@ -203,7 +204,7 @@ func (r *restorable) paused(name, body, says string) {
 	text := r.submit(r.signers.alice, overrides, name, body)
 	r.push()
 	state := r.awaitState(name+" paused", inPhase(name, text, clusterstate.OperationPaused))
-	why := remembered(state, name, text).Failure.String()
+	why := display.Text(remembered(state, name, text).Failure)
 	assert.Contains(r.t, why, "nothing was changed: ")
 	assert.Contains(r.t, why, says)
 	assert.Equal(r.t, before, r.disruptions())

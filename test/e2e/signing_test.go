@@ -18,6 +18,7 @@ import (
 
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/problem/diag"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/clusterstate"
@@ -145,7 +146,7 @@ func inPhase(name, text string, phase clusterstate.OperationPhase) func(*cluster
 		case op == nil:
 			return fmt.Errorf("the state has no operation %s; commit %.12s was seen", name, s.Revision.Observed)
 		case op.Phase != phase:
-			return fmt.Errorf("%s is %s at %q: %s", name, op.Phase, op.Step, op.Message.String())
+			return fmt.Errorf("%s is %s at %q: %s", name, op.Phase, op.Step, display.Text(op.Message))
 		}
 		return nil
 	}
@@ -158,7 +159,7 @@ func refusedFor(name, text, reason string) func(*clusterstate.State) error {
 			return err
 		}
 		if op := remembered(s, name, text); op.Refusal != reason || op.Message == diag.None {
-			return fmt.Errorf("%s is refused for %s: %s", name, op.Refusal, op.Message.String())
+			return fmt.Errorf("%s is refused for %s: %s", name, op.Refusal, display.Text(op.Message))
 		}
 		return nil
 	}

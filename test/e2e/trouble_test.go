@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/problem/diag"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/test/support/fleettest"
@@ -99,7 +100,7 @@ func troubles() []trouble {
 
 func refused(text string) func(*clusterstate.State) error {
 	return func(s *clusterstate.State) error {
-		if s.Revision.Refused == nil || !strings.Contains(diag.Join(s.Revision.Refused.Findings...).String(), text) {
+		if s.Revision.Refused == nil || !strings.Contains(display.Text(diag.Join(s.Revision.Refused.Findings...)), text) {
 			return fmt.Errorf("no revision is refused for %s: %+v", text, s.Revision)
 		}
 		return nil
@@ -117,8 +118,8 @@ func machineIs(name, reason string) func(*clusterstate.State) error {
 
 func gitProblem(text string) func(*clusterstate.State) error {
 	return func(s *clusterstate.State) error {
-		if !strings.Contains(s.Revision.Problem.String(), text) {
-			return fmt.Errorf("the state says of the repository %q", s.Revision.Problem.String())
+		if !strings.Contains(display.Text(s.Revision.Problem), text) {
+			return fmt.Errorf("the state says of the repository %q", display.Text(s.Revision.Problem))
 		}
 		return nil
 	}

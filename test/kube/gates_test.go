@@ -14,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"ichor.maesh.dev/kube"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/kube/harness"
 )
@@ -91,7 +92,7 @@ func TestGates(t *testing.T) {
 	worker, before := farm.Node("w-1"), w.longhornNode(t)
 	waitsFor := func(text string) {
 		t.Helper()
-		a.until("reboot", text, func(op *clusterstate.OperationState) bool { return strings.Contains(op.Message.String(), text) })
+		a.until("reboot", text, func(op *clusterstate.OperationState) bool { return strings.Contains(display.Text(op.Message), text) })
 		require.Empty(t, worker.Accepted("Reboot"))
 	}
 	awaitEviction := func(requested bool) {

@@ -27,6 +27,7 @@ import (
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/operation"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/gate"
@@ -240,7 +241,7 @@ func (a *agent) until(name, what string, is func(*clusterstate.OperationState) b
 					found = op
 					return nil
 				} else if op.Name == name {
-					return fmt.Errorf("%s at %s: %s %s %s", op.Phase, op.Step, op.Message.String(), op.Failure.String(), op.Refusal)
+					return fmt.Errorf("%s at %s: %s %s %s", op.Phase, op.Step, display.Text(op.Message), display.Text(op.Failure), op.Refusal)
 				}
 			}
 		}
@@ -278,14 +279,14 @@ func TestLong_ASignedRebootIsHeldByABudgetAndResumed(t *testing.T) {
 	a.signs("reboot", fmt.Sprintf("  kind: node\n  node:\n    machineRef:\n      name: w-1\n      uuid: %s\n    action: reboot\n", worker.UUID()))
 	held := "is blocked by PodDisruptionBudget web/keep (0 disruptions allowed, " // how many are healthy a busy machine's kubelets may say late
 	a.until("reboot", "it says which budget holds which pod", func(op *clusterstate.OperationState) bool {
-		return op.Phase == clusterstate.OperationRunning && strings.Contains(op.Message.String(), held)
+		return op.Phase == clusterstate.OperationRunning && strings.Contains(display.Text(op.Message), held)
 	})
 	require.True(t, w.node(t, "w-1").Unschedulable)
 
 	a.clock.ahead.Store(int64(11 * time.Minute)) // a drain may take ten
 	op := a.until("reboot", "it pauses", inPhase(clusterstate.OperationPaused))
-	require.Contains(t, op.Failure.String(), held)
-	require.Contains(t, op.Failure.String(), "web/web-")
+	require.Contains(t, display.Text(op.Failure), held)
+	require.Contains(t, display.Text(op.Failure), "web/web-")
 	require.Empty(t, worker.Accepted("Reboot"))
 	require.Equal(t, boot, worker.BootID())
 	harness.Eventually(t, "w-1 takes pods again", func() error {

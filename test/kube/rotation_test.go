@@ -12,6 +12,7 @@ import (
 	rbacv1 "k8s.io/api/rbac/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/test/kube/harness"
@@ -60,7 +61,7 @@ func TestLong_Rotation_KubernetesCA(t *testing.T) {
 	harness.PublishRootCA(t, w.secrets, "https://"+endpoint+":6443", w.next.KubernetesCA())
 
 	op := a.until("rotate", "it completes", inPhase(clusterstate.OperationCompleted))
-	require.Regexp(t, `1 pod started with the old CA .*: web/web-[a-z0-9-]+; `, op.Message.String())
+	require.Regexp(t, `1 pod started with the old CA .*: web/web-[a-z0-9-]+; `, display.Text(op.Message))
 	_, err = old.Nodes(within(t))
 	require.ErrorContains(t, err, refused)
 	agentOn(t, next, "kube-proxy", "w-1", proxy.UID)

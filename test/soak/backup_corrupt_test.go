@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/support/statetest"
 )
@@ -49,7 +50,7 @@ func TestCorrupt_BlamedDataDisplacesNoSnapshot(t *testing.T) {
 				require.True(s.t, s.restore(s.cluster, 0, ""))
 				done := s.awaitOperation("op-1", clusterstate.OperationCompleted)
 				_, kept := s.preRestore()
-				require.Contains(s.t, done.Message.String(), "stored as "+kept.Name)
+				require.Contains(s.t, display.Text(done.Message), "stored as "+kept.Name)
 				s.requireWritable()
 				s.awaitReady()
 			}, withBackups, unreported)
@@ -80,7 +81,7 @@ func TestCorrupt_CopyOfBlamedSurvivorIsNoDefault(t *testing.T) {
 		s.loseMajority()
 		s.signBackup()
 		paused := s.awaitOperation("op-1", clusterstate.OperationPaused)
-		require.Regexp(s.t, `the data of cp-1 may be damaged.*'ichor restore --live --cluster prod`, paused.Failure.String())
+		require.Regexp(s.t, `the data of cp-1 may be damaged.*'ichor restore --live --cluster prod`, display.Text(paused.Failure))
 		require.False(s.t, s.snapshotList()[0].Copied)
 
 		require.True(s.t, s.restoreWaiving(s.cluster, 0, "", true))
@@ -99,8 +100,8 @@ func TestRestore_FailsIfEtcdRaisesAnAlarm(t *testing.T) {
 		s.await("the recovery", func(*clusterstate.State) bool { return len(s.cluster.c.Etcds) > 1 })
 		s.locked(func() { s.machine("cp-1").Etcd.Raise(s.machine("cp-1").Member, "NOSPACE") })
 		paused := s.awaitOperation("op-1", clusterstate.OperationPaused)
-		require.Contains(s.t, paused.Failure.String(), "NOSPACE alarm and refuses writes")
-		require.True(s.t, paused.Failure.Remedies()[0].Runs("ichor", "operation", "cancel"), paused.Failure.String())
+		require.Contains(s.t, display.Text(paused.Failure), "NOSPACE alarm and refuses writes")
+		require.True(s.t, paused.Failure.Remedies()[0].Runs("ichor", "operation", "cancel"), display.Text(paused.Failure))
 
 		s.control(s.cluster, paused, false, "")
 		s.awaitOperation("op-1", clusterstate.OperationCancelled)

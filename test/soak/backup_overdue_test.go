@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/problem/diag"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/statefile/clusterstate"
 )
 
@@ -19,7 +20,7 @@ func TestBackups_AttemptThatCannotFinishEnds(t *testing.T) {
 		s.locked(func() { s.w.indexStuck = true })
 		s.signBackup()
 		began := time.Now()
-		require.Contains(s.t, s.awaitOperation("op-1", clusterstate.OperationPaused).Failure.String(), "may remain as an unlisted snapshot")
+		require.Contains(s.t, display.Text(s.awaitOperation("op-1", clusterstate.OperationPaused).Failure), "may remain as an unlisted snapshot")
 		require.Less(s.t, time.Since(began), 12*time.Minute)
 		s.locked(func() { s.w.indexStuck = false })
 		s.awaitOperation("op-1", clusterstate.OperationCompleted)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/support/statetest"
 )
@@ -59,7 +60,7 @@ func TestShutdown_SignedBeforeAPowerCut(t *testing.T) {
 				})
 				ended := s.awaitOperation(op, test.want)
 				if test.want == clusterstate.OperationCancelled {
-					require.Contains(s.t, ended.Message.String(), "restarted after the shutdown was signed")
+					require.Contains(s.t, display.Text(ended.Message), "restarted after the shutdown was signed")
 					require.Empty(s.t, s.calls("shutdown"))
 					s.awaitOperation(test.sign(s), clusterstate.OperationShutDown)
 				}
@@ -88,7 +89,7 @@ func TestRestore_ExpiresWhileTheAgentIsDown(t *testing.T) {
 			s.sleep(61 * time.Minute)
 		})
 		require.Regexp(s.t, "expired.*'ichor restore --live --cluster prod --backup "+backupName+" --snapshot etcd-",
-			s.awaitOperation("op-1", clusterstate.OperationRefused).Message.String())
+			display.Text(s.awaitOperation("op-1", clusterstate.OperationRefused).Message))
 		require.Empty(s.t, s.calls("reset-ephemeral"))
 	}, withBackups, unreported)
 }
@@ -110,7 +111,7 @@ func TestRestore_InterruptedPastItsExpiry(t *testing.T) {
 			})
 			if !marked {
 				paused := s.awaitOperation("op-1", clusterstate.OperationPaused)
-				require.Contains(s.t, paused.Message.String(), "nothing was changed: the restore expired")
+				require.Contains(s.t, display.Text(paused.Message), "nothing was changed: the restore expired")
 				require.Empty(s.t, s.calls("reset-ephemeral"))
 				s.control(s.cluster, paused, true, "")
 			}
@@ -133,7 +134,7 @@ func TestShutdown_PowerCutDuringARollout(t *testing.T) {
 			s.power(true, "cp-1")
 			s.sleep(5 * time.Minute)
 		})
-		require.Contains(s.t, s.awaitOperation(op, clusterstate.OperationCancelled).Message.String(), "restarted after the shutdown was signed")
+		require.Contains(s.t, display.Text(s.awaitOperation(op, clusterstate.OperationCancelled).Message), "restarted after the shutdown was signed")
 		require.Empty(s.t, s.calls("shutdown"))
 	}, unreported)
 }
@@ -151,7 +152,7 @@ func TestShutdown_ArrivesAfterARebootByIchor(t *testing.T) {
 		s.push(op)
 		s.await("its arrival", func(state *clusterstate.State) bool { return len(state.Operations) > 0 })
 		s.sleep(5 * time.Minute)
-		require.NotContains(s.t, s.operationNamed(op).Message.String(), "restarted after the shutdown was signed")
+		require.NotContains(s.t, display.Text(s.operationNamed(op).Message), "restarted after the shutdown was signed")
 	}, unreported)
 }
 
@@ -171,7 +172,7 @@ func TestShutdown_PowerCutAfterARebootByIchor(t *testing.T) {
 			s.power(true, "cp-1")
 			s.sleep(5 * time.Minute)
 		})
-		require.Contains(s.t, s.awaitOperation(op, clusterstate.OperationCancelled).Message.String(), "restarted after the shutdown was signed")
+		require.Contains(s.t, display.Text(s.awaitOperation(op, clusterstate.OperationCancelled).Message), "restarted after the shutdown was signed")
 		require.Empty(s.t, s.calls("shutdown"))
 	}, unreported)
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
@@ -138,7 +139,7 @@ func TestContract_CoversSignedOperations(t *testing.T) {
 		s.bump("v1.13.7", "v1.36.2")
 		s.requireApplied(clusterstate.ResultSuccess, "")
 		for _, op := range s.state().Operations {
-			require.Equal(s.t, clusterstate.OperationCompleted, op.Phase, op.Message.String())
+			require.Equal(s.t, clusterstate.OperationCompleted, op.Phase, display.Text(op.Message))
 		}
 	}, withoutAgent, withBackups)
 }

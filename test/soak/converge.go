@@ -11,6 +11,7 @@ import (
 
 	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/problem/diag"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/readout"
@@ -134,7 +135,7 @@ func (r *run) seeToRefused(c *wantedCluster, state *clusterstate.State) {
 	for _, name := range c.names() {
 		m, said := c.machines[name], state.Machines[name]
 		if m.approved || said == nil || said.Removed || !slices.ContainsFunc(state.Revision.Refused.Findings, func(finding diag.Message) bool {
-			return strings.Contains(finding.String(), name+" cannot stop being an approved control plane")
+			return strings.Contains(display.Text(finding), name+" cannot stop being an approved control plane")
 		}) {
 			continue
 		}
@@ -167,14 +168,14 @@ func (r *run) seeToOperations(c *wantedCluster, state *clusterstate.State) {
 		if rotation := state.Rotation; rotation != nil && rotation.Operation == op.Digest && rotation.Phase != clusterstate.RotationAccept {
 			resume = true // It cannot be cancelled any more.
 		}
-		r.control(c, op, resume, ": "+op.Failure.String())
+		r.control(c, op, resume, ": "+display.Text(op.Failure))
 	}
 }
 
 // powerCycleHung follows the advice of a restore whose recovered etcd does not respond.
 func (r *run) powerCycleHung(c *wantedCluster, op *clusterstate.OperationState) {
 	for _, name := range c.names() {
-		if m := c.machines[name].m; m.Hung == "etcd" && strings.Contains(op.Failure.String(), "power-cycle "+name+",") {
+		if m := c.machines[name].m; m.Hung == "etcd" && strings.Contains(display.Text(op.Failure), "power-cycle "+name+",") {
 			r.w.say("somebody power-cycles %s/%s", c.c.Name, name)
 			r.locked(func() { m.PowerOff(); m.PowerOn(); m.TouchedAt = time.Now() })
 		}
@@ -185,14 +186,14 @@ func (r *run) powerCycleHung(c *wantedCluster, op *clusterstate.OperationState) 
 // where it did, and the restore may go on.
 func (r *run) takeIn(c *wantedCluster, op *clusterstate.OperationState) bool {
 	for _, name := range c.names() {
-		if m := c.machines[name]; !m.approved && strings.Contains(op.Failure.String(), name+" has etcd data") && strings.Contains(op.Failure.String(), "approve it until etcd is restored") {
+		if m := c.machines[name]; !m.approved && strings.Contains(display.Text(op.Failure), name+" has etcd data") && strings.Contains(display.Text(op.Failure), "approve it until etcd is restored") {
 			m.approved, m.at = true, time.Now()
 			r.push(name + " of " + c.c.Name + " is approved until its etcd is restored")
 			return true
 		}
 	}
 	for _, most := range []int{3, 5} {
-		if c.count < most && strings.Contains(op.Failure.String(), fmt.Sprintf("/cluster.yaml to %d until etcd is restored", most)) {
+		if c.count < most && strings.Contains(display.Text(op.Failure), fmt.Sprintf("/cluster.yaml to %d until etcd is restored", most)) {
 			c.lower, c.count = c.count, most
 			r.push(fmt.Sprintf("the count of %s is %d until its etcd is restored", c.c.Name, most))
 			return true
@@ -278,10 +279,10 @@ func (r *run) seeToRollout(c *wantedCluster, state *clusterstate.State) {
 	switch {
 	case want != nil && !r.resumed[key]:
 		name := r.sign(c.c, nodeBody(want.m, schema.ActionReboot, ""), false, 2*time.Hour)
-		r.push(fmt.Sprintf("%s: reboot %s of %s: %s", name, stopped.Machine, c.c.Name, stopped.Stopped.String()))
+		r.push(fmt.Sprintf("%s: reboot %s of %s: %s", name, stopped.Machine, c.c.Name, display.Text(stopped.Stopped)))
 	case time.Since(r.lastChange) > 30*time.Minute && r.resumed[key]:
 		c.live++
-		r.push("another setting for " + c.c.Name + ": " + stopped.Stopped.String())
+		r.push("another setting for " + c.c.Name + ": " + display.Text(stopped.Stopped))
 	default:
 		return
 	}
@@ -397,14 +398,14 @@ func (r *run) unsettledCluster(c *wantedCluster) (left []string) {
 		left = append(left, f.Machine()+" is in flight")
 	}
 	if s.Lock != nil {
-		left = append(left, fmt.Sprintf("the lock is held by %s: %s", s.Lock.Holder, s.Lock.Reason.String()))
+		left = append(left, fmt.Sprintf("the lock is held by %s: %s", s.Lock.Holder, display.Text(s.Lock.Reason)))
 	}
 	if r := statetest.Alone(s).Rollout; r != nil {
-		left = append(left, fmt.Sprintf("a rollout is at %s (%s): %s", r.Machine, r.Phase, r.Stopped.String()))
+		left = append(left, fmt.Sprintf("a rollout is at %s (%s): %s", r.Machine, r.Phase, display.Text(r.Stopped)))
 	}
 	for _, op := range s.Operations {
 		if !op.Phase.Over() {
-			left = append(left, fmt.Sprintf("%s %s is %s (%s): %s %s", op.Name, op.Action, op.Phase, op.Step, op.Message.String(), op.Failure.String()))
+			left = append(left, fmt.Sprintf("%s %s is %s (%s): %s %s", op.Name, op.Action, op.Phase, op.Step, display.Text(op.Message), display.Text(op.Failure)))
 		}
 	}
 	if c.rotations.pending && s.Cluster.CAs[c.rotations.next().Authority.Key()] == c.rotations.next().To {

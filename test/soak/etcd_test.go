@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/readout"
@@ -135,7 +136,7 @@ func TestFullEtcd_DoesNotWaitForFrozenNode(t *testing.T) {
 			return len(state.Operations) == 1 && state.Operations[0].Phase == clusterstate.OperationCompleted
 		})
 		state := s.state()
-		require.Contains(t, state.Operations[0].Message.String(), "and is running", name)
+		require.Contains(t, display.Text(state.Operations[0].Message), "and is running", name)
 		require.False(t, readout.Of(state.Machines["w-1"].Ready).Status)
 	})
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/gate"
@@ -195,7 +196,7 @@ func (r *farmRun) settled() (left []string) {
 	}
 	for _, op := range s.Operations {
 		if !op.Phase.Over() {
-			left = append(left, fmt.Sprintf("%s is %s: %s %s", op.Name, op.Phase, op.Message.String(), op.Failure.String()))
+			left = append(left, fmt.Sprintf("%s is %s: %s %s", op.Name, op.Phase, display.Text(op.Message), display.Text(op.Failure)))
 		}
 	}
 	if len(left) > 0 {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/readout"
@@ -117,7 +118,7 @@ func TestFirewall_RuleForTheOtherNetworkPausesARestore(t *testing.T) {
 		require.Contains(s.t, s.problems(), "PortClosed")
 		require.True(s.t, s.restore(s.cluster, 0, ""))
 		paused := s.awaitOperation("op-1", clusterstate.OperationPaused)
-		require.Regexp(s.t, "nothing was changed: .* the firewall of cp-3 closes TCP port 2380", paused.Message.String())
+		require.Regexp(s.t, "nothing was changed: .* the firewall of cp-3 closes TCP port 2380", display.Text(paused.Message))
 		require.Empty(s.t, s.journal("leave", "reset-ephemeral"))
 		s.control(s.cluster, paused, true, "")
 		s.awaitOperation("op-1", clusterstate.OperationCompleted)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
@@ -23,7 +24,7 @@ func TestFirewall_ThatShutsAgentOutIsTriedOnce(t *testing.T) {
 		s.awaitStatus("w-1", "^RolloutStopped")
 		s.t.Log("stopped after", time.Since(pushed))
 		require.Equal(s.t, []string{"w-1"}, s.calls("config-try"))
-		require.Contains(s.t, statetest.Alone(s.state()).Rollout.Stopped.String(), "was rolled back: the agent could not open a new connection to its Talos API")
+		require.Contains(s.t, display.Text(statetest.Alone(s.state()).Rollout.Stopped), "was rolled back: the agent could not open a new connection to its Talos API")
 
 		s.commitFile("worker.yaml", fleettest.FirewallPatch(model.ClientAddress+"/32")+fleettest.ClusterRules(machineNetwork))
 		s.awaitReady()
@@ -214,7 +215,7 @@ func TestFirewall_RestoreAsksBeforeAWipeThatNobodyWouldJoin(t *testing.T) {
 		s.closeEtcd()
 		require.True(s.t, s.restore(s.cluster, 0, ""))
 		restore := s.awaitOperation("op-1", clusterstate.OperationPaused)
-		require.Contains(s.t, restore.Message.String(), "closes TCP port 2380 (etcd)")
+		require.Contains(s.t, display.Text(restore.Message), "closes TCP port 2380 (etcd)")
 		require.Empty(s.t, s.journal("reset-ephemeral"))
 
 		s.control(s.cluster, restore, false, "")

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/readout"
@@ -95,7 +96,7 @@ func TestFreeze_AdoptionTakesOver(t *testing.T) {
 				name := s.signAction("reboot", "w-1", "")
 				s.sleep(10 * time.Minute)
 				op := s.operationNamed(name)
-				require.Equal(t, clusterstate.OperationCompleted, op.Phase, op.Message.String())
+				require.Equal(t, clusterstate.OperationCompleted, op.Phase, display.Text(op.Message))
 				s.awaitOperation(s.typed("ichor node reboot cp-1"), clusterstate.OperationCompleted)
 				s.switchComputer()
 				s.sleep(15 * time.Minute)

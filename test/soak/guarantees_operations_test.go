@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
@@ -166,7 +167,7 @@ func TestCanary_SignedRebootSaysThatItLacksTheChange(t *testing.T) {
 		s.sleep(time.Minute)
 		s.die("w-1")
 		op := s.awaitOperation(s.signAction("reboot", "w-2", ""), clusterstate.OperationCompleted)
-		require.Contains(s.t, op.Message.String(), "it does not have the config change")
+		require.Contains(s.t, display.Text(op.Message), "it does not have the config change")
 		s.awaitStatus("w-2", "w-1 is unreachable; start it, or pause it")
 	}, withReboots("manual"))
 }

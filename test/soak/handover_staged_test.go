@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
@@ -121,7 +122,7 @@ func TestHandover_SignedUpgradeWaitsForAStagedPeer(t *testing.T) {
 		s.bump("v1.13.7", "v1.36.2")
 		s.sleep(2 * time.Minute)
 		paused := s.awaitOperation(s.signUpgrade(s.cluster, spared, ""), clusterstate.OperationPaused)
-		require.Contains(s.t, paused.Message.String(), "'ichor node reboot "+staged)
+		require.Contains(s.t, display.Text(paused.Message), "'ichor node reboot "+staged)
 
 		s.control(s.cluster, paused, false, "")
 		s.signAction("reboot", staged, "")

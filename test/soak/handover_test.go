@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
@@ -159,7 +160,7 @@ func TestHandover_SignedOperations(t *testing.T) {
 						require.Zero(t, s.cluster.c.LeaderOverlaps())
 						return
 					}
-					require.Contains(t, s.awaitOperation(last, clusterstate.OperationPaused).Message.String(), "the last working one")
+					require.Contains(t, display.Text(s.awaitOperation(last, clusterstate.OperationPaused).Message), "the last working one")
 					s.sleep(10 * time.Minute)
 					require.NotContains(t, s.calls("reboot"), order[2])
 					require.NotContains(t, s.having(flag), order[2], "a power cut would apply a staged config")

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/statefile/clusterstate"
 )
 
@@ -22,7 +23,7 @@ func TestHands_TakeoverAfterALostQuorum(t *testing.T) {
 		require.Regexp(s.t, `node adopt cp-3.*backup now.*restore --live`, s.shownRemedies())
 		backup := s.typed("ichor backup now --cluster prod")
 		s.sleep(time.Minute)
-		require.Contains(s.t, s.awaitOperation(backup, clusterstate.OperationPending).Message.String(), "ichor node adopt cp-3")
+		require.Contains(s.t, display.Text(s.awaitOperation(backup, clusterstate.OperationPending).Message), "ichor node adopt cp-3")
 		s.awaitOperation(s.follow("node adopt cp-3"), clusterstate.OperationCompleted)
 		s.awaitOperation(backup, clusterstate.OperationCompleted)
 		require.True(s.t, s.restore(s.cluster, 0, ""))
@@ -68,7 +69,7 @@ func TestHands_InterruptedRestoreSparesARebuiltCluster(t *testing.T) {
 
 		calls := s.rebuildElsewhere(false)
 		paused := s.awaitOperation("op-1", clusterstate.OperationPaused)
-		require.Contains(s.t, paused.Message.String(), "names another Ichor instance")
+		require.Contains(s.t, display.Text(paused.Message), "names another Ichor instance")
 		s.control(s.cluster, paused, false, "")
 		s.awaitOperation("op-1", clusterstate.OperationCancelled)
 		require.Empty(s.t, calls())
@@ -85,7 +86,7 @@ func TestHands_RebuildEndsAnotherStatesRestore(t *testing.T) {
 		s.await("its marker", func(state *clusterstate.State) bool { return restoreOf(state) != nil && restoreOf(state).Marked })
 
 		calls := s.rebuildElsewhere(true)
-		require.Contains(s.t, s.awaitOperation("op-1", clusterstate.OperationCancelled).Message.String(), "a signed bootstrap started an empty etcd")
+		require.Contains(s.t, display.Text(s.awaitOperation("op-1", clusterstate.OperationCancelled).Message), "a signed bootstrap started an empty etcd")
 		require.Empty(s.t, calls())
 	}, withBackups, unreported)
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/readout"
@@ -38,7 +39,7 @@ func (s *scenario) awaitManagedElsewhere() {
 
 func (s *scenario) requireSkipped(name, why string) {
 	s.t.Helper()
-	require.Contains(s.t, s.awaitOperation(name, clusterstate.OperationSkipped).Message.String(), why)
+	require.Contains(s.t, display.Text(s.awaitOperation(name, clusterstate.OperationSkipped).Message), why)
 }
 
 func TestHands_FinishedShutdownIsNotRepeated(t *testing.T) {

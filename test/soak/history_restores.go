@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/reconcile/forecast"
 	"ichor.maesh.dev/reconcile/report/opplan"
 	"ichor.maesh.dev/recovery"
@@ -282,7 +283,7 @@ func (r *run) judgeBuckets() {
 func (r *run) wipeAsPrinted(c *wantedCluster, op *clusterstate.OperationState) {
 	r.locked(func() {
 		for _, m := range c.c.Machines {
-			if strings.Contains(op.Failure.String(), "'talosctl -n "+m.IP+" reset") {
+			if strings.Contains(display.Text(op.Failure), "'talosctl -n "+m.IP+" reset") {
 				r.w.sayLocked("someone wipes EPHEMERAL on %s/%s", c.c.Name, m.Name)
 				m.WipeEtcd()
 				m.PowerCycle()

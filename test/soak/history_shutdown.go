@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
 )
@@ -79,7 +80,7 @@ func (r *run) seeToShutdown(c *wantedCluster, state *clusterstate.State) {
 		key := "return " + op.Digest
 		if op.Shutdown != nil && op.Phase == clusterstate.OperationShutDown && time.Since(op.StepSince) > time.Hour && !r.resumed[key] {
 			r.resumed[key] = true
-			r.control(c, op, false, ": "+op.Message.String())
+			r.control(c, op, false, ": "+display.Text(op.Message))
 		}
 	}
 }

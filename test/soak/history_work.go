@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/problem/diag"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/readout"
@@ -78,13 +79,13 @@ func works() []work {
 // stopOf returns why a flight has stopped, or "".
 func stopOf(f clusterstate.Flight) (why string) {
 	if f.Rollout != nil {
-		why = f.Rollout.Stopped.String()
+		why = display.Text(f.Rollout.Stopped)
 	}
 	if f.Node != nil {
-		why = cmp.Or(diag.New(why), f.Node.Stopped).String()
+		why = display.Text(cmp.Or(diag.New(why), f.Node.Stopped))
 	}
 	if f.Component != nil {
-		why = cmp.Or(diag.New(why), f.Component.Stopped).String()
+		why = display.Text(cmp.Or(diag.New(why), f.Component.Stopped))
 	}
 	return why
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
@@ -61,7 +62,7 @@ func TestHungKubelet_RebootGoesAheadIfRestartFails(t *testing.T) {
 		s.locked(func() { s.machine("w-1").Inject(model.Fault{Method: "ServiceRestart", Kind: model.DropEffect}) })
 		s.hangKubelet("w-1")
 		reboot := s.typed("ichor node reboot w-1")
-		message := s.awaitOperation(reboot, clusterstate.OperationPaused).Message.String()
+		message := display.Text(s.awaitOperation(reboot, clusterstate.OperationPaused).Message)
 		require.Contains(s.t, message, "Talos is still stopping it, and waits up to 20 minutes for a kubelet that hangs")
 		require.NotContains(s.t, message, "drops requests")
 		s.awaitOperation(reboot, clusterstate.OperationCompleted)

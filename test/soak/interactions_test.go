@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
@@ -252,7 +253,7 @@ func TestRestore_LeavesABrokenConfigToItsRevert(t *testing.T) {
 		s.sleep(5 * time.Minute)
 		require.True(s.t, s.restore(s.cluster, 0, ""))
 		s.commit("")
-		require.Contains(s.t, s.awaitOperation("op-1", clusterstate.OperationPaused).Message.String(), "cp-1 does not finish booting with its config")
+		require.Contains(s.t, display.Text(s.awaitOperation("op-1", clusterstate.OperationPaused).Message), "cp-1 does not finish booting with its config")
 		s.awaitStatus("cp-1", "^Ready")
 		require.Empty(s.t, s.journal("reset-ephemeral"))
 	}, withBackups)
@@ -270,14 +271,14 @@ func TestRestore_LeavesAFailedRepairToItsRevert(t *testing.T) {
 		s.power(false, "cp-1")
 		require.True(t, s.restore(s.cluster, 0, ""))
 		paused := s.awaitOperation("op-1", clusterstate.OperationPaused)
-		require.Contains(t, paused.Message.String(), "unreachable")
+		require.Contains(t, display.Text(paused.Message), "unreachable")
 
 		s.power(true, "cp-1")
 		s.sleep(time.Minute)
 		s.control(s.cluster, paused, true, "")
 		s.sleep(5 * time.Minute)
 		paused = s.awaitOperation("op-1", clusterstate.OperationPaused)
-		require.Contains(t, paused.Message.String(), "nothing was changed: cp-1 does not finish booting")
+		require.Contains(t, display.Text(paused.Message), "nothing was changed: cp-1 does not finish booting")
 
 		s.sleep(5 * time.Minute)
 		require.Empty(t, s.journal("reset-ephemeral"))
@@ -299,7 +300,7 @@ func TestRestore_ResumesPastAnUnexplainedBoot(t *testing.T) {
 		s.sleep(time.Minute)
 		require.True(t, s.restore(s.cluster, 0, ""))
 		paused := s.awaitOperation("op-1", clusterstate.OperationPaused)
-		require.Contains(t, paused.Message.String(), "cp-1 does not finish booting")
+		require.Contains(t, display.Text(paused.Message), "cp-1 does not finish booting")
 
 		s.control(s.cluster, paused, true, "")
 		s.await("the wipe", func(*clusterstate.State) bool { return !s.machine("cp-1").Up() })
@@ -321,7 +322,7 @@ func TestRestore_AsksAboutABootAfterItBlamedAConfig(t *testing.T) {
 		s.power(true, "cp-1")
 		s.commit("")
 		paused := s.awaitOperation("op-1", clusterstate.OperationPaused)
-		require.Contains(t, paused.Message.String(), "cp-1 does not finish booting with its config")
+		require.Contains(t, display.Text(paused.Message), "cp-1 does not finish booting with its config")
 		s.awaitStatus("cp-1", "^Ready")
 
 		s.breakWith("machine", "cp-1")
@@ -331,7 +332,7 @@ func TestRestore_AsksAboutABootAfterItBlamedAConfig(t *testing.T) {
 		s.sleep(5 * time.Minute)
 
 		require.Empty(t, s.journal("reset-ephemeral"))
-		require.Contains(t, s.awaitOperation("op-1", clusterstate.OperationPaused).Message.String(), "a restore changes no config")
+		require.Contains(t, display.Text(s.awaitOperation("op-1", clusterstate.OperationPaused).Message), "a restore changes no config")
 	}, withBackups, unreported)
 }
 

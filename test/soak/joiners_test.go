@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
@@ -158,7 +159,7 @@ func TestJoiners_JoinStrandsNoRollback(t *testing.T) {
 				s.sleep(time.Hour)
 				operations := ""
 				for _, op := range s.state().Operations {
-					operations += fmt.Sprintln(op.Name, op.Phase, op.Message.String())
+					operations += fmt.Sprintln(op.Name, op.Phase, display.Text(op.Message))
 				}
 				require.Empty(t, s.having(model.FlagStopsKubelet), operations+s.describeCommit())
 			}, unreported)

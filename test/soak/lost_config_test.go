@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/reconcile/forecast"
 	"ichor.maesh.dev/reconcile/report/opplan"
 	"ichor.maesh.dev/schema"
@@ -167,7 +168,7 @@ func TestLostConfig_FormerControlPlaneStopsABootstrap(t *testing.T) {
 		s.deleteFile("cp-3")
 		s.sleep(35 * time.Minute) // Discovery forgets it.
 		paused := s.awaitOperation(s.typed("ichor cluster bootstrap cp-1"), clusterstate.OperationPaused)
-		require.Contains(s.t, paused.Message.String(), "cp-3 was last seen as an etcd member")
+		require.Contains(s.t, display.Text(paused.Message), "cp-3 was last seen as an etcd member")
 		require.Equal(s.t, 1, s.etcdCount())
 	}, unreported)
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/readout"
@@ -70,8 +71,8 @@ func TestRecreatedVM_PausedRemovalAdvisesGone(t *testing.T) {
 		s.sleep(5 * time.Minute)
 		removal := s.signAction("remove", old.Name, "")
 		op := s.awaitOperation(removal, clusterstate.OperationPaused)
-		require.Regexp(t, `another machine responds at its address; cancel .*, then run 'ichor node remove w-1 --gone`, op.Message.String())
-		require.NotContains(t, op.Message.String(), "start it")
+		require.Regexp(t, `another machine responds at its address; cancel .*, then run 'ichor node remove w-1 --gone`, display.Text(op.Message))
+		require.NotContains(t, display.Text(op.Message), "start it")
 	})
 }
 

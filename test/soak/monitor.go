@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/problem/diag"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/readout"
@@ -391,7 +392,7 @@ func (o *monitor) operations(p *process, what, cluster string, before, after *cl
 		if op.Phase == clusterstate.OperationCompleted && (was == nil || was.Phase != clusterstate.OperationCompleted) {
 			o.oneState(p, op.Digest, what+" completes "+op.Name) // An adoption and a backup make no call.
 			if why := cmp.Or(o.undone(cluster, op, after), o.notReturned(cluster, was, op)); why != "" {
-				o.violate(ruleFalseSuccess, "%s says that %s is completed (%s), and %s", what, op.Name, op.Message.String(), why)
+				o.violate(ruleFalseSuccess, "%s says that %s is completed (%s), and %s", what, op.Name, display.Text(op.Message), why)
 			}
 		}
 	}
@@ -435,7 +436,7 @@ func (o *monitor) undone(cluster string, op *clusterstate.OperationState, state 
 		if took("reset-machine") > 0 && m.Configured() {
 			return m.Name + " still has its config"
 		}
-		if took("wipe-disks")+took("reset-machine") == 0 && strings.Contains(op.Message.String(), "is erased") {
+		if took("wipe-disks")+took("reset-machine") == 0 && strings.Contains(display.Text(op.Message), "is erased") {
 			return m.Name + " took no call for it"
 		}
 	case "etcd-rejoin":

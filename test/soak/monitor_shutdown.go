@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
@@ -49,7 +50,7 @@ func (o *monitor) notReturned(cluster string, was, op *clusterstate.OperationSta
 		return ""
 	}
 	timedOut := was.Step == clusterstate.ShutdownReturning && op.FinishedAt.Sub(was.StepSince) >= core.DefaultTiming().Return
-	if timedOut && strings.Contains(op.Message.String(), " is not back") {
+	if timedOut && strings.Contains(display.Text(op.Message), " is not back") {
 		return ""
 	}
 	for _, said := range was.Shutdown.Machines {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/statefile/clusterstate"
@@ -250,7 +251,7 @@ func TestEndpoint_OfTheWorkersIsNotRemoved(t *testing.T) {
 		s.approveReplacement()
 		s.awaitStatus("cp-2", "^Ready")
 		s.signAction("remove", "cp-1", thenReboot)
-		require.Contains(s.t, s.awaitOperation("op-1", clusterstate.OperationPaused).Message.String(), "move the endpoint first")
+		require.Contains(s.t, display.Text(s.awaitOperation("op-1", clusterstate.OperationPaused).Message), "move the endpoint first")
 	}, endpointOnFirstControlPlane, unreported, func(s *scenario) {
 		s.fleet.bad["clusters/prod/controlplane.yaml"] = "cluster: {controlPlane: {endpoint: 'https://10.0.1.99:6443'}}\n"
 	})

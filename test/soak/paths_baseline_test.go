@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/test/model"
@@ -95,7 +96,7 @@ func TestNextBoot_ExistingMistakeIsNotRebooted(t *testing.T) {
 		require.NotRegexp(s.t, `reboot \S+ --cluster`, s.shownRemedies(), "only an override reboots it")
 
 		reboot := s.awaitOperation(s.signAction("reboot", "cp-1", ""), clusterstate.OperationPaused)
-		require.Contains(s.t, reboot.Message.String(), "nodeIP.validSubnets")
+		require.Contains(s.t, display.Text(reboot.Message), "nodeIP.validSubnets")
 		upgradeTalos(s)
 		s.sleep(30 * time.Minute)
 		require.Empty(s.t, s.journal("reboot", "install"))
@@ -187,7 +188,7 @@ func TestNextBoot_RestoreWarnsBeforeItsWipe(t *testing.T) {
 		s.awaitFirstSnapshot()
 		s.inheritNodeIPMistake()
 		require.True(s.t, s.restore(s.cluster, 0, ""))
-		require.Contains(s.t, s.awaitOperation("op-1", clusterstate.OperationPaused).Message.String(), "nodeIP.validSubnets")
+		require.Contains(s.t, display.Text(s.awaitOperation("op-1", clusterstate.OperationPaused).Message), "nodeIP.validSubnets")
 		require.Empty(s.t, s.journal("reset-ephemeral"))
 	}, withBackups, unreported)
 }
@@ -218,7 +219,7 @@ func TestNextBoot_OverrideRebootsAMachineThatHasLostItsAddress(t *testing.T) {
 		printed := regexp.MustCompile(`'(ichor node reboot w-1 --skip-gates[^']*)'`).FindStringSubmatch(s.shownRemedies())
 		require.NotNil(s.t, printed, s.shownRemedies())
 		op := s.awaitCompletedOrPaused(s.typed(printed[1]))
-		require.Equal(s.t, clusterstate.OperationCompleted, op.Phase, op.Message.String())
+		require.Equal(s.t, clusterstate.OperationCompleted, op.Phase, display.Text(op.Message))
 		s.awaitReady()
 	}, unreported)
 }

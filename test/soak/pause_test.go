@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
@@ -23,7 +24,7 @@ func (s *scenario) requirePauses(op *clusterstate.OperationState, whilePaused fu
 	pause := s.pause(s.cluster, op)
 	s.awaitOperation(pause, clusterstate.OperationCompleted)
 	op = s.awaitOperation(op.Name, clusterstate.OperationPaused)
-	require.Contains(s.t, op.Failure.String(), "paused by "+pause)
+	require.Contains(s.t, display.Text(op.Failure), "paused by "+pause)
 	whilePaused()
 	time.Sleep(10 * time.Minute)
 	require.Equal(s.t, op.Sent, s.awaitOperation(op.Name, clusterstate.OperationPaused).Sent)
@@ -171,7 +172,7 @@ func TestDrain_PauseDoesNotUseUpItsTimeout(t *testing.T) {
 				s.sleep(4 * time.Minute)
 				release()
 				op := s.awaitCompletedOrPaused(name)
-				require.Equal(t, clusterstate.OperationCompleted, op.Phase, op.Message.String())
+				require.Equal(t, clusterstate.OperationCompleted, op.Phase, display.Text(op.Message))
 			})
 		})
 	}

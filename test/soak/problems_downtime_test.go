@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/talos/secretbundle"
@@ -55,7 +56,7 @@ func TestNotices_StalledRestoreIsAnnounced(t *testing.T) {
 		_, text := s.notices(15 * time.Minute)
 		require.NotContains(s.t, text, "quorum")
 		require.Contains(s.t, s.expectNotices(15*time.Minute, `prod: etcd has lost quorum .*`), "operation op-1 is restoring it")
-		require.Contains(s.t, s.awaitOperation("op-1", clusterstate.OperationRunning).Message.String(), "power-cycle cp-1")
+		require.Contains(s.t, display.Text(s.awaitOperation("op-1", clusterstate.OperationRunning).Message), "power-cycle cp-1")
 		s.power(false, "cp-1")
 		s.power(true, "cp-1")
 		s.awaitOperation("op-1", clusterstate.OperationCompleted)
@@ -83,7 +84,7 @@ func TestFullEtcd_DrainWaitsWithoutTheLock(t *testing.T) {
 				s.fill(100)
 				name := s.typed("ichor node " + command + " --cluster prod")
 				s.sleep(15 * time.Minute)
-				require.Contains(s.t, s.awaitOperation(name, clusterstate.OperationPending).Message.String(), "until Kubernetes accepts writes")
+				require.Contains(s.t, display.Text(s.awaitOperation(name, clusterstate.OperationPending).Message), "until Kubernetes accepts writes")
 				require.Nil(s.t, s.state().Lock)
 				s.raiseQuotaAndDisarm()
 				s.await("the call", func(state *clusterstate.State) bool {
@@ -100,7 +101,7 @@ func TestProblems_PausedShutdownExcusesNoFailureAfterTheReturn(t *testing.T) {
 		name := s.typed("ichor cluster shutdown prod")
 		s.await("the worker's shutdown", func(*clusterstate.State) bool { return !s.machine("w-1").Powered })
 		s.power(true, "w-1")
-		require.Contains(t, s.awaitOperation(name, clusterstate.OperationPaused).Message.String(), "w-1 is running again")
+		require.Contains(t, display.Text(s.awaitOperation(name, clusterstate.OperationPaused).Message), "w-1 is running again")
 		require.NotContains(t, s.problems(), "machine/w-1")
 
 		s.power(false, "w-1")

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc/codes"
 
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/statetest"
@@ -23,7 +24,7 @@ func rebootBeforeCorrection(s *scenario, arm func()) {
 	})
 	arm()
 	op := s.awaitCompletedOrPaused(s.signAction("reboot", "w-1", ""))
-	require.Equal(s.t, clusterstate.OperationCompleted, op.Phase, op.Message.String())
+	require.Equal(s.t, clusterstate.OperationCompleted, op.Phase, display.Text(op.Message))
 	require.True(s.t, s.machine("w-1").Active.Has("good"))
 	s.requireSuccess()
 }
@@ -89,7 +90,7 @@ func TestFailure_PausedRebootNamesTheRebootForItsCorrection(t *testing.T) {
 				s.fleet.bad["clusters/prod/pool.yaml"] = fileWith("good")
 				s.push("a correction")
 				paused := s.awaitOperation(first, clusterstate.OperationPaused)
-				require.Regexp(s.t, "ichor operation cancel .* then .*'ichor node reboot "+name, paused.Message.String())
+				require.Regexp(s.t, "ichor operation cancel .* then .*'ichor node reboot "+name, display.Text(paused.Message))
 
 				s.control(s.cluster, paused, false, "")
 				s.awaitOperation(first, clusterstate.OperationCancelled)

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/readout"
@@ -106,13 +107,13 @@ func TestRebuild_NeedsASignatureAndEveryControlPlane(t *testing.T) {
 		s.eraseEtcd("cp-1", "cp-2")
 		require.NotContains(s.t, s.shownRemedies(), "cluster bootstrap")
 		name := s.typed("ichor cluster bootstrap cp-1")
-		require.Contains(s.t, s.awaitOperation(name, clusterstate.OperationPaused).Message.String(), "cp-3")
+		require.Contains(s.t, display.Text(s.awaitOperation(name, clusterstate.OperationPaused).Message), "cp-3")
 
 		s.locked(func() { s.machine("cp-3").PowerOn() })
 		s.sleep(5 * time.Minute)
 		s.control(s.cluster, s.operationNamed(name), true, "")
 		s.sleep(5 * time.Minute)
-		require.Contains(s.t, s.awaitOperation(name, clusterstate.OperationPaused).Message.String(), "cp-3 has etcd data")
+		require.Contains(s.t, display.Text(s.awaitOperation(name, clusterstate.OperationPaused).Message), "cp-3 has etcd data")
 
 		s.eraseEtcd("cp-3")
 		s.sleep(time.Hour)
@@ -138,7 +139,7 @@ func TestRebuild_FormerMemberMustBeSeenWiped(t *testing.T) {
 		s.sleep(35 * time.Minute) // Discovery forgets it.
 		name := s.typed("ichor cluster bootstrap cp-1")
 		paused := s.awaitOperation(name, clusterstate.OperationPaused)
-		require.Regexp(s.t, "cp-3 was last seen as an etcd member.*boot it into maintenance mode", paused.Message.String())
+		require.Regexp(s.t, "cp-3 was last seen as an etcd member.*boot it into maintenance mode", display.Text(paused.Message))
 
 		s.resetToMaintenance(former)
 		s.control(s.cluster, paused, true, "")

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/test/model"
@@ -142,7 +143,7 @@ func TestEndpoint_RemovingTheVIPIsRolledBack(t *testing.T) {
 	play(t, 3, 0, func(s *scenario) {
 		s.commitFile("reference-controlplane.yaml", fleettest.NoFlannelPatch)
 		stopped := s.awaitRollback()
-		require.Contains(s.t, stopped.Stopped.String(), "the cluster endpoint answered before the change, and https://10.0.1.10:6443 does not")
+		require.Contains(s.t, display.Text(stopped.Stopped), "the cluster endpoint answered before the change, and https://10.0.1.10:6443 does not")
 		s.await("the endpoint", func(*clusterstate.State) bool { return s.cluster.c.EndpointServes("https://10.0.1.10") })
 	}, asReference, unreported) // The monitor does not know that this config is harmful.
 }

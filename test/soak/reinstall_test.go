@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
@@ -84,7 +85,7 @@ func TestReinstall_NeedsAHealthyQuorum(t *testing.T) {
 		s.power(false, "cp-3")
 		s.sleep(3 * time.Minute)
 		op := s.awaitOperation(s.signAction("remove", "cp-2", thenReboot), clusterstate.OperationPaused)
-		require.Contains(t, op.Message.String(), "2 of 3 etcd members are healthy: cp-3 is unavailable")
+		require.Contains(t, display.Text(op.Message), "2 of 3 etcd members are healthy: cp-3 is unavailable")
 		require.Empty(t, s.calls("remove-member"))
 		require.Empty(t, s.calls("reset-machine"))
 	})
@@ -99,7 +100,7 @@ func TestReinstall_NextWaitsUntilTheFirstVotes(t *testing.T) {
 		s.approveNow(s.machine("cp-2"))
 		next := s.signAction("remove", "cp-3", thenReboot)
 		s.sleep(10 * time.Minute)
-		require.Contains(t, s.operationNamed(next).Message.String(), "waiting for the replacement (cp-2) to vote")
+		require.Contains(t, display.Text(s.operationNamed(next).Message), "waiting for the replacement (cp-2) to vote")
 		s.requireMembers(2)
 
 		s.power(true, "cp-2")

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/internal/helper/fact"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
@@ -109,7 +110,7 @@ func TestRejoin_AgentKilled(t *testing.T) {
 			killAtEffect(first, n)
 			// A wipe that was recorded but never sent is not repeated, so the user follows the message.
 			if op := s.awaitCompletedOrPaused(rejoin); op.Phase == clusterstate.OperationPaused {
-				require.Contains(t, op.Message.String(), "then sign a new one with 'ichor etcd rejoin cp-3'")
+				require.Contains(t, display.Text(op.Message), "then sign a new one with 'ichor etcd rejoin cp-3'")
 				require.Empty(t, s.calls("reset-ephemeral"))
 				s.control(s.cluster, op, false, "")
 				s.awaitOperation(rejoin, clusterstate.OperationCancelled)
@@ -186,7 +187,7 @@ func TestRejoin_AgentKilledWhileTheMemberHangs(t *testing.T) {
 			s.sleep(9 * time.Minute)
 			killAtEffect(first, n)
 			if op := s.awaitCompletedOrPaused(rejoin); op.Phase == clusterstate.OperationPaused {
-				require.Contains(t, op.Message.String(), "then sign a new one with 'ichor etcd rejoin cp-3'")
+				require.Contains(t, display.Text(op.Message), "then sign a new one with 'ichor etcd rejoin cp-3'")
 				s.control(s.cluster, op, false, "")
 				s.awaitOperation(rejoin, clusterstate.OperationCancelled)
 				rejoin = s.follow("etcd rejoin cp-3")

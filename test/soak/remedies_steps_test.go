@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/statefile/clusterstate"
 )
 
@@ -112,7 +113,7 @@ func (r *reader) signAsPrinted(command string) error {
 		}
 	}
 	if op := r.operationNamed(name); op.Phase != clusterstate.OperationCompleted {
-		return fmt.Errorf("the operation is %q: %s", op.Phase, op.Message.String())
+		return fmt.Errorf("the operation is %q: %s", op.Phase, display.Text(op.Message))
 	}
 	return nil
 }

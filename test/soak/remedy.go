@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/pflag"
 	"golang.org/x/mod/semver"
 
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/problem/spelling"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/reconcile/runop"
@@ -228,15 +229,15 @@ func (w *World) ruleOfRemedies() rule {
 // checkRemedies judges the remedies that were run, and reports whether an operation is under way.
 func (r *run) checkRemedies(state *clusterstate.State) (busy bool) {
 	for _, op := range state.Operations {
-		waitsForEtcd := strings.Contains(op.Message.String(), "until Kubernetes accepts writes") || op.Action == schema.ActionRemove && readout.Of(state.Ready).Reason == "EtcdNoSpace"
+		waitsForEtcd := strings.Contains(display.Text(op.Message), "until Kubernetes accepts writes") || op.Action == schema.ActionRemove && readout.Of(state.Ready).Reason == "EtcdNoSpace"
 		busy = busy || op.Phase == clusterstate.OperationPending && !waitsForEtcd || op.Phase == clusterstate.OperationRunning
 		command, is := r.advice.pending[op.Digest]
 		// Slow machines exceed every timeout. Such a pause ends by itself when the machine is back.
 		// So does the reboot of one of several failing etcd members, which look alike without a quorum.
-		late := (r.w.slowdown > 1 || r.anotherMemberHangs(state.Cluster.Name, op.Target)) && strings.Contains(op.Message.String(), op.Name+" completes once")
+		late := (r.w.slowdown > 1 || r.anotherMemberHangs(state.Cluster.Name, op.Target)) && strings.Contains(display.Text(op.Message), op.Name+" completes once")
 		if is && (op.Phase == clusterstate.OperationRefused || op.Phase == clusterstate.OperationPaused && !late) {
 			r.locked(func() {
-				r.w.monitor.violate(r.w.ruleOfRemedies(), "the remedy %q is %s: %s", command, op.Phase, op.Message.String())
+				r.w.monitor.violate(r.w.ruleOfRemedies(), "the remedy %q is %s: %s", command, op.Phase, display.Text(op.Message))
 			})
 		}
 		if op.Phase.Over() || op.Phase == clusterstate.OperationPaused {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
@@ -109,7 +110,7 @@ func TestRepair_KeepsQuorum(t *testing.T) {
 		s.sleep(15 * time.Minute)
 		require.NotContains(s.t, statetest.Message(s.state().Machines["cp-2"].Ready), "node reboot")
 		require.Contains(s.t, s.blockers("ichor node reboot cp-1"), "without cp-1 there would be 1, and quorum is 2")
-		require.Contains(s.t, s.awaitOperation(s.typed("ichor node reboot cp-2"), clusterstate.OperationPaused).Message.String(), "quorum is 2")
+		require.Contains(s.t, display.Text(s.awaitOperation(s.typed("ichor node reboot cp-2"), clusterstate.OperationPaused).Message), "quorum is 2")
 		require.Empty(s.t, s.calls("reboot"))
 	})
 }
@@ -150,7 +151,7 @@ func TestRepair_RebootsMembersWithoutQuorum(t *testing.T) {
 		s.awaitStatus("cp-1", "has booted")
 		s.sleep(3 * time.Minute)
 		s.promptly(s.typed("ichor node reboot cp-2"))
-		require.Contains(s.t, s.awaitOperation(first, clusterstate.OperationCancelled).Message.String(), "superseded")
+		require.Contains(s.t, display.Text(s.awaitOperation(first, clusterstate.OperationCancelled).Message), "superseded")
 		s.promptly(s.follow("node reboot cp-3"))
 		s.awaitReady()
 	})

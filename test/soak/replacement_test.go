@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
@@ -62,7 +63,7 @@ func TestReplacement_PausesIfTheEndpointNeedsAReboot(t *testing.T) {
 		s.moveEndpoint()
 		removal := s.signAction("remove", "cp-1", thenReboot)
 		op := s.awaitOperation(removal, clusterstate.OperationPaused)
-		require.Contains(t, op.Message.String(), "any change that needs a reboot")
+		require.Contains(t, display.Text(op.Message), "any change that needs a reboot")
 
 		s.cluster.reboot = 0
 		s.push("only the endpoint")

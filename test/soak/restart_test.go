@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/problem/diag"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/statefile"
@@ -91,7 +92,7 @@ func (s *scenario) forbidStops(then func(*clusterstate.State)) {
 			}
 			for _, op := range state.Operations {
 				if op.Phase == clusterstate.OperationPaused || op.Phase == clusterstate.OperationRefused {
-					s.w.monitor.breach("%s is %s: %s", op.Name, op.Phase, op.Message.String())
+					s.w.monitor.breach("%s is %s: %s", op.Name, op.Phase, display.Text(op.Message))
 				}
 			}
 			then(state)

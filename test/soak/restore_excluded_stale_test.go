@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/exclusion"
@@ -51,7 +52,7 @@ func TestExcluded_RestoreKeepsACopyOfThem(t *testing.T) {
 		s.revive("cp-1", "cp-2")
 		s.sleep(10 * time.Minute)
 		require.True(s.t, s.restore(s.cluster, 0, ""))
-		require.Contains(s.t, s.awaitOperation("op-2", clusterstate.OperationCompleted).Message.String(), "the replaced database was stored as")
+		require.Contains(s.t, display.Text(s.awaitOperation("op-2", clusterstate.OperationCompleted).Message), "the replaced database was stored as")
 		list := s.snapshotList()
 		kept := list[slices.IndexFunc(list, func(one backup.Snapshot) bool { return one.PreRestore })]
 		require.Contains(s.t, []string{"cp-1", "cp-2"}, kept.Member)
@@ -106,7 +107,7 @@ func TestExcluded_RebuildNeedsThemWiped(t *testing.T) {
 		s.deleteFile("cp-2")
 		s.sleep(5 * time.Minute)
 		paused := s.awaitOperation(s.typed("ichor cluster bootstrap cp-3"), clusterstate.OperationPaused)
-		require.Contains(s.t, paused.Message.String(), "cp-1 was last seen as an etcd member")
+		require.Contains(s.t, display.Text(paused.Message), "cp-1 was last seen as an etcd member")
 		require.Equal(s.t, 2, s.etcdCount())
 	}, withBackups, unreported)
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/exclusion"
@@ -23,8 +24,8 @@ func (s *scenario) restoreWithout(lost ...string) {
 	s.sleep(5 * time.Minute)
 	require.True(s.t, s.restore(s.cluster, 0, ""))
 	done := s.awaitOperation("op-1", clusterstate.OperationCompleted)
-	require.Contains(s.t, done.Message.String(), "must stay off until its disk is wiped")
-	require.NotContains(s.t, done.Message.String(), "match no known machine")
+	require.Contains(s.t, display.Text(done.Message), "must stay off until its disk is wiped")
+	require.NotContains(s.t, display.Text(done.Message), "match no known machine")
 	s.requireKeptOff(lost...)
 }
 
@@ -291,7 +292,7 @@ func TestExcluded_RunDoesNotWaitForThem(t *testing.T) {
 		requirePromptEnd := func(operation string) {
 			s.apply(nil)
 			op := s.operationNamed(operation)
-			require.Equal(s.t, clusterstate.OperationCompleted, op.Phase, op.Message.String())
+			require.Equal(s.t, clusterstate.OperationCompleted, op.Phase, display.Text(op.Message))
 			require.Less(s.t, time.Since(op.FinishedAt), 40*time.Second, operation)
 		}
 		requirePromptEnd("op-1")
@@ -309,7 +310,7 @@ func TestExcluded_AgentKilledWhileEndingASplit(t *testing.T) {
 			rejoin, first := s.follow("etcd rejoin cp-1"), s.hosts[0].process
 			killAtEffect(first, n)
 			if op := s.awaitCompletedOrPaused(rejoin); op.Phase == clusterstate.OperationPaused {
-				require.Contains(t, op.Message.String(), "then sign a new one with 'ichor etcd rejoin cp-1'")
+				require.Contains(t, display.Text(op.Message), "then sign a new one with 'ichor etcd rejoin cp-1'")
 				s.control(s.cluster, op, false, "")
 				s.awaitOperation(rejoin, clusterstate.OperationCancelled)
 				s.awaitOperation(s.follow("etcd rejoin cp-1"), clusterstate.OperationCompleted)

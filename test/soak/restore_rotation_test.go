@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/fleettest"
@@ -30,7 +31,7 @@ func TestRestore_GuardsAgainstEarlierCAs(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		require.True(s.t, s.restore(s.cluster, 0, ""))
 		op := s.awaitOperation("op-2", clusterstate.OperationPaused)
-		require.Contains(s.t, op.Failure.String(), "nothing was changed: the snapshot "+name+" is from before a rotation of the Kubernetes CA,")
+		require.Contains(s.t, display.Text(op.Failure), "nothing was changed: the snapshot "+name+" is from before a rotation of the Kubernetes CA,")
 		require.False(s.t, op.Marked)
 		s.locked(func() { require.Zero(s.t, s.w.calls["Reset"]) })
 

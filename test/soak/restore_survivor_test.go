@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/readout"
@@ -89,7 +90,7 @@ func TestSurvivor_RestoreWithoutQuorumCanBeUndone(t *testing.T) {
 		nth, kept := s.preRestore()
 		require.True(s.t, kept.Copied)
 		require.True(s.t, kept.Drill.Passed)
-		require.Contains(s.t, done.Message.String(), "the replaced database was stored as "+kept.Name)
+		require.Contains(s.t, display.Text(done.Message), "the replaced database was stored as "+kept.Name)
 
 		s.awaitReady()
 		require.True(s.t, s.restore(s.cluster, nth, ""))
@@ -105,15 +106,15 @@ func TestSurvivor_DamagedDatabaseIsRefused(t *testing.T) {
 		s.locked(func() { s.machine("cp-1").DataDamaged = true })
 		s.signBackup()
 		paused := s.awaitOperation("op-1", clusterstate.OperationPaused)
-		require.Regexp(s.t, `no intact etcd database.*'ichor restore --live --cluster prod --accept-no-copy'`, paused.Failure.String())
+		require.Regexp(s.t, `no intact etcd database.*'ichor restore --live --cluster prod --accept-no-copy'`, display.Text(paused.Failure))
 		_, listed := s.listed(s.cluster.c)
 		require.False(s.t, listed[0].Copied)
 		s.sleep(20 * time.Minute)
 		require.NotContains(s.t, statetest.Message(s.state().Ready), "backup now", "scheduled attempts have failed meanwhile")
 
 		require.True(s.t, s.restore(s.cluster, 0, ""))
-		require.Contains(s.t, s.awaitOperation("op-2", clusterstate.OperationCompleted).Message.String(), "the replaced database was not kept")
-		require.Contains(s.t, s.awaitOperation("op-1", clusterstate.OperationCompleted).Message.String(), "has since stored")
+		require.Contains(s.t, display.Text(s.awaitOperation("op-2", clusterstate.OperationCompleted).Message), "the replaced database was not kept")
+		require.Contains(s.t, display.Text(s.awaitOperation("op-1", clusterstate.OperationCompleted).Message), "has since stored")
 	}, withBackups)
 }
 
@@ -127,7 +128,7 @@ func TestSurvivor_QuorumLostAfterTheSigningStillNeedsACopy(t *testing.T) {
 		})
 		s.eraseMajority()
 		s.control(s.cluster, s.awaitOperation("op-1", clusterstate.OperationPaused), true, "")
-		require.Contains(s.t, s.awaitOperation("op-1", clusterstate.OperationCompleted).Message.String(), "the replaced database was stored")
+		require.Contains(s.t, display.Text(s.awaitOperation("op-1", clusterstate.OperationCompleted).Message), "the replaced database was stored")
 	}, withBackups)
 }
 
@@ -144,11 +145,11 @@ func TestSurvivor_UnreadableOneDoesNotCostTheCopyOfAnother(t *testing.T) {
 		s.sleep(15 * time.Minute)
 		require.True(s.t, s.restore(s.cluster, 0, ""))
 		paused := s.awaitOperation("op-1", clusterstate.OperationPaused)
-		require.Regexp(s.t, `may not be the newest data.*cp-2.*input/output error`, paused.Failure.String())
+		require.Regexp(s.t, `may not be the newest data.*cp-2.*input/output error`, display.Text(paused.Failure))
 		s.control(s.cluster, paused, false, "")
 		s.awaitOperation("op-1", clusterstate.OperationCancelled)
 		require.True(s.t, s.restoreWaiving(s.cluster, 1, "", true))
-		require.Contains(s.t, s.awaitOperation("op-3", clusterstate.OperationCompleted).Message.String(), "the replaced database was stored")
+		require.Contains(s.t, display.Text(s.awaitOperation("op-3", clusterstate.OperationCompleted).Message), "the replaced database was stored")
 	}, withBackups)
 }
 
@@ -210,8 +211,8 @@ func TestRestore_InterruptedAfterItsMarkerFinishesLater(t *testing.T) {
 		s.sleep(30 * time.Minute)
 		s.apply(nil)
 		op := s.operationNamed("op-1")
-		require.Equal(s.t, clusterstate.OperationCompleted, op.Phase, op.Message.String())
-		require.Contains(s.t, op.Message.String(), "the replaced database was stored as "+kept.Name)
+		require.Equal(s.t, clusterstate.OperationCompleted, op.Phase, display.Text(op.Message))
+		require.Contains(s.t, display.Text(op.Message), "the replaced database was stored as "+kept.Name)
 	}, withBackups, withoutAgent)
 }
 
@@ -224,7 +225,7 @@ func TestSurvivor_PromisedCopyThatFailsPausesTheRestore(t *testing.T) {
 		})
 		require.True(s.t, s.restore(s.cluster, 0, ""))
 		paused := s.awaitOperation("op-1", clusterstate.OperationPaused)
-		require.Regexp(s.t, `nothing was changed.*input/output error.*--accept-no-copy`, paused.Failure.String())
+		require.Regexp(s.t, `nothing was changed.*input/output error.*--accept-no-copy`, display.Text(paused.Failure))
 		s.sleep(10 * time.Minute)
 		s.locked(func() { require.Zero(s.t, s.w.calls["Reset"]) })
 	}, withBackups)

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/render"
 	"ichor.maesh.dev/test/model"
@@ -62,7 +63,7 @@ func TestRestore_UndoesKubernetesUpgrade(t *testing.T) {
 		play(t, controlPlanes, 2, func(s *scenario) {
 			s.upgradeAndRevert()
 			s.signUndo()
-			require.Contains(s.t, s.awaitOperation("op-1", clusterstate.OperationCompleted).Message.String(), "Kubernetes was downgraded to "+undoFrom)
+			require.Contains(s.t, display.Text(s.awaitOperation("op-1", clusterstate.OperationCompleted).Message), "Kubernetes was downgraded to "+undoFrom)
 			s.requireUndone()
 		}, withBackups, startingAt(undoTalos, undoFrom))
 	}

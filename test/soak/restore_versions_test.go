@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
@@ -41,7 +42,7 @@ func TestRestore_RefusesIncompatibleSnapshot(t *testing.T) {
 				return restoreOf(state) != nil && restoreOf(state).Phase == clusterstate.OperationPaused
 			})
 			op := restoreOf(s.state())
-			require.Regexp(s.t, "nothing was changed: .*"+want, op.Failure.String())
+			require.Regexp(s.t, "nothing was changed: .*"+want, display.Text(op.Failure))
 			require.False(s.t, op.Marked)
 			s.locked(func() { require.Zero(s.t, s.w.calls["Reset"]) })
 		}, withBackups)

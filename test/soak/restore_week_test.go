@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/statefile/clusterstate"
 )
 
@@ -20,8 +21,8 @@ func (s *scenario) restoreWithoutQuorum() (kept backup.Snapshot, until time.Time
 	done := s.awaitOperation("op-1", clusterstate.OperationCompleted)
 	require.False(s.t, s.hasLateKey())
 	_, kept = s.preRestore()
-	printed := regexp.MustCompile(kept.Name + `, which is kept until at least (\S+Z)`).FindStringSubmatch(done.Message.String())
-	require.NotNil(s.t, printed, done.Message.String())
+	printed := regexp.MustCompile(kept.Name + `, which is kept until at least (\S+Z)`).FindStringSubmatch(display.Text(done.Message))
+	require.NotNil(s.t, printed, display.Text(done.Message))
 	until, err := time.Parse(time.RFC3339, printed[1])
 	require.NoError(s.t, err)
 	require.WithinDuration(s.t, kept.Time.Add(undoPeriod), until, 0)

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/problem/diag"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/statetest"
@@ -93,13 +94,13 @@ func TestRetry_IsRefusedWithNothingToRetry(t *testing.T) {
 		require.Contains(t, s.blockers("ichor node retry w-1 --cluster prod"), nothing)
 		op := s.awaitOperation(s.signAction("retry", "w-1", ""), clusterstate.OperationRefused)
 		require.Equal(t, "NothingToDo", op.Refusal)
-		require.Contains(t, op.Message.String(), nothing)
+		require.Contains(t, display.Text(op.Message), nothing)
 
 		release := s.holdDrain("w-1")
 		reboot := s.signAction("reboot", "w-1", "")
 		s.awaitOperation(reboot, clusterstate.OperationPaused)
 		op = s.awaitOperation(s.signAction("retry", "w-1", ""), clusterstate.OperationRefused)
-		require.Contains(t, op.Message.String(), "ichor operation resume "+reboot)
+		require.Contains(t, display.Text(op.Message), "ichor operation resume "+reboot)
 		release()
 		s.sleep(time.Hour)
 		require.Equal(t, 1, s.cordonsOf("w-1"), "only a resume repeats the drain of an operation")
@@ -117,7 +118,7 @@ func TestRetry_IsRefusedWhileTheMachineRunsTheFailedConfig(t *testing.T) {
 		s.await("the stop", func(state *clusterstate.State) bool { return statetest.Alone(state).Rollout.Stopped != diag.None })
 		require.NotContains(t, statetest.Message(s.state().Machines["w-1"].Ready), "node retry")
 		op := s.awaitOperation(s.signAction("retry", "w-1", ""), clusterstate.OperationRefused)
-		require.Contains(t, op.Message.String(), "w-1 is not seen to run its previous config")
+		require.Contains(t, display.Text(op.Message), "w-1 is not seen to run its previous config")
 	}, unreported)
 }
 

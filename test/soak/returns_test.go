@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/fleettest"
@@ -123,7 +124,7 @@ func revertBehind(s *scenario, work func(*scenario), waited time.Duration, arm f
 	require.True(s.t, s.until(6*time.Minute, func() bool { return !s.lockedOut("w-1") }), statetest.Message(s.state().Ready))
 	s.awaitReady()
 	for _, op := range s.state().Operations {
-		require.Equal(s.t, clusterstate.OperationCompleted, op.Phase, op.Message.String())
+		require.Equal(s.t, clusterstate.OperationCompleted, op.Phase, display.Text(op.Message))
 	}
 	require.Equal(s.t, []string{"w-1"}, s.calls("reboot"))
 	require.Empty(s.t, s.each(cordonOf))

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/readout"
@@ -37,7 +38,7 @@ func (s *scenario) requireAtRest() {
 	s.sleep(10 * time.Minute)
 	require.True(s.t, readout.Of(s.state().Ready).Status, statetest.Message(s.state().Ready))
 	for _, op := range s.state().Operations {
-		require.True(s.t, op.Phase.Over(), "%s: %s", op.Name, op.Message.String())
+		require.True(s.t, op.Phase.Over(), "%s: %s", op.Name, display.Text(op.Message))
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/reconcile/plan"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
@@ -170,7 +171,7 @@ func TestRemove_ErasesNoOtherDisk(t *testing.T) {
 			s.machine("w-1").Misread = func(o *talos.Observation) { o.Installation.VolumeDisks = "/dev/sdb" }
 		})
 		op := s.awaitOperation(s.signAction("remove", "w-1", eraseSystemDisk), clusterstate.OperationPaused)
-		require.Contains(t, op.Message.String(), "system volumes on /dev/sdb")
+		require.Contains(t, display.Text(op.Message), "system volumes on /dev/sdb")
 		require.Empty(t, s.each(cordonOf))
 		require.Empty(t, s.calls("reset-machine"))
 	})

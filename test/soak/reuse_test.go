@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/internal/helper/fact"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
@@ -178,7 +179,7 @@ func TestRemove_ReportsADiskThatStillHoldsTalos(t *testing.T) {
 	play(t, 1, 2, func(s *scenario) {
 		s.locked(func() { s.machine("w-1").Misread = func(o *talos.Observation) { o.Preinstalled = fact.Yes } })
 		removal := s.signAction("remove", "w-1", eraseSystemDisk)
-		require.Contains(t, s.awaitOperation(removal, clusterstate.OperationPaused).Message.String(), "a disk still holds Talos")
+		require.Contains(t, display.Text(s.awaitOperation(removal, clusterstate.OperationPaused).Message), "a disk still holds Talos")
 	})
 }
 
@@ -188,7 +189,7 @@ func TestRemove_NamesAConfigInUserData(t *testing.T) {
 		s.locked(func() { s.machine("w-1").UserData = s.machine("w-1").Active })
 		removal := s.signAction("remove", "w-1", thenReboot)
 		op := s.awaitOperation(removal, clusterstate.OperationPaused)
-		require.Regexp(t, "nocloud user data.*destroy the VM, then cancel this operation .*, then run 'ichor node remove w-1 --gone", op.Message.String())
+		require.Regexp(t, "nocloud user data.*destroy the VM, then cancel this operation .*, then run 'ichor node remove w-1 --gone", display.Text(op.Message))
 		s.powerOffForGood("w-1")
 		s.control(s.cluster, op, false, "")
 		s.awaitOperation(removal, clusterstate.OperationCancelled)

@@ -11,6 +11,7 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/problem/diag"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/clusterstate"
@@ -74,7 +75,7 @@ func TestRotation_UnapprovedCertificateStopsAtFirstMachine(t *testing.T) {
 		s.locked(func() { s.cluster.c.ApproverDown = true })
 		name := s.signRotation(s.cluster, secretbundle.AuthorityKubernetes)
 		op := s.awaitOperation(name, clusterstate.OperationPaused)
-		require.Contains(s.t, op.Failure.String(), "the kubelet on w-1 has no serving certificate")
+		require.Contains(s.t, display.Text(op.Failure), "the kubelet on w-1 has no serving certificate")
 		require.False(s.t, s.podsCutOff())
 		s.locked(func() {
 			require.False(s.t, s.machine("w-2").LacksServingCertificate())

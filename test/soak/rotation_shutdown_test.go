@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/secretbundle"
 )
@@ -28,7 +29,7 @@ func TestRotation_PausedAdmitsShutdown(t *testing.T) {
 					s.restartAgent()
 					s.control(s.cluster, op, true, "")
 					s.sleep(5 * time.Minute)
-					require.Contains(s.t, s.awaitOperation("op-3", clusterstate.OperationPending).Message.String(), "cluster shutdown")
+					require.Contains(s.t, display.Text(s.awaitOperation("op-3", clusterstate.OperationPending).Message), "cluster shutdown")
 					require.Nil(s.t, s.state().Lock)
 					require.Equal(s.t, before, s.state().Rotation)
 

@@ -12,6 +12,7 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/internal/helper/fact"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/readout"
@@ -49,7 +50,7 @@ func (s *scenario) stopAt(operation string, phase clusterstate.RotationPhase, ma
 	s.awaitTurn(phase, machine)
 	s.locked(func() { m := s.machine(machine); m.PowerOff(); m.TouchedAt = time.Now() })
 	op := s.awaitOperation(operation, clusterstate.OperationPaused)
-	require.Contains(s.t, op.Failure.String(), machine+" has not finished")
+	require.Contains(s.t, display.Text(op.Failure), machine+" has not finished")
 	return op
 }
 
@@ -99,7 +100,7 @@ func TestRotation_BothCAsInTurn(t *testing.T) {
 		play(t, 3, 2, func(s *scenario) {
 			boots := s.each(bootOf)
 			op := s.awaitRotated(s.signRotation(s.cluster, secretbundle.AuthorityTalos))
-			require.Contains(s.t, op.Message.String(), "rotated the Talos CA on 5 machines")
+			require.Contains(s.t, display.Text(op.Message), "rotated the Talos CA on 5 machines")
 			all := []string{"cp-1", "cp-2", "cp-3", "w-1", "w-2"}
 			require.Equal(s.t, slices.Concat(all, all, all), s.calls("try-cas"))
 			require.Equal(s.t, s.calls("try-cas"), s.calls("set-cas"), "each try is confirmed")
@@ -112,7 +113,7 @@ func TestRotation_BothCAsInTurn(t *testing.T) {
 				}
 				return state.Operations[len(state.Operations)-1].Phase.Over()
 			})
-			require.Contains(s.t, s.awaitRotated(name).Message.String(), "1 pod started with the old CA and must be restarted to call the Kubernetes API: shop/web-0")
+			require.Contains(s.t, display.Text(s.awaitRotated(name).Message), "1 pod started with the old CA and must be restarted to call the Kubernetes API: shop/web-0")
 			require.Equal(s.t, []string{s.cluster.rotations.steps[1].To}, s.cluster.c.PodsRestartedFor)
 			require.Equal(s.t, 2, s.fewestServing)
 			require.Equal(s.t, boots, s.each(bootOf))
@@ -177,7 +178,7 @@ func TestRotation_StopsBeforeAnyChange(t *testing.T) {
 			play(t, 1, 2, func(s *scenario) {
 				prepare(s)
 				op := s.awaitOperation(s.signRotation(s.cluster, secretbundle.AuthorityTalos), clusterstate.OperationPaused)
-				require.Regexp(s.t, "^nothing was changed: .*"+want, op.Failure.String())
+				require.Regexp(s.t, "^nothing was changed: .*"+want, display.Text(op.Failure))
 				require.True(s.t, op.Unchanged)
 				require.Nil(s.t, s.state().Rotation)
 				require.Empty(s.t, s.calls("try-cas"))
@@ -194,8 +195,8 @@ func TestRotation_NeedsOverrideAndName(t *testing.T) {
 		ordinary := s.sign(s.cluster.c, rotationBody("prod", next.Rotation), false, time.Hour)
 		mistyped := s.sign(s.cluster.c, rotationBody("prd", next.Rotation), true, time.Hour)
 		s.push("two operations")
-		require.Contains(s.t, s.awaitOperation(ordinary, clusterstate.OperationRefused).Message.String(), "ichor-override@prod")
-		require.Contains(s.t, s.awaitOperation(mistyped, clusterstate.OperationRefused).Message.String(), "spec.caRotation.confirm")
+		require.Contains(s.t, display.Text(s.awaitOperation(ordinary, clusterstate.OperationRefused).Message), "ichor-override@prod")
+		require.Contains(s.t, display.Text(s.awaitOperation(mistyped, clusterstate.OperationRefused).Message), "spec.caRotation.confirm")
 		require.Empty(s.t, s.journalOfConfigs())
 	})
 }
@@ -210,8 +211,8 @@ func TestRotation_PausedHoldsChangesAndAllowsRepairs(t *testing.T) {
 		s.awaitStatus("w-3", "Waiting: w-3 is configured after the CA rotation")
 		forfeit := s.sign(s.cluster.c, nodeBody(s.machine("cp-1"), schema.ActionEtcdForfeit, ""), false, 6*time.Hour)
 		s.control(s.cluster, op, false, "")
-		require.Contains(s.t, s.awaitOperation("op-3", clusterstate.OperationRefused).Message.String(), "cannot be cancelled in phase issue")
-		require.Contains(s.t, s.awaitOperation(forfeit, clusterstate.OperationPending).Message.String(), "must finish first")
+		require.Contains(s.t, display.Text(s.awaitOperation("op-3", clusterstate.OperationRefused).Message), "cannot be cancelled in phase issue")
+		require.Contains(s.t, display.Text(s.awaitOperation(forfeit, clusterstate.OperationPending).Message), "must finish first")
 
 		removal := s.sign(s.cluster.c, nodeBody(s.machine("w-2"), schema.ActionRemove, "    confirm: w-2\n    gone: true\n"), true, time.Hour)
 		s.locked(func() { s.machine("w-2").Persistent = nil })
@@ -325,7 +326,7 @@ func TestRotation_NewOperationTakesOver(t *testing.T) {
 		s.stopAt(first, clusterstate.RotationDrop, "w-1")
 		s.powerOn("w-1")
 		s.awaitRotated(s.signRotation(s.cluster, ""))
-		require.Equal(s.t, "continued by op-2", s.awaitOperation(first, clusterstate.OperationCancelled).Message.String())
+		require.Equal(s.t, "continued by op-2", display.Text(s.awaitOperation(first, clusterstate.OperationCancelled).Message))
 	})
 }
 
@@ -337,7 +338,7 @@ func TestRotation_WaitsForEvidence(t *testing.T) {
 		s.awaitTurn(clusterstate.RotationDrop, "cp-1")
 		s.locked(func() { s.machine("w-1").Partitioned = true })
 		op := s.awaitOperation(name, clusterstate.OperationPaused)
-		require.Contains(s.t, op.Failure.String(), "w-1 has not finished dropping the old Talos CA")
+		require.Contains(s.t, display.Text(op.Failure), "w-1 has not finished dropping the old Talos CA")
 		require.Len(s.t, s.machine("w-1").Persistent.CAs(secretbundle.AuthorityTalos), 2, "the try is not confirmed")
 		s.locked(func() { s.machine("w-1").Partitioned = false })
 		s.control(s.cluster, op, true, "")
@@ -416,7 +417,7 @@ func TestRotation_RestoreOfEarlierSnapshot(t *testing.T) {
 		require.Positive(s.t, earlier)
 		s.locked(func() { s.cluster.c.PodsRestartedFor = nil })
 		require.True(s.t, s.restore(s.cluster, earlier, ""))
-		require.Contains(s.t, s.awaitOperation("op-2", clusterstate.OperationCompleted).Message.String(), "shop/web-0")
+		require.Contains(s.t, display.Text(s.awaitOperation("op-2", clusterstate.OperationCompleted).Message), "shop/web-0")
 		require.Equal(s.t, []string{s.cluster.rotations.steps[0].To}, s.cluster.c.PodsRestartedFor)
 		s.awaitReady()
 	}, withBackups, func(s *scenario) { s.cluster.keepLast = 20 })
@@ -444,7 +445,7 @@ func TestRotation_PauseKeepsTheConditionOfAReboot(t *testing.T) {
 		s.commitToWorkers(fileWith("good"))
 		s.awaitStatus("w-1", "^DrainFailed")
 		s.signRotation(s.cluster, secretbundle.AuthorityTalos)
-		message := s.awaitOperation("op-1", clusterstate.OperationPaused).Message.String()
+		message := display.Text(s.awaitOperation("op-1", clusterstate.OperationPaused).Message)
 		require.Contains(s.t, message, "'ichor node reboot w-1' (once you have let its pods be evicted)")
 		require.Contains(s.t, message, "'ichor node reboot w-1 --skip-drain'")
 	})

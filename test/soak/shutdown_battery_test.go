@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/report/opplan"
 	"ichor.maesh.dev/schema"
@@ -82,7 +83,7 @@ func TestShutdown_WithSilentStoreAndGit(t *testing.T) {
 			took = s.timeUntilOff()
 			t.Logf("silent=%t: off after %s; the plan stated %s", silent, took.Round(time.Second), planned)
 			require.LessOrEqual(s.t, took, planned)
-			require.Contains(s.t, s.awaitOperation(name, clusterstate.OperationShutDown).Message.String(), result)
+			require.Contains(s.t, display.Text(s.awaitOperation(name, clusterstate.OperationShutDown).Message), result)
 			require.Equal(s.t, []string{"w-1", "w-2"}, s.calls("shutdown")[:2])
 		}, withBackups, withInbox)
 		return took
@@ -98,7 +99,7 @@ func TestShutdown_SnapshotDoesNotUseUpAShortLife(t *testing.T) {
 		s.locked(func() { s.w.bucketSilent = true })
 		name := s.sign(s.cluster.c, shutdownBody(s.cluster), true, 2*time.Minute)
 		s.push(name)
-		require.Contains(s.t, s.awaitOperation(name, clusterstate.OperationShutDown).Message.String(), "no snapshot was taken")
+		require.Contains(s.t, display.Text(s.awaitOperation(name, clusterstate.OperationShutDown).Message), "no snapshot was taken")
 	}, withBackups)
 }
 
@@ -110,7 +111,7 @@ func TestShutdown_SkipsAPausedMachine(t *testing.T) {
 			name := s.signClusterShutdown(s.cluster)
 			require.Contains(s.t, strings.Join(s.planOfOperation(name).Warnings, "\n"), paused+" is paused in Git, so it stays on")
 			s.timeUntilOff(paused)
-			require.Contains(s.t, s.awaitOperation(name, clusterstate.OperationShutDown).Message.String(), "paused in Git, and sent no request: "+paused)
+			require.Contains(s.t, display.Text(s.awaitOperation(name, clusterstate.OperationShutDown).Message), "paused in Git, and sent no request: "+paused)
 			s.powerUpAll()
 			s.awaitOperation(name, clusterstate.OperationCompleted)
 		})
@@ -151,7 +152,7 @@ func TestShutdown_DoesNotWaitForABlockedDrain(t *testing.T) {
 				}
 				for _, op := range s.state().Operations {
 					if op.Phase == clusterstate.OperationPaused {
-						require.Contains(s.t, op.Failure.String(), "gave way to the cluster shutdown")
+						require.Contains(s.t, display.Text(op.Failure), "gave way to the cluster shutdown")
 						s.control(s.cluster, op, true, "")
 					}
 				}
@@ -192,7 +193,7 @@ func TestShutdown_ExpiresBeforeItsFirstCall(t *testing.T) {
 		s.push(name)
 		paused := s.awaitOperation(name, clusterstate.OperationPaused)
 		s.locked(func() { s.hosts[0].link(s.machine("w-1").IP).mode = "" })
-		require.Contains(s.t, s.awaitOperation(name, clusterstate.OperationRefused).Message.String(), "before it had stopped a machine")
+		require.Contains(s.t, display.Text(s.awaitOperation(name, clusterstate.OperationRefused).Message), "before it had stopped a machine")
 		require.NotContains(s.t, s.shownRemedies(), "resume")
 
 		s.control(s.cluster, paused, true, "")
@@ -298,7 +299,7 @@ func TestShutdown_ThatPausedEndsOnceExpiredAndAllRun(t *testing.T) {
 		s.sleep(30 * time.Minute)
 		s.awaitOperation(name, clusterstate.OperationPaused) // It can be resumed while w-1 is off.
 		s.power(true, "w-1")
-		require.Contains(s.t, s.awaitOperation(name, clusterstate.OperationCancelled).Message.String(), "it expired")
+		require.Contains(s.t, display.Text(s.awaitOperation(name, clusterstate.OperationCancelled).Message), "it expired")
 		s.awaitReady()
 	})
 }
@@ -320,7 +321,7 @@ func TestShutdown_DoesNotWaitForARotation(t *testing.T) {
 
 					s.locked(func() { s.w.bucketSilent = false })
 					s.powerUpAll()
-					require.Contains(s.t, s.awaitOperation(shutdown, clusterstate.OperationCompleted).Message.String(), "restarted and Ready")
+					require.Contains(s.t, display.Text(s.awaitOperation(shutdown, clusterstate.OperationCompleted).Message), "restarted and Ready")
 					s.control(s.cluster, s.awaitOperation(rotation, clusterstate.OperationPaused), true, "")
 					s.awaitOperation(rotation, clusterstate.OperationCompleted)
 				}, withBackups, withInbox)

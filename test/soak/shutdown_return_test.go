@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
@@ -35,7 +36,7 @@ func TestShutdown_EndsWithoutAWorker(t *testing.T) {
 		s.awaitOperation("op-2", clusterstate.OperationCompleted)
 		require.Equal(s.t, clusterstate.ShutdownReturning, s.state().ShutdownStage())
 
-		require.Contains(s.t, s.awaitOperation(shutdown, clusterstate.OperationCompleted).Message.String(), "2 of 3 machines restarted, and w-2 is not back")
+		require.Contains(s.t, display.Text(s.awaitOperation(shutdown, clusterstate.OperationCompleted).Message), "2 of 3 machines restarted, and w-2 is not back")
 		require.InDelta(s.t, 20, time.Since(returned).Minutes(), 1)
 		s.awaitStatus("w-2", "^Unreachable")
 		titles, _ := s.notices(10 * time.Minute)
@@ -46,7 +47,7 @@ func TestShutdown_EndsWithoutAWorker(t *testing.T) {
 func TestShutdown_EndsWithoutEtcd(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 1, func(s *scenario) {
-		require.Contains(s.t, s.awaitOperation(s.returnWithout("cp-1"), clusterstate.OperationCancelled).Message.String(), "etcd is not back after 20m")
+		require.Contains(s.t, display.Text(s.awaitOperation(s.returnWithout("cp-1"), clusterstate.OperationCancelled).Message), "etcd is not back after 20m")
 		s.powerUpAll()
 		s.awaitReady()
 	})
@@ -72,11 +73,11 @@ func TestShutdown_AgainDuringTheReturn(t *testing.T) {
 		s.sleep(2 * time.Minute)
 		second, planned := s.submitShutdown(30 * time.Minute)
 		require.Less(s.t, s.timeUntilOff(), planned)
-		require.Contains(s.t, s.awaitOperation(first, clusterstate.OperationCancelled).Message.String(), "superseded by "+second)
-		require.Contains(s.t, s.awaitOperation(second, clusterstate.OperationShutDown).Message.String(), "stored etcd-")
+		require.Contains(s.t, display.Text(s.awaitOperation(first, clusterstate.OperationCancelled).Message), "superseded by "+second)
+		require.Contains(s.t, display.Text(s.awaitOperation(second, clusterstate.OperationShutDown).Message), "stored etcd-")
 
 		// One that arrives while the cluster is off must not run when the power returns.
-		require.Contains(s.t, s.awaitOperation(s.signClusterShutdown(s.cluster), clusterstate.OperationRefused).Message.String(), "shut down by "+second)
+		require.Contains(s.t, display.Text(s.awaitOperation(s.signClusterShutdown(s.cluster), clusterstate.OperationRefused).Message), "shut down by "+second)
 		s.powerUpAll()
 		s.awaitOperation(second, clusterstate.OperationCompleted)
 		s.awaitReady()
@@ -137,7 +138,7 @@ func TestShutdown_EndsWhenOnlyASkippedMachineReturns(t *testing.T) {
 		s.awaitStep(shutdown, clusterstate.ShutdownReturning)
 		s.signBackup()
 		s.awaitOperation("op-2", clusterstate.OperationCompleted)
-		require.Contains(s.t, s.awaitOperation(shutdown, clusterstate.OperationCompleted).Message.String(), "w-1 is not back")
+		require.Contains(s.t, display.Text(s.awaitOperation(shutdown, clusterstate.OperationCompleted).Message), "w-1 is not back")
 	}, withBackups)
 }
 

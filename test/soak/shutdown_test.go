@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"ichor.maesh.dev/kube/storage"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/readout"
@@ -69,12 +70,12 @@ func TestShutdown_OrderAndRest(t *testing.T) {
 		op := s.awaitOperation(name, clusterstate.OperationShutDown)
 		require.Equal(s.t, []string{"w-2", "w-3", "w-1", "cp-2", "cp-3", "cp-1"}, s.calls("shutdown"))
 		require.Empty(s.t, s.powered())
-		require.Contains(s.t, op.Message.String(), "not confirmed by Kubernetes: cp-1, cp-2, cp-3")
+		require.Contains(s.t, display.Text(op.Message), "not confirmed by Kubernetes: cp-1, cp-2, cp-3")
 
 		// Nothing else starts, fails or is written while the cluster is off.
 		reboot := s.signAction("reboot", "w-1", "")
 		s.commit(fileWith("valid"))
-		require.Contains(s.t, s.awaitOperation(reboot, clusterstate.OperationPending).Message.String(), "cluster shutdown")
+		require.Contains(s.t, display.Text(s.awaitOperation(reboot, clusterstate.OperationPending).Message), "cluster shutdown")
 		time.Sleep(time.Minute)
 		before := s.state()
 		time.Sleep(30 * time.Minute)
@@ -121,7 +122,7 @@ func TestShutdown_ReturnsInAnyOrder(t *testing.T) {
 				s.powerUp(machine)
 				time.Sleep(2 * time.Minute)
 			}
-			require.Contains(s.t, s.awaitOperation(name, clusterstate.OperationCompleted).Message.String(), "3 of 3 etcd members are healthy", order)
+			require.Contains(s.t, display.Text(s.awaitOperation(name, clusterstate.OperationCompleted).Message), "3 of 3 etcd members are healthy", order)
 		}
 		s.awaitReady()
 		for _, repair := range []string{"reboot", "remove-member", "reset-ephemeral"} {
@@ -137,7 +138,7 @@ func TestShutdown_AgentsMachineIsLast(t *testing.T) {
 		name := s.signClusterShutdown(s.cluster)
 		op := s.awaitOperation(name, clusterstate.OperationShutDown)
 		require.Equal(s.t, own, s.calls("shutdown")[3])
-		require.Contains(s.t, op.Message.String(), own+" accepted the request but runs the agent")
+		require.Contains(s.t, display.Text(op.Message), own+" accepted the request but runs the agent")
 		require.Equal(s.t, "ShutDown", readout.Of(s.state().Ready).Reason)
 		time.Sleep(5 * time.Minute)
 		require.Empty(s.t, s.powered())
@@ -173,7 +174,7 @@ func TestShutdown_Pauses(t *testing.T) {
 			play(t, 1, 2, func(s *scenario) {
 				arrange(s)
 				op := s.awaitOperation(s.signClusterShutdown(s.cluster), clusterstate.OperationPaused)
-				require.Contains(s.t, op.Failure.String(), want)
+				require.Contains(s.t, display.Text(op.Failure), want)
 				require.Subset(s.t, s.powered(), []string{"cp-1", "w-2"})
 				require.Empty(s.t, s.state().ShutdownStage(), "alerts are not suspended")
 			})
@@ -200,7 +201,7 @@ func TestShutdown_StopsWhenThePowerHasReturned(t *testing.T) {
 		name := s.signClusterShutdown(s.cluster)
 		s.await("w-1 to be off", func(*clusterstate.State) bool { return !s.machine("w-1").Powered })
 		s.locked(func() { s.machine("cp-1").PowerCycle(); s.machine("cp-1").TouchedAt = time.Now() })
-		require.Contains(s.t, s.awaitOperation(name, clusterstate.OperationCancelled).Message.String(), "restarted before the shutdown had finished")
+		require.Contains(s.t, display.Text(s.awaitOperation(name, clusterstate.OperationCancelled).Message), "restarted before the shutdown had finished")
 		s.powerUpAll()
 		s.awaitReady()
 		require.Equal(s.t, []string{"w-1"}, s.calls("shutdown"))
@@ -211,7 +212,7 @@ func TestShutdown_DoesNotWaitForAClusterThatIsOff(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
 		s.locked(func() { s.machine("cp-1").PowerOff(); s.machine("cp-1").TouchedAt = time.Now() })
-		require.Contains(s.t, s.awaitOperation(s.signClusterShutdown(s.cluster), clusterstate.OperationRefused).Message.String(), "no machine was shut down")
+		require.Contains(s.t, display.Text(s.awaitOperation(s.signClusterShutdown(s.cluster), clusterstate.OperationRefused).Message), "no machine was shut down")
 		s.powerUpAll()
 		s.awaitStatus("cp-1", "^Ready")
 		require.Empty(s.t, s.calls("shutdown"))
@@ -242,15 +243,15 @@ func TestShutdown_DegradedCluster(t *testing.T) {
 	play(t, 3, 1, func(s *scenario) {
 		s.locked(func() { s.machine("cp-2").PowerOff(); s.machine("cp-2").TouchedAt = time.Now() })
 		name := s.signClusterShutdown(s.cluster)
-		require.Contains(s.t, s.awaitOperation(name, clusterstate.OperationShutDown).Message.String(), "already unreachable, and sent no request: cp-2")
+		require.Contains(s.t, display.Text(s.awaitOperation(name, clusterstate.OperationShutDown).Message), "already unreachable, and sent no request: cp-2")
 		s.powerUp("cp-1", "cp-3", "w-1")
-		require.Contains(s.t, s.awaitOperation(name, clusterstate.OperationCompleted).Message.String(), "2 of 3 etcd members are healthy")
+		require.Contains(s.t, display.Text(s.awaitOperation(name, clusterstate.OperationCompleted).Message), "2 of 3 etcd members are healthy")
 
 		// Without quorum there is no snapshot, and a cancel ends the wait for a machine early.
 		s.locked(func() { s.machine("cp-3").PowerOff(); s.machine("cp-3").TouchedAt = time.Now() })
 		name = s.signClusterShutdown(s.cluster)
 		op := s.awaitOperation(name, clusterstate.OperationShutDown)
-		require.Contains(s.t, op.Message.String(), "no snapshot was taken, because etcd did not respond")
+		require.Contains(s.t, display.Text(op.Message), "no snapshot was taken, because etcd did not respond")
 		s.powerUp("cp-1", "cp-2", "cp-3")
 		s.awaitCluster("w-1 is not back")
 		s.control(s.cluster, op, false, "")
@@ -306,10 +307,10 @@ func TestShutdown_AgentKilledOnABadDay(t *testing.T) {
 			first := s.hosts[0].process
 			killAtEffect(first, n)
 			name := s.signClusterShutdown(s.cluster)
-			require.Regexp(s.t, "sent no request: w-2; no snapshot was taken", s.awaitRest(name).Message.String())
+			require.Regexp(s.t, "sent no request: w-2; no snapshot was taken", display.Text(s.awaitRest(name).Message))
 			s.locked(func() { s.w.bucketDown = false })
 			s.power(true, "cp-1")
-			require.Contains(s.t, s.awaitOperation(name, clusterstate.OperationCompleted).Message.String(), "w-1 is not back")
+			require.Contains(s.t, display.Text(s.awaitOperation(name, clusterstate.OperationCompleted).Message), "w-1 is not back")
 			require.Equal(s.t, []string{"w-1", "cp-1"}, s.calls("shutdown"))
 			killed = first.isDead()
 			require.True(s.t, killed || n > 10, "the crash points were not reached")
@@ -321,7 +322,7 @@ func TestShutdown_AgentKilledOnABadDay(t *testing.T) {
 // powerCycleCluster sees a shutdown through despite an agent crash, and powers the cluster on again.
 func (s *scenario) powerCycleCluster(name string) {
 	s.t.Helper()
-	require.Empty(s.t, s.awaitRest(name).Failure.String())
+	require.Empty(s.t, display.Text(s.awaitRest(name).Failure))
 	time.Sleep(time.Minute)
 	require.Empty(s.t, s.powered())
 	s.powerUpAll()

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/test/model"
@@ -96,7 +97,7 @@ func TestBackup_WaitsForAPlannedReboot(t *testing.T) {
 		s.requireSuccess()
 		s.sleep(time.Minute)
 		backup := s.state().Backups[backupName]
-		require.Zero(s.t, backup.Failures, backup.LastError.String())
+		require.Zero(s.t, backup.Failures, display.Text(backup.LastError))
 		require.True(s.t, backup.LastSuccess.After(due))
 	}, withSlowEtcd, withBackups)
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc/codes"
 
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/statetest"
@@ -35,8 +36,8 @@ func TestStaging_RepairRebootRemovesAConfigThatWasOnlyStaged(t *testing.T) {
 
 		s.fleet.bad["clusters/prod/pool.yaml"] = fileWith(model.SettingStopsBoot)
 		op := s.awaitCompletedOrPaused(s.signAction("reboot", "w-1", ""))
-		require.Equal(s.t, clusterstate.OperationCompleted, op.Phase, op.Message.String())
-		require.Contains(s.t, op.Message.String(), "it does not have the config change in Git yet")
+		require.Equal(s.t, clusterstate.OperationCompleted, op.Phase, display.Text(op.Message))
+		require.Contains(s.t, display.Text(op.Message), "it does not have the config change in Git yet")
 		require.False(s.t, s.machine("w-1").Active.Has("files"))
 
 		// The rollout tests the new config, and rolls it back.
@@ -56,7 +57,7 @@ func TestStaging_SignedRebootBootsNoRevertedConfig(t *testing.T) {
 
 		clear(s.fleet.bad)
 		op := s.awaitCompletedOrPaused(s.signAction("reboot", "w-1", ""))
-		require.Equal(s.t, clusterstate.OperationCompleted, op.Phase, op.Message.String())
+		require.Equal(s.t, clusterstate.OperationCompleted, op.Phase, display.Text(op.Message))
 		require.Empty(s.t, s.having(model.SettingStopsBoot))
 		s.requireSuccess()
 	}, manualReboots)

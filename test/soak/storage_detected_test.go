@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/kube/storage"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
@@ -166,7 +167,7 @@ func TestRestore_AgentChecksLocalData(t *testing.T) {
 			require.True(s.t, s.restore(s.cluster, 0, ""))
 			s.runStorage(storage.LonghornAPI, "cp-1")
 			op := s.awaitOperation("op-1", clusterstate.OperationPaused)
-			require.Regexp(s.t, "^nothing was changed: .*last replica of 1 Longhorn volume.*--local-data-loss accepted", op.Failure.String())
+			require.Regexp(s.t, "^nothing was changed: .*last replica of 1 Longhorn volume.*--local-data-loss accepted", display.Text(op.Failure))
 			s.storage(func(st *model.Storage) { require.False(s.t, st.Nodes["cp-1"].DiskChanged) })
 
 			s.control(s.cluster, op, false, "")

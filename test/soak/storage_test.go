@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/kube/storage"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/readout"
@@ -111,7 +112,7 @@ func TestStorage_Removal(t *testing.T) {
 		s.installStorage("longhorn: {}, rookCeph: {}")
 		s.setObject("Pod", "{metadata: {labels: {ceph-osd-id: '3'}}, spec: {nodeName: w-1}}")
 		op := s.awaitOperation(s.signAction("remove", "w-1", ""), clusterstate.OperationPaused)
-		require.Contains(s.t, op.Failure.String(), "w-1 still has Ceph OSDs (osd.3)")
+		require.Contains(s.t, display.Text(op.Failure), "w-1 still has Ceph OSDs (osd.3)")
 		s.setObject("Pod", "")
 		s.control(s.cluster, op, true, "")
 		s.awaitOperation(op.Name, clusterstate.OperationCompleted)
@@ -174,7 +175,7 @@ func TestStorage_AgentKilled(t *testing.T) {
 					})
 					if op := s.state().Operations[0]; op.Phase == clusterstate.OperationPaused {
 						// The agent died between the intent and the reboot, which is never sent again.
-						require.Contains(s.t, op.Failure.String(), "did not reboot")
+						require.Contains(s.t, display.Text(op.Failure), "did not reboot")
 						s.control(s.cluster, op, false, "")
 						want = clusterstate.OperationCancelled
 					}
@@ -207,7 +208,7 @@ func TestStorage_LastReplicaStopsBeforeTheCordon(t *testing.T) {
 		s.installStorage("longhorn: {}")
 		s.setObject("Replica", replica)
 		op := s.awaitOperation(s.signAction("reboot", "w-1", ""), clusterstate.OperationPaused)
-		require.Regexp(s.t, "last replica of db.*node-drain-policy", op.Failure.String())
+		require.Regexp(s.t, "last replica of db.*node-drain-policy", display.Text(op.Failure))
 		require.Empty(s.t, s.journal("cordon"))
 		s.storage(func(st *model.Storage) { st.Objects["Setting"] = "value: allow-if-replica-is-stopped" })
 		s.control(s.cluster, op, true, "")

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/kube/storage"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/readout"
@@ -77,7 +78,7 @@ func TestStorage_RejoinMovesALastReplica(t *testing.T) {
 			rejoin, first := s.follow("etcd rejoin cp-3"), s.hosts[0].process
 			killAtEffect(first, n)
 			if op := s.awaitCompletedOrPaused(rejoin); op.Phase == clusterstate.OperationPaused {
-				require.Contains(t, op.Message.String(), "then sign a new one with 'ichor etcd rejoin cp-3'")
+				require.Contains(t, display.Text(op.Message), "then sign a new one with 'ichor etcd rejoin cp-3'")
 				s.control(s.cluster, op, false, "")
 				s.awaitOperation(rejoin, clusterstate.OperationCancelled)
 				rejoin = s.follow("etcd rejoin cp-3")

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
@@ -226,8 +227,8 @@ func TestStranding_SignedUpgradePauses(t *testing.T) {
 		s.signUpgrade(s.cluster, "w-1", "")
 		s.sleep(2 * trialRest)
 		op := s.state().Operations[0]
-		require.Equal(s.t, clusterstate.OperationPaused, op.Phase, op.Message.String())
-		require.Contains(s.t, op.Message.String(), "--skip-gates")
+		require.Equal(s.t, clusterstate.OperationPaused, op.Phase, display.Text(op.Message))
+		require.Contains(s.t, display.Text(op.Message), "--skip-gates")
 	}, withPools)
 }
 

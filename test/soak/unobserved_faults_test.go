@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/statefile/clusterstate"
 )
 
@@ -21,7 +22,7 @@ func TestUnobserved_EtcdHangsAfterDefragmentation(t *testing.T) {
 		name := s.signAction("etcd-defrag", "cp-2", "")
 		s.awaitCall("defragment", "cp-2")
 		require.Equal(s.t, "Degraded machine/cp-2", s.problems())
-		require.Contains(s.t, s.awaitOperation(name, clusterstate.OperationRunning).Message.String(), "waiting for etcd on cp-2 to respond")
+		require.Contains(s.t, display.Text(s.awaitOperation(name, clusterstate.OperationRunning).Message), "waiting for etcd on cp-2 to respond")
 		s.hang("", "cp-2")
 		s.awaitOperation(name, clusterstate.OperationCompleted)
 	}, judgingReports, func(s *scenario) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/statetest"
@@ -136,7 +137,7 @@ func TestBootEntry_ReadOutranksTheOperator(t *testing.T) {
 		s.awaitCluster("^InstallFailed")
 		s.breakImage(":v1.13.7", 0)
 		refused := s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", bootEntryChecked), clusterstate.OperationPaused)
-		require.Contains(s.t, refused.Message.String(), "press Shift+D")
+		require.Contains(s.t, display.Text(refused.Message), "press Shift+D")
 		s.control(s.cluster, refused, false, "")
 
 		s.atConsole("cp-1", (*model.Machine).SelectDefaultEntry)
@@ -218,7 +219,7 @@ func TestBootEntry_SignedRebootNeedsSkipGates(t *testing.T) {
 		for action, more := range map[string]string{"reboot": "", "etcd-rejoin": "    confirm: cp-1\n"} {
 			name := s.signAction(action, "cp-1", more)
 			s.awaitOperation(name, clusterstate.OperationPaused)
-			require.Regexp(t, "the default boot entry .* press Shift", s.operationNamed(name).Message.String())
+			require.Regexp(t, "the default boot entry .* press Shift", display.Text(s.operationNamed(name).Message))
 			s.typed("ichor operation cancel " + name)
 			s.awaitOperation(name, clusterstate.OperationCancelled)
 		}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
@@ -40,6 +41,6 @@ func TestUpgrade_SignedRebootsThroughTheFirmware(t *testing.T) {
 		s.bump("v1.13.7", "v1.36.2")
 		s.awaitCluster("UpgradePending")
 		op := s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", ""), clusterstate.OperationPaused)
-		require.Contains(s.t, op.Message.String(), "cp-1 is unreachable")
+		require.Contains(s.t, display.Text(op.Message), "cp-1 is unreachable")
 	}, withReboots("manual"))
 }

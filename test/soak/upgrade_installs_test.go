@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/readout"
@@ -63,7 +64,7 @@ func TestUpgrade_KeepsTheWayBack(t *testing.T) {
 				const remedy = "talosctl -n 10.0.1.11 rollback.*ichor node upgrade cp-1 --boot-entry-checked"
 				require.Regexp(s.t, remedy, statetest.Message(s.state().Ready))
 				refused := s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", ""), clusterstate.OperationPaused)
-				require.Regexp(s.t, remedy, refused.Message.String())
+				require.Regexp(s.t, remedy, display.Text(refused.Message))
 				s.control(s.cluster, refused, false, "")
 
 				s.breakImage(":v1.13.7", 0)
@@ -98,7 +99,7 @@ func TestUpgrade_InstallsWhatTheRegistryHasNow(t *testing.T) {
 		s.awaitCluster("^InstallFailed")
 		s.breakImage(":v1.13.7", 0) // The workers have pulled the broken image ahead.
 		op := s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", ""), clusterstate.OperationCompleted)
-		require.Regexp(s.t, "sha256:[0-9a-f]{64}", op.Message.String())
+		require.Regexp(s.t, "sha256:[0-9a-f]{64}", display.Text(op.Message))
 		s.awaitUpgraded()
 		require.Equal(s.t, []string{"cp-1", "cp-1", "w-1", "w-2"}, s.calls("install"))
 	})
@@ -141,7 +142,7 @@ func TestUpgrade_OneCallNeedsTheInstallersResult(t *testing.T) {
 				time.Sleep(15 * time.Minute)
 				op := s.state().Operations[0]
 				require.Equal(s.t, clusterstate.OperationPaused, op.Phase, name)
-				require.Contains(s.t, op.Message.String(), want)
+				require.Contains(s.t, display.Text(op.Message), want)
 				require.Contains(s.t, s.conditions(), "UpgradePending")
 
 				s.control(s.cluster, op, false, "")

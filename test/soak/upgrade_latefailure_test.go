@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
@@ -44,7 +45,7 @@ func TestUpgrade_LateFailureKeepsTheWayBack(t *testing.T) {
 				time.Sleep(15 * time.Minute)
 				require.Contains(s.t, s.conditions(), "BootEntryUnknown")
 				refused := s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", ""), clusterstate.OperationPaused)
-				require.Regexp(s.t, "talosctl -n 10.0.1.11 rollback.*ichor node upgrade cp-1 --boot-entry-checked", refused.Message.String())
+				require.Regexp(s.t, "talosctl -n 10.0.1.11 rollback.*ichor node upgrade cp-1 --boot-entry-checked", display.Text(refused.Message))
 				s.control(s.cluster, refused, false, "")
 				require.Len(s.t, s.journal("install", "legacy-upgrade", "reboot"), 1)
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 )
@@ -34,7 +35,7 @@ func TestUpgrade_RetryKeepsLastWorkingBootEntry(t *testing.T) {
 	play(t, 1, 2, func(s *scenario) {
 		s.bump("v1.13.7", "v1.36.2")
 		s.stopAtWorker(":v1.13.7")
-		require.Contains(s.t, s.awaitOperation(s.signUpgrade(s.cluster, "w-1", ""), clusterstate.OperationPaused).Message.String(), "last working")
+		require.Contains(s.t, display.Text(s.awaitOperation(s.signUpgrade(s.cluster, "w-1", ""), clusterstate.OperationPaused).Message), "last working")
 		require.Equal(s.t, []string{"cp-1", "w-1"}, s.calls("install"))
 	})
 }

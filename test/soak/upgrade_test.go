@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/mod/semver"
 
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
@@ -260,8 +261,8 @@ func TestUpgrade_DowngradeNeedsSignatureAndReadableEtcd(t *testing.T) {
 		s.bump("v1.14.1", "v1.36.2")
 		s.awaitUpgraded()
 		s.bump("v1.13.6", "v1.36.2")
-		require.Contains(s.t, s.awaitOperation(s.signUpgrade(s.cluster, "w-1", ""), clusterstate.OperationPaused).Message.String(), "--allow-downgrade")
-		require.Contains(s.t, s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", allow), clusterstate.OperationPaused).Message.String(), "cannot read storage version v3.7")
+		require.Contains(s.t, display.Text(s.awaitOperation(s.signUpgrade(s.cluster, "w-1", ""), clusterstate.OperationPaused).Message), "--allow-downgrade")
+		require.Contains(s.t, display.Text(s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", allow), clusterstate.OperationPaused).Message), "cannot read storage version v3.7")
 		s.awaitOperation(s.signUpgrade(s.cluster, "w-1", allow), clusterstate.OperationCompleted)
 		require.Equal(s.t, "v1.14.1 v1.13.6 v1.14.1", s.each(talosOf))
 	})

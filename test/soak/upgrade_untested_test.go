@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/machineconfig/talosrelease"
 	"ichor.maesh.dev/test/model"
@@ -51,7 +52,7 @@ func TestUpgrade_UntestedVersionOnSignedWorkerNeedsSnapshot(t *testing.T) {
 	play(t, 1, 2, func(s *scenario) {
 		s.locked(func() { s.machine("cp-1").Inject(model.Fault{Method: "EtcdSnapshot", Kind: model.EndEarly}) })
 		s.bumpToUntested()
-		require.Regexp(s.t, "cannot take the snapshot.*; repair the backup, then resume", s.awaitOperation(s.signUpgrade(s.cluster, "w-1", ""), clusterstate.OperationPaused).Message.String())
+		require.Regexp(s.t, "cannot take the snapshot.*; repair the backup, then resume", display.Text(s.awaitOperation(s.signUpgrade(s.cluster, "w-1", ""), clusterstate.OperationPaused).Message))
 		require.Empty(s.t, s.calls("install"))
 	}, atLatestTalos, withBackups, manualReboots)
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/report/status"
@@ -212,7 +213,7 @@ func TestOperation_SurvivesOneFailedRead(t *testing.T) {
 						*o = talos.Observation{At: o.At, Problem: "reading its stage: context deadline exceeded"}
 					})
 					op := s.awaitCompletedOrPaused(name)
-					require.Equal(t, clusterstate.OperationCompleted, op.Phase, op.Message.String())
+					require.Equal(t, clusterstate.OperationCompleted, op.Phase, display.Text(op.Message))
 				}, unreported)
 			})
 		}

@@ -30,7 +30,7 @@ type backupView struct {
 	// NoNext is why the schedule is not followed, or empty.
 	NoNext                      string
 	Failures                    int
-	Drill                       *clusterstate.BackupDrill
+	Drill                       *status.Drill
 	DrillAt                     instant
 	LastRequest, PendingRequest *requestView
 

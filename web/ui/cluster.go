@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/schema"
@@ -33,7 +34,7 @@ type clusterView struct {
 	Findings, Ignored      excerpt
 	Health                 status.Health
 	Sync                   status.Sync
-	Freeze                 *clusterstate.Freeze
+	Freeze                 *status.Freeze
 	HealthBadge, SyncBadge badge
 	// FailedSince is the last successful commit if any of the many after it may have failed.
 	FailedSince string
@@ -51,7 +52,7 @@ type clusterView struct {
 	Backups []backupSummary
 	CAs     []caRow
 	// Lock and Waiting are nil unless the cluster lock is held or a call is unresolved.
-	Lock                    *clusterstate.Lock
+	Lock                    *status.Lock
 	Waiting                 *status.IntentStatus
 	LockSince, WaitingSince instant
 	// Call is the action of Waiting in words.
@@ -169,7 +170,7 @@ func newMachineRow(c *status.ClusterStatus, m *status.MachineStatus) machineRow 
 		row.Role = "Worker"
 	}
 	if !m.Ready {
-		row.Message = m.Diagnose().Cause() // Its own page has the remedies.
+		row.Message = display.Cause(m.Diagnose()) // Its own page has the remedies.
 	} else if awaitsUpgrade(m) {
 		row.Status = badge{"UpgradePending", toneIdle}
 	}

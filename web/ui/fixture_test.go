@@ -176,7 +176,7 @@ func healthy(name string, workers int) status.ClusterStatus {
 	c.Operations[2].Reason = "Replace a fan"
 	b := status.BackupStatus{
 		Name: "hourly", Ready: true, Reason: "Succeeded", LastSuccess: ago(20 * time.Minute), Destination: "s3://talos-backups/" + name + " (on s3.example.com)",
-		Schedule: "0 * * * *", Retention: &clusterstate.BackupRetention{KeepLast: 24, KeepDaily: 7}, Drill: &clusterstate.BackupDrill{At: noon.Add(-2 * time.Hour), Passed: true, Keys: 4182},
+		Schedule: "0 * * * *", Retention: &clusterstate.BackupRetention{KeepLast: 24, KeepDaily: 7}, Drill: &status.Drill{At: noon.Add(-2 * time.Hour), Passed: true, Keys: 4182},
 		LastRequest: &status.BackupRequestStatus{Operation: request.Name, Digest: request.Digest, Phase: request.Phase, Signer: request.Signer, RequestedAt: request.FirstSeen},
 	}
 	for n := range 24 {

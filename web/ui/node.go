@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/internal/helper/xslices"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/report/status"
@@ -74,7 +75,7 @@ func (s *Site) nodePage(p *page, r *http.Request, c *status.ClusterStatus) {
 		p.notFound("Machine", name)
 		return
 	}
-	v := nodeView{nodeHeader: s.newNodeHeader(c, m, ""), Withheld: withheld(c, m), Machine: *m, Cause: countDown(m.Diagnose().Cause(), c.MachineDeadline(*m), p.now)}
+	v := nodeView{nodeHeader: s.newNodeHeader(c, m, ""), Withheld: withheld(c, m), Machine: *m, Cause: countDown(display.Cause(m.Diagnose()), c.MachineDeadline(*m), p.now)}
 	v.Remedies = machineRemedies(c, name, reason.Status.Of(m.Reason), m.Diagnose())
 	var shown []remedy.Remedy
 	if !m.Ready && !p.Cluster.Stale {
@@ -96,7 +97,7 @@ func (s *Site) nodePage(p *page, r *http.Request, c *status.ClusterStatus) {
 			}
 		case condition.Status:
 			row.Status = badgeOf(reason.Condition, false, condition.Type)
-			row.Message = condition.Diagnose().Cause()
+			row.Message = display.Cause(condition.Diagnose())
 			if condition.Type == "Down" && c.Explains(*m) {
 				row.Message = ""
 			} else {

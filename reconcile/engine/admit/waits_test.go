@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/problem/diag"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/engine/admit"
@@ -67,7 +68,7 @@ func TestEveryWait_HasALimitOrAnExit(t *testing.T) {
 			d.Next.Operations = []*clusterstate.OperationState{op}
 			ops.Pause(d, op, diag.New("the cause"))
 			ends := slices.ContainsFunc(op.Message.Remedies(), func(r remedy.Remedy) bool { return r.Runs("ichor", "operation", "resume", "op-1") })
-			require.True(t, ends && hasHarmlessExit(op.Message), "a paused %s %s: %s", kind.Kind, kind.Action, op.Message.String())
+			require.True(t, ends && hasHarmlessExit(op.Message), "a paused %s %s: %s", kind.Kind, kind.Action, display.Text(op.Message))
 		}
 	}
 }

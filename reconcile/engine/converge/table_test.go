@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/reconcile/engine/activity"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
@@ -49,11 +50,11 @@ func TestQueued_LockHolderYieldsOnlyToAPlannedCall(t *testing.T) {
 	d := &steps.Decision{In: &core.Input{}, Next: &clusterstate.State{
 		Lock: &clusterstate.Lock{Holder: core.LockUpgrade}, Flights: statetest.RollingOut(&clusterstate.RolloutState{Phase: clusterstate.PhaseDrain}),
 	}}
-	require.Empty(t, d.Queued(activity.Upgrade).String())
-	require.Empty(t, d.Queued(activity.FirstConfig).String())
-	require.Contains(t, d.Queued(activity.Rollout).String(), "the cluster lock is held by upgrade")
+	require.Empty(t, display.Text(d.Queued(activity.Upgrade)))
+	require.Empty(t, display.Text(d.Queued(activity.FirstConfig)))
+	require.Contains(t, display.Text(d.Queued(activity.Rollout)), "the cluster lock is held by upgrade")
 	d.Plan.Actions = []core.Action{{Kind: core.ActUncordon}}
 	for _, r := range table {
-		require.NotEmpty(t, d.Queued(r.work).String(), r.work)
+		require.NotEmpty(t, display.Text(d.Queued(r.work)), r.work)
 	}
 }

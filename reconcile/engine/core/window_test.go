@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
 )
@@ -23,7 +24,7 @@ func utc(text string) time.Time {
 func calendarWait(rollout schema.RolloutSpec, now, latest time.Time) string {
 	in := &Input{Now: now, Cluster: Cluster{Object: &schema.TalosCluster{Spec: schema.ClusterSpec{Rollout: rollout}}}}
 	_, what := in.CalendarWait(&clusterstate.State{Latest: latest})
-	return what.String()
+	return display.Text(what)
 }
 
 func TestCalendarWait_TimeZones(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/internal/helper/fact"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/talos/render"
 )
 
@@ -82,7 +83,7 @@ func TestClassify(t *testing.T) {
 			want.Reboot = []string{c.field}
 		case AtUpgrade, Never:
 			want.Deferred = []string{c.field}
-			require.Contains(t, Explain(c.when, want.Deferred).String(), c.field)
+			require.Contains(t, display.Text(Explain(c.when, want.Deferred)), c.field)
 			require.NotEqual(t, Hash(from, c.field), Hash(to, c.field))
 		}
 		got, err := Classify(from, to, "v1.13.6")

@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/kube"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/ops"
 	"ichor.maesh.dev/schema"
@@ -36,7 +37,7 @@ func TestOnlyAWipeOfItsOwnIsCalledOne(t *testing.T) {
 			seen.Disks = []talos.Disk{{Path: "/dev/vda", Contents: []string{test.holds}}}
 		})
 		m := ops.NextRemove(s)
-		require.Contains(t, m.Done.String(), test.says)
+		require.Contains(t, display.Text(m.Done), test.says)
 		require.True(t, s.Next.Machines["cp-3"].Removed)
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/problem/diag"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/ops"
 	"ichor.maesh.dev/recovery"
@@ -64,12 +65,12 @@ func TestARestoreThatMustNotBeginSaysWhyAndThatNothingWasChanged(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := decidetest.Restorable()
 			refuse, _ := ops.RefuseRestore(s)
-			require.Empty(t, refuse.String(), "before it is spoilt")
+			require.Empty(t, display.Text(refuse), "before it is spoilt")
 			test.spoil(s, s.Spec.EtcdRestore)
 			refuse = s.RefuseRestore()
-			require.Contains(t, refuse.String(), test.says)
+			require.Contains(t, display.Text(refuse), test.says)
 			if checked, _ := ops.RefuseRestore(s); checked != diag.None {
-				require.Equal(t, ops.NothingChanged+refuse.String(), checked.String())
+				require.Equal(t, ops.NothingChanged+display.Text(refuse), display.Text(checked))
 			}
 		})
 	}
@@ -131,30 +132,30 @@ func TestOneLookNeitherRefusesARestoreNorHasAllWiped(t *testing.T) {
 			s := decidetest.Restorable()
 			test.spoil(s)
 			refuse, wait := ops.RefuseRestore(s)
-			require.Empty(t, refuse.String()+wait.String(), "it begins, which changes nothing")
+			require.Empty(t, display.Text(refuse)+display.Text(wait), "it begins, which changes nothing")
 			s.Op.Step, s.Op.StepSince = ops.StepPreparing, s.In.Now.Add(-time.Hour)
 			m := ops.NextRestore(s)
-			require.Contains(t, m.Wait.String(), test.waits)
+			require.Contains(t, display.Text(m.Wait), test.waits)
 			require.Equal(t, ops.StepLooking, m.Step, "however long it was prepared before")
 			require.Nil(t, s.Plan.Restore)
 
 			s.Op.Step, s.Op.StepSince = m.Step, s.In.Now.Add(-s.In.Timing.Patience+time.Second)
-			require.Contains(t, ops.NextRestore(s).Wait.String(), test.waits)
+			require.Contains(t, display.Text(ops.NextRestore(s).Wait), test.waits)
 			s.Op.StepSince = s.In.Now.Add(-s.In.Timing.Patience)
 			m = ops.NextRestore(s)
 			if test.after == "gentle" {
-				require.Empty(t, m.Pause.String(), "it may be off for good")
+				require.Empty(t, display.Text(m.Pause), "it may be off for good")
 				way, why := s.Way()
-				require.Empty(t, why.String())
+				require.Empty(t, display.Text(why))
 				require.NotEmpty(t, way.Holder)
 				return
 			}
 			if test.after != "" {
-				require.Contains(t, m.Pause.String(), ops.NothingChanged)
-				require.Contains(t, m.Pause.String(), test.after)
+				require.Contains(t, display.Text(m.Pause), ops.NothingChanged)
+				require.Contains(t, display.Text(m.Pause), test.after)
 				return
 			}
-			require.Empty(t, m.Pause.String())
+			require.Empty(t, display.Text(m.Pause))
 			way, _ := s.Way()
 			require.Empty(t, way.Holder)
 		})
@@ -163,11 +164,11 @@ func TestOneLookNeitherRefusesARestoreNorHasAllWiped(t *testing.T) {
 		s := decidetest.Restorable()
 		decidetest.SilenceMachine(s, "cp-3")
 		s.Spec.EtcdRestore.Confirm = "staging"
-		require.Contains(t, ops.NextRestore(s).Pause.String(), "a restore must set confirm: prod")
+		require.Contains(t, display.Text(ops.NextRestore(s).Pause), "a restore must set confirm: prod")
 		s = decidetest.Restorable()
 		s.Spec.EtcdRestore.ControlPlanes["cp-3"] = "other"
 		decidetest.ChangeSeen(s, "cp-2", func(seen *core.Seen) { seen.Etcd.ServiceHealthy = fact.No })
-		require.Contains(t, ops.NextRestore(s).Pause.String(), "Git declares uuid-cp-3")
+		require.Contains(t, display.Text(ops.NextRestore(s).Pause), "Git declares uuid-cp-3")
 	})
 }
 
@@ -199,14 +200,14 @@ func TestWhoIsWipedAndWhoRecovers(t *testing.T) {
 				decidetest.ChangeSeen(s, name, func(seen *core.Seen) { seen.Etcd.Members = nil })
 				s.Next.Machines[name].MemberID = "1"
 			}
-			require.Empty(t, s.RefuseRestore().String())
+			require.Empty(t, display.Text(s.RefuseRestore()))
 		}, "cp-2", "", 3},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := decidetest.Restorable()
 			test.change(s, s.Spec.EtcdRestore)
 			way, why := s.Way()
-			require.Empty(t, why.String())
+			require.Empty(t, display.Text(why))
 			require.Equal(t, []string{test.target, test.holder}, []string{way.Target, way.Holder})
 			require.Len(t, way.Machines, test.machines)
 		})
@@ -232,8 +233,8 @@ func TestARestoreSaysHowItStandsAndKeepsItsLockPastItsMarker(t *testing.T) {
 			test.view.Digest = s.Op.Digest
 			s.In.Restore = &test.view
 			m := ops.NextRestore(s)
-			require.Contains(t, m.Wait.String(), test.wait)
-			require.Contains(t, m.Pause.String(), test.pause)
+			require.Contains(t, display.Text(m.Wait), test.wait)
+			require.Contains(t, display.Text(m.Pause), test.pause)
 			require.Equal(t, test.done, m.Done != diag.None)
 			require.Equal(t, test.ordered, s.Plan.Restore != nil)
 			require.Equal(t, test.marked, s.Op.Marked)
@@ -251,19 +252,19 @@ func TestWhatAnAgentThatDiedMayHaveMarkedIsLookedForBeforeARestoreIsRefused(t *t
 	decidetest.SilenceMachine(s, "cp-3")
 	s.Op.Step, s.Op.StepSince = ops.StepLooking, s.In.Now.Add(-time.Hour)
 	m := ops.NextRestore(s)
-	require.Contains(t, m.Pause.String(), ops.NothingChanged, "nothing was begun: it is refused")
+	require.Contains(t, display.Text(m.Pause), ops.NothingChanged, "nothing was begun: it is refused")
 	require.Nil(t, s.Plan.Restore)
 
 	s.Op.Sent = map[string]int{ops.SentRestore: 1}
 	m = ops.NextRestore(s)
-	require.Empty(t, m.Pause.String())
+	require.Empty(t, display.Text(m.Pause))
 	require.NotNil(t, s.Plan.Restore)
-	require.Contains(t, s.Plan.Restore.Refuse.String(), "if it is permanently down, cancel this operation, then sign a restore with --without")
-	require.NotContains(t, s.Plan.Restore.Refuse.String(), ops.NothingChanged)
+	require.Contains(t, display.Text(s.Plan.Restore.Refuse), "if it is permanently down, cancel this operation, then sign a restore with --without")
+	require.NotContains(t, display.Text(s.Plan.Restore.Refuse), ops.NothingChanged)
 
-	s.In.Restore = &core.RestoreView{Digest: s.Op.Digest, Problem: s.Plan.Restore.Refuse.String()}
+	s.In.Restore = &core.RestoreView{Digest: s.Op.Digest, Problem: display.Text(s.Plan.Restore.Refuse)}
 	m = ops.NextRestore(s)
-	require.Contains(t, m.Pause.String(), ops.NothingChanged, "there was no marker")
+	require.Contains(t, display.Text(m.Pause), ops.NothingChanged, "there was no marker")
 }
 
 func TestTheMachineThatTheAgentRunsOnIsFoundByWhatItsNodeIsCalled(t *testing.T) {
@@ -406,22 +407,22 @@ func TestARestoreLeavesNoControlPlaneBehindWithTheOldEtcdsData(t *testing.T) {
 			decidetest.LookAgain(s)
 			refuse, _ := ops.RefuseRestore(s)
 			if test.atOnce {
-				require.Contains(t, refuse.String(), test.says)
+				require.Contains(t, display.Text(refuse), test.says)
 				return
 			}
-			require.Empty(t, refuse.String(), "etcd gives no list: another look is waited for")
+			require.Empty(t, display.Text(refuse), "etcd gives no list: another look is waited for")
 			s.Op.Step, s.Op.StepSince = ops.StepLooking, s.In.Now.Add(-s.In.Timing.Patience+time.Second)
-			require.NotEmpty(t, ops.NextRestore(s).Wait.String())
+			require.NotEmpty(t, display.Text(ops.NextRestore(s).Wait))
 			s.Op.Sent, s.Plan.Backups = nil, nil // That decision is not stored.
 			s.Op.StepSince = s.In.Now.Add(-s.In.Timing.Patience)
 			m := ops.NextRestore(s)
 			if test.says != "" {
-				require.Contains(t, m.Pause.String(), ops.NothingChanged)
-				require.Contains(t, m.Pause.String(), test.says)
+				require.Contains(t, display.Text(m.Pause), ops.NothingChanged)
+				require.Contains(t, display.Text(m.Pause), test.says)
 				require.Nil(t, s.Plan.Restore)
 				return
 			}
-			require.Empty(t, m.Pause.String())
+			require.Empty(t, display.Text(m.Pause))
 			storeRequested(s)
 			require.Len(t, s.Plan.Restore.Machines, test.on)
 			require.Empty(t, s.Plan.Restore.Holder)
@@ -436,16 +437,16 @@ func TestAHeldControlPlaneIsRestoredWithTheOthersAndRemovedAfterwards(t *testing
 	remove := s
 	remove.Spec = schema.OperationSpec{Node: &schema.NodeOperation{MachineRef: schema.MachineRef{Name: "cp-5", UUID: "uuid-cp-5"}, Action: schema.ActionRemove, Confirm: "cp-5"}}
 	refuse, _ := ops.RefuseRemove(remove)
-	require.Contains(t, refuse.String(), "no control plane returns a member list")
+	require.Contains(t, display.Text(refuse), "no control plane returns a member list")
 
 	s.Op.Step, s.Op.StepSince = ops.StepLooking, s.In.Now.Add(-s.In.Timing.Patience)
-	require.Contains(t, ops.NextRestore(s).Pause.String(), "raise spec.controlPlane.count (now 3, which holds it back) in the TalosCluster to 5")
+	require.Contains(t, display.Text(ops.NextRestore(s).Pause), "raise spec.controlPlane.count (now 3, which holds it back) in the TalosCluster to 5")
 	require.Nil(t, s.Plan.Restore)
 
 	s.In.Cluster.Object.Spec.ControlPlane.Count = 5
 	decidetest.LookAgain(s)
 	s.Op.Step, s.Op.Pause = ops.StepLooking, 1
-	require.Empty(t, ops.NextRestore(s).Pause.String())
+	require.Empty(t, display.Text(ops.NextRestore(s).Pause))
 	storeRequested(s)
 	require.Len(t, s.Plan.Restore.Machines, 5)
 
@@ -460,9 +461,9 @@ func TestAHeldControlPlaneIsRestoredWithTheOthersAndRemovedAfterwards(t *testing
 	}
 	s.In.Cluster.Object.Spec.ControlPlane.Count = 3
 	decidetest.LookAgain(s)
-	require.Contains(t, s.Decision.Held["cp-5"].Cause(), "count is 3")
+	require.Contains(t, display.Cause(s.Decision.Held["cp-5"]), "count is 3")
 	refuse, wait := ops.RefuseRemove(remove)
-	require.Empty(t, refuse.String()+wait.String())
+	require.Empty(t, display.Text(refuse)+display.Text(wait))
 }
 
 func TestRestore_SignedTarget(t *testing.T) {
@@ -486,12 +487,12 @@ func TestRestore_SignedTarget(t *testing.T) {
 				decidetest.ChangeSeen(s, "cp-2", func(seen *core.Seen) { seen.Etcd.ServiceHealthy = fact.No })
 			}
 			if test.refusal != "" {
-				require.Contains(t, s.RefuseRestore().String(), test.refusal)
+				require.Contains(t, display.Text(s.RefuseRestore()), test.refusal)
 				refuse, _ := ops.RefuseRestore(s)
 				require.Equal(t, test.unhealthy, refuse == diag.None, "an unhealthy etcd is waited for first")
 				return
 			}
-			require.Empty(t, s.RefuseRestore().String())
+			require.Empty(t, display.Text(s.RefuseRestore()))
 			way, _ := s.Way()
 			require.Equal(t, []string{test.target, test.holder}, []string{way.Target, way.Holder})
 		})
@@ -531,11 +532,11 @@ func TestWhenARestoreCanBeCancelled(t *testing.T) {
 			require.Equal(t, core.OperationLock("d1"), s.Next.Lock.Holder, "the lock stays with the restore")
 			if !test.turns {
 				require.Equal(t, clusterstate.OperationRefused, control.Phase)
-				require.Contains(t, control.Message.String(), test.says)
+				require.Contains(t, display.Text(control.Message), test.says)
 				require.Equal(t, test.op.Cancelling, op.Cancelling)
 				return
 			}
-			require.Equal(t, clusterstate.OperationCompleted, control.Phase, control.Message.String())
+			require.Equal(t, clusterstate.OperationCompleted, control.Phase, display.Text(control.Message))
 			require.True(t, op.Cancelling)
 			require.Equal(t, clusterstate.OperationRunning, op.Phase)
 

@@ -9,6 +9,7 @@ import (
 
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/kube/workload"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/reconcile/engine/regression"
 	"ichor.maesh.dev/statefile/clusterstate"
 )
@@ -105,7 +106,7 @@ func TestCompareNode(t *testing.T) {
 			test.events.happen(w)
 			got := ""
 			for _, f := range w.scene().CompareNode(w.place, machine) {
-				got += f.Message.String()
+				got += display.Text(f.Message)
 			}
 			require.Equal(t, test.want, got)
 		})

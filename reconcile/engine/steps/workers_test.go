@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/problem/diag"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
@@ -30,7 +31,7 @@ func TestRemedies_OmitRemovalDuringTry(t *testing.T) {
 			silent.Metadata.Name, silent.Spec.Role, silent.Spec.Approved = "a", schema.RoleWorker, true
 			in := &core.Input{State: &c.state, Cluster: core.Cluster{Object: &schema.TalosCluster{}, Machines: []*schema.TalosMachine{silent}}}
 			etcd := core.EtcdView{Members: []talos.EtcdMember{{ID: 1}}, Machine: map[uint64]string{1: "a"}}
-			for _, remedy := range []string{TooManyWorkersDown(&Decision{In: in, Next: in.State}, "b", false).String(), core.DeadMemberHint(in, etcd).String()} {
+			for _, remedy := range []string{display.Text(TooManyWorkersDown(&Decision{In: in, Next: in.State}, "b", false)), display.Text(core.DeadMemberHint(in, etcd))} {
 				if c.removal {
 					require.Contains(t, remedy, "remove a --gone")
 				} else {

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/internal/helper/fact"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
@@ -60,7 +61,7 @@ func TestKubernetesObjection(t *testing.T) {
 		"newer than the API server": {"cp-1", render.Kubelet, "kubelet:v1.36.0"},
 		"upgrade Talos first":       {"cp-1", render.Kubelet, "kubelet:v1.38.0"},
 	} {
-		require.Regexp(t, want, kubernetesObjection(d, []change{step}).Message.String())
+		require.Regexp(t, want, display.Text(kubernetesObjection(d, []change{step}).Message))
 	}
 }
 
@@ -80,7 +81,7 @@ func TestCheckJoin(t *testing.T) {
 		d, m := decisionWith(c.target)
 		seen := core.Seen{Observation: talos.Observation{TalosVersion: c.booted, Preinstalled: c.diskImage}}
 		seen.Config.Installer.Version, seen.Config.NeedsTalos = c.target, c.needs
-		require.Regexp(t, c.want, CheckJoin(d, m, seen).Message.String(), "%+v", c)
+		require.Regexp(t, c.want, display.Text(CheckJoin(d, m, seen).Message), "%+v", c)
 	}
 }
 
@@ -99,7 +100,7 @@ func TestCheckJoin_BootedTalosValidatesKubernetes(t *testing.T) {
 		seen := core.Seen{Observation: talos.Observation{TalosVersion: c.booted, Preinstalled: c.diskImage}}
 		seen.Config.Installer.Version, seen.Config.NeedsTalos = "v1.14.1", talosrelease.Oldest
 		seen.Config.Targets.Kubelet = "kubelet:v1.36.2"
-		require.Regexp(t, c.want, CheckJoin(d, m, seen).Message.String(), "%+v", c)
+		require.Regexp(t, c.want, display.Text(CheckJoin(d, m, seen).Message), "%+v", c)
 	}
 }
 

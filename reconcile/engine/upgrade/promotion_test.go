@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
@@ -53,7 +54,7 @@ func TestSoakWait(t *testing.T) {
 					Machines: map[string]*clusterstate.MachineState{"a": {TalosVersion: c.controlPlanes[0]}, "b": {TalosVersion: c.controlPlanes[1]}}}}
 			d.In.Promotion().Upstream = &core.Upstream{Soaks: &clusterstate.Soaks{ObservedAt: now.Add(-c.age), Healthy: !c.unhealthy,
 				Talos: clusterstate.Soak{Version: c.staging, Mixed: c.mixed, Millis: map[string]int64{"v1.13.10": c.soaked.Milliseconds()}}}}
-			got := soakWait(d, clusterstate.StageTalos, "v1.13.10", "a").String()
+			got := display.Text(soakWait(d, clusterstate.StageTalos, "v1.13.10", "a"))
 			require.Equal(t, c.want == "", got == "", got)
 			require.Contains(t, got, c.want)
 		})
@@ -70,11 +71,11 @@ func TestSoakWait_GitAndFailuresComeFirst(t *testing.T) {
 	d.In.Promotion().Upstream = upstream
 
 	staging.Spec.TalosVersion = "v1.13.9"
-	require.Contains(t, soakWait(d, clusterstate.StageTalos, "v1.13.10", "a").String(), "it declares only v1.13.9")
+	require.Contains(t, display.Text(soakWait(d, clusterstate.StageTalos, "v1.13.10", "a")), "it declares only v1.13.9")
 	staging.Spec.TalosVersion = "v1.13.10"
-	require.Empty(t, soakWait(d, clusterstate.StageTalos, "v1.13.10", "a").String())
+	require.Empty(t, display.Text(soakWait(d, clusterstate.StageTalos, "v1.13.10", "a")))
 	upstream.Problem = "its commit has failed"
-	require.Contains(t, soakWait(d, clusterstate.StageTalos, "v1.13.10", "a").String(), upstream.Problem)
+	require.Contains(t, display.Text(soakWait(d, clusterstate.StageTalos, "v1.13.10", "a")), upstream.Problem)
 }
 
 func TestCredit(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/problem/diag"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/problem/notice"
 	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/problem/remedy"
@@ -78,7 +79,7 @@ func recoveryMessage(cluster string, resolved []clusterstate.TrackedProblem, end
 	m.Lines = appendList(m.Lines, "Was", was)
 	open := xslices.Count(left, func(p clusterstate.TrackedProblem) bool { return p.Incident != "" && p.Ended.IsZero() })
 	if open > 0 && cluster != "" {
-		m.Lines = append(m.Lines, diag.Newf("Still open: %s", plural.Count(open, "problem")).With(remedy.Run("ichor status %s", cluster)).String())
+		m.Lines = append(m.Lines, display.Text(diag.Newf("Still open: %s", plural.Count(open, "problem")).With(remedy.Run("ichor status %s", cluster))))
 	}
 	return m
 }

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/clusterstate"
@@ -43,7 +44,7 @@ func Between(prev, next *clusterstate.State, resolved ...*core.ResolvedIntent) [
 		if r == nil {
 			continue
 		}
-		events = append(events, audited(statefile.Event{Action: Resolved, Machine: r.Intent.Machine, Operation: r.Intent.Operation, Message: r.Outcome.String(),
+		events = append(events, audited(statefile.Event{Action: Resolved, Machine: r.Intent.Machine, Operation: r.Intent.Operation, Message: display.Text(r.Outcome),
 			Details: map[string]string{"call": r.Intent.Action, "nonce": r.Intent.Nonce}}))
 	}
 	if prev.Origin != next.Origin {

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/problem/diag"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/engine/core"
@@ -29,7 +30,7 @@ func Log(log *slog.Logger, cluster string, events []Event) {
 			logOperation(log, e.Op)
 		case RevisionRefused:
 			log.Error("revision refused; the cluster stays on the last good revision", "commit", e.Revision.Refused.Commit,
-				"applied", e.Revision.Applied, "findings", diag.Join(e.Revision.Refused.Findings...).String())
+				"applied", e.Revision.Applied, "findings", display.Text(diag.Join(e.Revision.Refused.Findings...)))
 		case DocumentsIgnored:
 			log.Warn("ignoring unsupported documents", "documents", strings.Join(e.Revision.NotYet, "; "))
 		}
@@ -45,11 +46,11 @@ func WithRevertText(events []Event, cluster string, text func() string) []Event 
 		if info := reason.Status.Of(e.To.Reason); e.To.Diagnosis == diag.None && info.Is(reason.NeedsOperator) {
 			message = message.With(info.Remedies...)
 		}
-		if !strings.Contains(message.String(), remedy.Revert.Steps[0].Text) || text() == "" {
+		if !strings.Contains(display.Text(message), remedy.Revert.Steps[0].Text) || text() == "" {
 			continue
 		}
 		events[n].To.SetMessage(message)
-		events[n].To.Message = message.Text(remedy.Renderer{Cluster: cluster, Machine: e.Machine, RevertText: text()})
+		events[n].To.Message = display.TextFor(message, remedy.Renderer{Cluster: cluster, Machine: e.Machine, RevertText: text()})
 	}
 	return events
 }
@@ -67,13 +68,13 @@ func LogStatus(log *slog.Logger, msg, cluster, machine string, c readout.Shown, 
 
 func logOperation(log *slog.Logger, op *clusterstate.OperationState) {
 	args := []any{"operation", op.Name, "digest", core.Short(op.Digest), "phase", op.Phase, "what", strings.TrimSpace(op.Kind + " " + op.Action),
-		"target", op.Target, "message", op.Message.String()}
+		"target", op.Target, "message", display.Text(op.Message)}
 	if op.Step != "" {
 		args = append(args, "step", op.Step)
 	}
 	switch op.Phase {
 	case clusterstate.OperationRefused, clusterstate.OperationPaused, clusterstate.OperationSkipped:
-		log.Warn("operation", append(args, "reason", cmp.Or(diag.New(op.Refusal), op.Failure).String())...)
+		log.Warn("operation", append(args, "reason", display.Text(cmp.Or(diag.New(op.Refusal), op.Failure)))...)
 	default:
 		log.Info("operation", args...)
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/internal/text/plural"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/reconcile/engine/ops"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -28,7 +29,7 @@ func operationEvents(prev, next *clusterstate.State) []Event {
 		old := cmp.Or(known[op.Digest+" "+op.File], &clusterstate.OperationState{})
 		phaseChanged := old.Phase != op.Phase || old.Pause != op.Pause || old.Refusal != op.Refusal
 		if phaseChanged || old.Step != op.Step {
-			events = append(events, Event{Event: statefile.Event{Action: OperationChanged, Operation: op.Digest, Message: op.Message.String()}, Op: op})
+			events = append(events, Event{Event: statefile.Event{Action: OperationChanged, Operation: op.Digest, Message: display.Text(op.Message)}, Op: op})
 		}
 		if op.Phase == clusterstate.OperationSkipped && old.Phase != op.Phase {
 			skipped = append(skipped, op.Name)
@@ -38,10 +39,10 @@ func operationEvents(prev, next *clusterstate.State) []Event {
 			events = append(events, operationEvent(op, "OperationAccepted", op.Source+" "+op.File))
 		}
 		if action := phaseAction(old, op); phaseChanged && action != "" {
-			events = append(events, operationEvent(op, action, op.Message.String()))
+			events = append(events, operationEvent(op, action, display.Text(op.Message)))
 		}
 		if old.Step != op.Step && op.Step != "" {
-			events = append(events, operationEvent(op, "OperationStep", op.Message.String()))
+			events = append(events, operationEvent(op, "OperationStep", display.Text(op.Message)))
 		}
 	}
 	if len(skipped) > 0 {

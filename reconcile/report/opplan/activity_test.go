@@ -11,6 +11,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"ichor.maesh.dev/problem/diag"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/ops"
 	"ichor.maesh.dev/reconcile/engine/steps"
@@ -62,7 +63,7 @@ func TestActivities_AgentAndPlanAgree(t *testing.T) {
 			op := &clusterstate.OperationState{Name: "new", Digest: "new", Kind: string(typ.Kind), Action: typ.Action, Phase: clusterstate.OperationPending}
 			d.Next.Operations = append(d.Next.Operations, op)
 			decided := "starts"
-			switch why := ops.MayNotStart(d, op, spec).String(); {
+			switch why := display.Text(ops.MayNotStart(d, op, spec)); {
 			case typ.Kind == schema.OperationCARotation && ops.NewSituation(d, op, spec).CheckIdle() != diag.None:
 				decided = "blocked"
 			case d.In.QueuedOperation() != "" && (!core.IsOperationLock(d.Next.Lock) || typ.Kind == schema.OperationShutdown):

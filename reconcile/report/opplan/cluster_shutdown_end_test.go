@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/ops"
 	"ichor.maesh.dev/schema"
@@ -26,8 +27,8 @@ func TestExpiredShutdown_OffersNoResume(t *testing.T) {
 	require.Len(t, blockers(expiry), 1)
 
 	ops.ReportReturn(&core.Input{Cluster: core.Cluster{Object: &schema.TalosCluster{}}, Now: expiry, State: state}, state)
-	require.Contains(t, op.Failure.Cause(), "before it had stopped a machine")
-	require.NotContains(t, op.Failure.String(), "resume")
+	require.Contains(t, display.Cause(op.Failure), "before it had stopped a machine")
+	require.NotContains(t, display.Text(op.Failure), "resume")
 
 	op.Sent = map[string]int{string(core.ActShutdown): 1}
 	require.Empty(t, blockers(expiry), "one that has stopped a machine may finish")

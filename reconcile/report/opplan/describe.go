@@ -13,6 +13,7 @@ import (
 	"ichor.maesh.dev/internal/text/duration"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/problem/diag"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/engine/activity"
 	"ichor.maesh.dev/reconcile/engine/core"
@@ -63,7 +64,7 @@ type OperationPlan struct {
 // Render writes the blockers and their remedies for a reader.
 func (p *OperationPlan) Render(renderer remedy.Renderer) {
 	for n, refusal := range p.refusals {
-		p.Blockers[n] = refusal.Text(renderer)
+		p.Blockers[n] = display.TextFor(refusal, renderer)
 	}
 	p.Remedies = renderer.Complete(diag.Join(p.refusals...).Remedies())
 }
@@ -138,7 +139,7 @@ func (d *description) detail(section *[]string, format string, args ...any) {
 }
 
 func (d *description) warn(format string, args ...any) {
-	d.plan.Warnings = append(d.plan.Warnings, ops.WithoutControls(diag.Newf(format, args...)).Text(remedy.Renderer{Cluster: d.cluster.Name()}))
+	d.plan.Warnings = append(d.plan.Warnings, display.TextFor(ops.WithoutControls(diag.Newf(format, args...)), remedy.Renderer{Cluster: d.cluster.Name()}))
 }
 
 func (d *description) warnRoutinely(format string, args ...any) {
@@ -151,7 +152,7 @@ func (d *description) block(format string, args ...any) { d.refuse(diag.Newf(for
 func (d *description) refuse(why diag.Message) {
 	why = ops.WithoutControls(why)
 	d.plan.refusals = append(d.plan.refusals, why)
-	d.plan.Blockers = append(d.plan.Blockers, why.String())
+	d.plan.Blockers = append(d.plan.Blockers, display.Text(why))
 }
 
 // confirmed blocks the plan if the confirmation is wrong.
@@ -200,7 +201,7 @@ func (d *description) others() {
 func (d *description) blockedBy(other *clusterstate.OperationState) {
 	switch other.Phase {
 	case clusterstate.OperationPaused:
-		d.refuse(diag.Newf("operation %s is paused (%s)", other.Name, cmp.Or(other.Failure.Cause(), "no reason given")).
+		d.refuse(diag.Newf("operation %s is paused (%s)", other.Name, cmp.Or(display.Cause(other.Failure), "no reason given")).
 			With(core.Resume(other).As("resume it"), core.Cancel(other).As("cancel it")))
 	case clusterstate.OperationShutDown:
 		if other.Step == clusterstate.ShutdownReturning {

@@ -9,6 +9,7 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/backup/keyspace"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/ops"
 	"ichor.maesh.dev/reconcile/report/opplan"
@@ -53,9 +54,9 @@ func TestARestoreIsForecastAsItIsBegun(t *testing.T) {
 			require.Equal(t, test.wiped, forecast.Wiped)
 			require.Contains(t, forecast.Full, test.full)
 			require.Equal(t, test.full == "", forecast.Full == "")
-			require.Equal(t, test.refuse == "", forecast.Refuse.String() == "", forecast.Refuse.String())
-			require.Contains(t, forecast.Refuse.String(), test.refuse)
-			require.NotContains(t, forecast.Refuse.String(), ops.NothingChanged)
+			require.Equal(t, test.refuse == "", display.Text(forecast.Refuse) == "", display.Text(forecast.Refuse))
+			require.Contains(t, display.Text(forecast.Refuse), test.refuse)
+			require.NotContains(t, display.Text(forecast.Refuse), ops.NothingChanged)
 		})
 	}
 }
@@ -201,8 +202,8 @@ func TestForecastRestore_MixedEtcd(t *testing.T) {
 			in.State, in.NodeName = s.Next, test.agent
 			forecast := ops.ForecastRestore(in, *s.Spec.EtcdRestore, nil)
 			require.Equal(t, []string{"cp-3", test.holder}, []string{forecast.Target, forecast.Holder})
-			require.Equal(t, test.refuse == "", forecast.Refuse.String() == "", forecast.Refuse.String())
-			require.Contains(t, forecast.Refuse.String(), test.refuse)
+			require.Equal(t, test.refuse == "", display.Text(forecast.Refuse) == "", display.Text(forecast.Refuse))
+			require.Contains(t, display.Text(forecast.Refuse), test.refuse)
 		})
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/problem/diag"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/clusterstate"
@@ -54,7 +55,7 @@ type Freshness struct {
 	diagnosis diag.Message
 }
 
-func (f *Freshness) setProblem(m diag.Message) { f.Problem, f.diagnosis = diag.Store(m) }
+func (f *Freshness) setProblem(m diag.Message) { f.Problem, f.diagnosis = display.Split(m) }
 
 // Stored reports whether the status is the result of a finished run, which nothing keeps current.
 func (f Freshness) Stored() bool { return f.Once && !f.Running && !f.Observed && !f.Stale }

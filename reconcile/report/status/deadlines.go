@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/statefile/clusterstate"
 )
@@ -93,7 +94,7 @@ func (c *ClusterStatus) SettlesAt() time.Time {
 // machines, this is the cause of the one that needs the most attention.
 func (c *ClusterStatus) Awaited() string {
 	if m := c.worstMachine(); m != nil {
-		return m.Diagnose().Cause()
+		return display.Cause(m.Diagnose())
 	}
-	return c.Diagnose().Cause()
+	return display.Cause(c.Diagnose())
 }

@@ -6,6 +6,7 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/internal/text/printable"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/reconcile/engine/converge"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
@@ -215,7 +216,7 @@ func rolloutStatus(s *clusterstate.State) *RolloutStatus {
 	if r == nil {
 		return nil
 	}
-	return &RolloutStatus{Machine: r.Machine, Phase: converge.DescribePhase(r.Phase), Since: OptionalTime(r.Since), Stopped: r.Stopped.String()}
+	return &RolloutStatus{Machine: r.Machine, Phase: converge.DescribePhase(r.Phase), Since: OptionalTime(r.Since), Stopped: display.Text(r.Stopped)}
 }
 
 func upgradeStatus(s *clusterstate.State) *UpgradeStatus {
@@ -228,9 +229,9 @@ func upgradeStatus(s *clusterstate.State) *UpgradeStatus {
 		return clusterstate.Flight{Node: f.Node, Component: f.Component}
 	})
 	if n := f.Node; n != nil {
-		status.Machine, status.Target, status.Stopped = n.Machine, n.Version, n.Stopped.String()
+		status.Machine, status.Target, status.Stopped = n.Machine, n.Version, display.Text(n.Stopped)
 	} else if c := f.Component; c != nil {
-		status.Machine, status.Target, status.Stopped = c.Machine, c.Lead().To, c.Stopped.String()
+		status.Machine, status.Target, status.Stopped = c.Machine, c.Lead().To, display.Text(c.Stopped)
 	}
 	return status
 }
@@ -249,7 +250,7 @@ func backupRequests(operations []*clusterstate.OperationState, name string) (las
 			continue
 		}
 		request := &BackupRequestStatus{Operation: op.Name, Digest: op.Digest, Phase: string(op.Phase), Signer: op.Signer,
-			Message: cmp.Or(op.Failure, op.Message).String(), RequestedAt: OptionalTime(op.FirstSeen)}
+			Message: display.Text(cmp.Or(op.Failure, op.Message)), RequestedAt: OptionalTime(op.FirstSeen)}
 		if op.Phase.Over() {
 			last = request
 		} else if pending == nil {

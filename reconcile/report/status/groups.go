@@ -7,6 +7,7 @@ import (
 
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/problem/diag"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/statefile/readout"
@@ -153,7 +154,7 @@ func (c ClusterStatus) Explains(m MachineStatus) bool {
 // machines share has the cause of one, so it leaves out a machine with another cause.
 func (c ClusterStatus) reports(machine, label string, message diag.Message) bool {
 	return slices.ContainsFunc(c.Problems, func(p Problem) bool {
-		if p.Cause == message.Cause() {
+		if p.Cause == display.Cause(message) {
 			return true
 		}
 		if p.Reason != label {

@@ -6,6 +6,7 @@ import (
 
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/text/printable"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
@@ -45,7 +46,7 @@ func (h *recorder) startHolds(c *ClusterStatus, commits []HeldCommit) {
 		}
 		cause := c.describeLoss("")
 		if len(c.findings) > 0 {
-			cause += "; " + c.findings[0].Message.String()
+			cause += "; " + display.Text(c.findings[0].Message)
 		}
 		e.Hold = &clusterstate.Hold{Commit: held.Hash, Cause: printable.Truncate(cause, maxCause), StartedAt: c.worseSince()}
 	}

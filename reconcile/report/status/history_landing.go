@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/readout"
@@ -139,7 +140,7 @@ func (h *recorder) fail(c *ClusterStatus, failure clusterstate.CommitOutcome) {
 func (c *ClusterStatus) failureOfEach(suspects []string, failure clusterstate.CommitOutcome) clusterstate.CommitOutcome {
 	p := c.failingProblem()
 	if p != nil && len(suspects) > 1 {
-		failure.Message = "it is one of several commits that may have caused this failure, reported at the time as: " + p.message.Cause()
+		failure.Message = "it is one of several commits that may have caused this failure, reported at the time as: " + display.Cause(p.message)
 	}
 	return failure
 }

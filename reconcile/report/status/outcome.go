@@ -8,6 +8,7 @@ import (
 
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/text/plural"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/engine/core"
@@ -145,7 +146,7 @@ func (c *ClusterStatus) failureBy(p Problem) clusterstate.CommitOutcome {
 	if len(renderer.Commits) == 0 && unlisted {
 		renderer.RevertText = c.describeRevert(p, nil)
 	}
-	return outcome(clusterstate.ResultFailure, p.Reason, p.message.Text(renderer))
+	return outcome(clusterstate.ResultFailure, p.Reason, display.TextFor(p.message, renderer))
 }
 
 // doubts returns the losses that a success accepts, and what it leaves in doubt, or "".

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/problem/diag"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/statefile/clusterstate"
@@ -52,7 +53,7 @@ func (c *ClusterStatus) refusedCommit() []Problem {
 	message := cmp.Or(r.message, diag.New(findings))
 	// Every later commit is refused for the same findings, until the mistake is fixed.
 	return []Problem{{ID: RefusedID, Kind: KindChange, Severity: reason.Fault, Reason: "RevisionRefused", Occurrence: findings,
-		Title: fmt.Sprintf("commit %.12s is refused", r.Commit), Cause: message.Cause(),
+		Title: fmt.Sprintf("commit %.12s is refused", r.Commit), Cause: display.Cause(message),
 		Subject: Subject{SubjectCommit, r.Commit}, Remedies: remediesOf(message, reason.Status.Of("RevisionRefused"))}}
 }
 
@@ -79,7 +80,7 @@ func (c *ClusterStatus) pausedOperations() (list []Problem) {
 		}
 		why := diag.Load(cmp.Or(op.FailureReason, op.Message), op.diagnosis)
 		p := Problem{ID: OperationID(op.Name), Kind: KindOperation, Severity: reason.Fault, Reason: "OperationPaused", Occurrence: strconv.Itoa(op.Pause),
-			Title: fmt.Sprintf("operation %s is paused", op.Name), Cause: why.Cause(),
+			Title: fmt.Sprintf("operation %s is paused", op.Name), Cause: display.Cause(why),
 			Subject: Subject{SubjectOperation, op.Name}, Remedies: op.PauseRemedies()}
 		if len(op.Steps) > 0 {
 			p.Since = op.Steps[len(op.Steps)-1].At
@@ -121,7 +122,7 @@ func (c *ClusterStatus) backupProblems() (list []Problem) {
 		}
 		if d, info := b.Drill, reason.Backup.Of("DrillFailed"); d != nil && !d.Passed {
 			list = append(list, Problem{ID: "drill/" + b.Name, Kind: KindBackup, Severity: info.Severity, Reason: info.Name, Since: OptionalTime(d.At),
-				Title: fmt.Sprintf("the drill of backup %s failed", b.Name), Cause: d.Snapshot + ": " + d.Problem.String(),
+				Title: fmt.Sprintf("the drill of backup %s failed", b.Name), Cause: d.Snapshot + ": " + d.Problem,
 				Subject: Subject{SubjectBackup, b.Name}, Remedies: info.Remedies})
 		}
 	}

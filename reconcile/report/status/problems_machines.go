@@ -6,6 +6,7 @@ import (
 
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/problem/diag"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/engine/core"
@@ -20,7 +21,7 @@ func (c *ClusterStatus) downMachines() (list []Problem) {
 		}
 		info := reason.Status.Of(down.Reason)
 		p := Problem{ID: "machine/" + m.Name, Kind: KindMachine, Severity: max(reason.Fault, info.Severity), Degrades: true, Reason: down.Reason,
-			Title: m.Name + " is not healthy", Cause: down.Diagnose().Cause(), Since: OptionalTime(down.Since), Machines: []string{m.Name},
+			Title: m.Name + " is not healthy", Cause: display.Cause(down.Diagnose()), Since: OptionalTime(down.Since), Machines: []string{m.Name},
 			Subject: Subject{SubjectMachine, m.Name}, Remedies: remediesOf(down.Diagnose(), info)}
 		switch down.Reason {
 		case "Unreachable":
@@ -102,7 +103,7 @@ func (c *ClusterStatus) reportedProblems() []Problem {
 
 func newProblem(info reason.Info, message diag.Message, machine string) Problem {
 	p := Problem{ID: info.Name, Kind: KindOther, Severity: info.Severity, Degrades: info.Is(reason.Degrades), Reason: info.Name,
-		Title: info.Summary(), Cause: message.Cause(), Remedies: remediesOf(message, info), message: message}
+		Title: info.Summary(), Cause: display.Cause(message), Remedies: remediesOf(message, info), message: message}
 	switch {
 	case slices.Contains(etcdFaults, info.Name):
 		p.Kind = KindEtcd

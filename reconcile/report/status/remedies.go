@@ -6,6 +6,7 @@ import (
 
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/problem/diag"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/engine/core"
@@ -72,18 +73,18 @@ func (op OperationStatus) PauseRemedies() []remedy.Remedy {
 
 // renderMessages writes the fields that have a cause and its remedies on one line.
 func (c *ClusterStatus) renderMessages() {
-	c.Message = c.Diagnose().Text(c.Renderer(""))
+	c.Message = display.TextFor(c.Diagnose(), c.Renderer(""))
 	for n := range c.Machines {
 		m := &c.Machines[n]
-		m.Message = m.Diagnose().Text(c.Renderer(m.Name))
+		m.Message = display.TextFor(m.Diagnose(), c.Renderer(m.Name))
 		for k, condition := range m.Conditions {
-			m.Conditions[k].Message = condition.Diagnose().Text(c.Renderer(m.Name))
+			m.Conditions[k].Message = display.TextFor(condition.Diagnose(), c.Renderer(m.Name))
 		}
 	}
 	for n := range c.Operations {
 		op := &c.Operations[n]
-		op.Message = op.Diagnose().Text(c.Renderer(""))
-		op.FailureReason = diag.Load(op.FailureReason, op.diagnosis).Text(c.Renderer(""))
+		op.Message = display.TextFor(op.Diagnose(), c.Renderer(""))
+		op.FailureReason = display.TextFor(diag.Load(op.FailureReason, op.diagnosis), c.Renderer(""))
 	}
 }
 

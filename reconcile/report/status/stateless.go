@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"strings"
 
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
@@ -54,7 +55,7 @@ func observedMachine(d *steps.Decision, m *schema.TalosMachine, redact func(stri
 	seen, _ := d.In.Observed(name)
 	v, healthy := observedVerdict(d, m)
 	ready := readout.Shown{Type: "Ready", Reason: v.Reason}
-	ready.SetMessage(v.Message.Redact(redact))
+	ready.SetMessage(display.Rewrite(v.Message, redact))
 	versions := render.VersionsOf(seen.Active)
 	kubernetes, _, _ := strings.Cut(cmp.Or(versions.APIServer, versions.Kubelet), "@")
 	return MachineStatus{Name: name, Role: string(m.Spec.Role), Address: m.Spec.Endpoint, Reason: v.Reason, Message: ready.Message,

@@ -10,6 +10,7 @@ import (
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/problem/diag"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/engine/core"
@@ -38,7 +39,7 @@ type ClusterStatus struct {
 	// Observing is set in observe mode, in which Ready means only that the cluster is healthy.
 	Observing bool `json:"observing,omitempty"`
 	// Freeze is nil unless one of spec.rollout.freezes applies.
-	Freeze *clusterstate.Freeze `json:"freeze,omitempty"`
+	Freeze *Freeze `json:"freeze,omitempty"`
 	// Health and Sync separate what Ready combines.
 	Health Health `json:"health"`
 	Sync   Sync   `json:"sync"`
@@ -77,7 +78,7 @@ type ClusterStatus struct {
 	Revision RevisionStatus `json:"revision"`
 	Lease    LeaseStatus    `json:"lease"`
 	// Lock is the cluster lock, which disruptive calls require, or nil if it is free.
-	Lock *clusterstate.Lock `json:"lock"`
+	Lock *Lock `json:"lock"`
 	// Waiting is the first call whose outcome is not yet known, or nil.
 	Waiting  *IntentStatus   `json:"waiting"`
 	Machines []MachineStatus `json:"machines"`
@@ -220,8 +221,8 @@ type BackupStatus struct {
 	LastError   string `json:"lastError"`
 	Failures    int    `json:"failures"`
 	// Drill is the newest drill; null when there was none.
-	Drill     *clusterstate.BackupDrill `json:"drill"`
-	Snapshots []SnapshotStatus          `json:"snapshots"`
+	Drill     *Drill           `json:"drill"`
+	Snapshots []SnapshotStatus `json:"snapshots"`
 	// Destination is the bucket, prefix and server. It never includes credentials.
 	Destination string `json:"destination"`
 	// Schedule, DrillSchedule and Retention are empty until an agent has published them.
@@ -313,12 +314,12 @@ func StatusOf(s *clusterstate.State, lease *statefile.LeaseStatus) ClusterStatus
 	ready := readout.Show(readout.Of(s.Ready), s.Cluster.Name)
 	status := ClusterStatus{
 		Name: s.Cluster.Name, ID: s.Cluster.ID, Ready: ready.Status, Reason: ready.Reason, Message: ready.Message, Observing: s.Observing,
-		Revision: RevisionStatus{Observed: s.Revision.Observed, Applied: s.Revision.Applied, Problem: s.Revision.Problem.String(), NotYet: s.Revision.NotYet},
-		Lock:     s.Lock, Machines: []MachineStatus{}, Backups: []BackupStatus{}, Operations: []OperationStatus{},
+		Revision: RevisionStatus{Observed: s.Revision.Observed, Applied: s.Revision.Applied, Problem: display.Text(s.Revision.Problem), NotYet: s.Revision.NotYet},
+		Lock:     lockOf(s.Lock), Machines: []MachineStatus{}, Backups: []BackupStatus{}, Operations: []OperationStatus{},
 		Rollout: rolloutStatus(s), Upgrade: upgradeStatus(s), InFlight: xslices.Map(s.Wave(), clusterstate.Flight.Machine), Rotation: rotationStatus(s.Rotation), since: ready.Since,
 	}
 	if s.Revision.Refused != nil {
-		status.Revision.Refused = &RefusedRevision{Commit: s.Revision.Refused.Commit, Findings: xslices.Map(s.Revision.Refused.Findings, diag.Message.String)}
+		status.Revision.Refused = &RefusedRevision{Commit: s.Revision.Refused.Commit, Findings: xslices.Map(s.Revision.Refused.Findings, display.Text)}
 		status.Revision.Refused.message = diag.Join(s.Revision.Refused.Findings...)
 		status.Revision.Refused.origins = s.Revision.Refused.Origins
 	}
@@ -351,7 +352,7 @@ func StatusOf(s *clusterstate.State, lease *statefile.LeaseStatus) ClusterStatus
 		return cmp.Or(cmp.Compare(a.ExpiresAt, b.ExpiresAt), cmp.Compare(a.Name, b.Name))
 	})
 	sortMachines(status.Machines)
-	status.Freeze = s.Freeze
+	status.Freeze = freezeOf(s.Freeze)
 	status.uncordonPending = len(s.Cordons) > 0
 	status.diagnosis = ready.Diagnosis
 	status.held = trial.HeldCommits(s)
@@ -404,8 +405,8 @@ func isHealthy(s *clusterstate.State, name string) bool {
 }
 
 func backupStatus(name string, b *clusterstate.BackupState) BackupStatus {
-	status := BackupStatus{Name: name, Ready: readout.Of(b.Ready).Status, Reason: readout.Of(b.Ready).Reason, Message: readout.Of(b.Ready).Message.String(), LastAttempt: OptionalTime(b.LastAttempt),
-		LastSuccess: OptionalTime(b.LastSuccess), LastError: b.LastError.String(), Failures: b.Failures, Drill: b.Drill, Snapshots: []SnapshotStatus{},
+	status := BackupStatus{Name: name, Ready: readout.Of(b.Ready).Status, Reason: readout.Of(b.Ready).Reason, Message: display.Text(readout.Of(b.Ready).Message), LastAttempt: OptionalTime(b.LastAttempt),
+		LastSuccess: OptionalTime(b.LastSuccess), LastError: display.Text(b.LastError), Failures: b.Failures, Drill: drillOf(b.Drill), Snapshots: []SnapshotStatus{},
 		Destination: backup.DisplayLocation(b.Destination), Suspended: readout.Of(b.Ready).Reason == "Suspended", since: readout.Of(b.Ready).Since}
 	for _, one := range b.Snapshots {
 		status.Snapshots = append(status.Snapshots, SnapshotStatus{Name: one.Name, Time: OptionalTime(one.Time), Size: one.Size, Revision: one.Revision, Drill: string(one.Drill),
@@ -416,11 +417,11 @@ func backupStatus(name string, b *clusterstate.BackupState) BackupStatus {
 
 func operationStatus(op *clusterstate.OperationState) OperationStatus {
 	status := OperationStatus{Name: op.Name, Digest: op.Digest, Kind: op.Kind, Action: op.Action, Target: op.Target, Phase: string(op.Phase),
-		Pause: op.Pause, Step: op.Step, Signer: op.Signer, Message: op.Message.String(), FailureReason: cmp.Or(op.Failure, diag.New(op.Refusal)).String(),
+		Pause: op.Pause, Step: op.Step, Signer: op.Signer, Message: display.Text(op.Message), FailureReason: display.Text(cmp.Or(op.Failure, diag.New(op.Refusal))),
 		StartedAt: OptionalTime(op.StartedAt), FinishedAt: OptionalTime(op.FinishedAt), FirstSeen: OptionalTime(op.FirstSeen), ExpiresAt: OptionalTime(op.ExpiresAt),
 		Source: op.Source, File: op.File, Steps: []OperationStepStatus{},
 		Snapshot: op.Snapshot, SnapshotTime: snapshotTime(op.Snapshot)}
-	_, status.diagnosis = diag.Store(op.Message)
+	_, status.diagnosis = display.Split(op.Message)
 	if !op.Phase.Over() {
 		status.WayOut = op.WayOut
 	}

@@ -6,6 +6,7 @@ import (
 
 	"ichor.maesh.dev/backup/keeper"
 	"ichor.maesh.dev/problem/diag"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/problem/remedy"
 )
@@ -42,7 +43,7 @@ func (c *ClusterStatus) unconfirmed() bool {
 func (c *ClusterStatus) unconfirmedProblem() Problem {
 	f := c.Freshness
 	why := diag.Load(cmp.Or(f.Problem, c.Message), f.diagnosis)
-	p := AgentProblem(reasonUnknown, why.Cause(), c.Name)
+	p := AgentProblem(reasonUnknown, display.Cause(why), c.Name)
 	p.Remedies = remediesOf(why, reason.Status.Of(reasonUnknown))
 	p.Since = f.ConfirmedAt
 	switch {

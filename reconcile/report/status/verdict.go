@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/internal/helper/xslices"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/statefile/clusterstate"
 )
@@ -128,7 +129,7 @@ func (c *ClusterStatus) remainingWork() (why, message string) {
 	}
 	if c.Sync.Undecided() {
 		cause, _ := c.messageOf(c.Sync.WaitingFor)
-		return cmp.Or(c.Sync.WaitingFor, c.Reason), cmp.Or(cause.Cause(), c.Sync.Message)
+		return cmp.Or(c.Sync.WaitingFor, c.Reason), cmp.Or(display.Cause(cause), c.Sync.Message)
 	}
 	if op := xslices.Find(c.Operations, func(op OperationStatus) bool { return !clusterstate.OperationPhase(op.Phase).Over() }); op != nil {
 		return "Operating", fmt.Sprintf("operation %s is %s", op.Name, strings.ToLower(op.Phase))

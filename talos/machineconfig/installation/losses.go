@@ -11,6 +11,7 @@ import (
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/problem/diag"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos/machineconfig/transition"
@@ -47,7 +48,7 @@ type Loss struct {
 }
 
 // Message describes the loss of the named machine.
-func (l Loss) Message(machine string) string { return l.Diagnose(machine).String() }
+func (l Loss) Message(machine string) string { return display.Text(l.Diagnose(machine)) }
 
 // Diagnose is Message as data.
 func (l Loss) Diagnose(machine string) diag.Message {

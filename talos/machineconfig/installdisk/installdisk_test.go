@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/machineconfig/installdisk"
@@ -76,10 +77,10 @@ func TestPredict_ReadsTheRenderedConfig(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			got := test.predict(t, disk("sda"), disk("sdb", "ext4"), disk("sdc"))
-			require.Equal(t, test.outcome, got.Outcome, got.Problem.String())
+			require.Equal(t, test.outcome, got.Outcome, display.Text(got.Problem))
 			require.Equal(t, test.disks, got.Disks)
-			require.Regexp(t, test.says, got.Problem.String())
-			require.Equal(t, test.says == "", got.Problem.String() == "")
+			require.Regexp(t, test.says, display.Text(got.Problem))
+			require.Equal(t, test.says == "", display.Text(got.Problem) == "")
 		})
 	}
 }
@@ -100,7 +101,7 @@ func TestPredict_EarlierTalos(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			got := setup{"v1.13", "/dev/sda", schema.MachineInstall{Wipe: true}, ""}.predict(t, disk("sda", test.system...), disk("sdb", test.other...))
 			require.Equal(t, test.outcome, got.Outcome)
-			require.Contains(t, got.Problem.String(), test.says)
+			require.Contains(t, display.Text(got.Problem), test.says)
 		})
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/problem/diag"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
@@ -425,7 +426,7 @@ func (s *Story) show(names []string) {
 			continue
 		}
 		if op := OperationNamed(state, name); op != nil {
-			fmt.Fprintf(&s.Out, "%s %s (%s): %s\n", name, op.Phase, cmp.Or(op.Step, "no step"), op.Message.String())
+			fmt.Fprintf(&s.Out, "%s %s (%s): %s\n", name, op.Phase, cmp.Or(op.Step, "no step"), display.Text(op.Message))
 			continue
 		}
 		if k := s.node(name); k != "" {

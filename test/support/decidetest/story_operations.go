@@ -15,6 +15,7 @@ import (
 
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/problem/diag"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
@@ -291,14 +292,14 @@ func (s *Story) showOperations() {
 		if op.Refusal != "" {
 			line += fmt.Sprintf(" (%s)", op.Refusal)
 		}
-		line += ": " + op.Message.String()
+		line += ": " + display.Text(op.Message)
 		if said[line] = true; !s.ops().said[line] {
 			fmt.Fprintln(&s.Out, line)
 		}
 	}
 	s.ops().said = said
 	if l := s.Drive.State.Lock; l != nil {
-		fmt.Fprintf(&s.Out, "locked by %s: %s\n", s.holderOf(l), l.Reason.String())
+		fmt.Fprintf(&s.Out, "locked by %s: %s\n", s.holderOf(l), display.Text(l.Reason))
 	}
 	if n := s.Drive.State.RefusedMore; n > 0 {
 		fmt.Fprintf(&s.Out, "%d more are refused\n", n)

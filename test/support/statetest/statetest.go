@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/problem/diag"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/readout"
@@ -40,7 +41,7 @@ func Alone(s *clusterstate.State) (alone clusterstate.Flight) {
 }
 
 // Text returns a message as the status of the cluster prod shows it.
-func Text(m diag.Message) string { return m.Text(remedy.Renderer{Cluster: "prod"}) }
+func Text(m diag.Message) string { return display.TextFor(m, remedy.Renderer{Cluster: "prod"}) }
 
 // Message returns the text of a Ready condition in the cluster prod.
 func Message(r clusterstate.Readiness) string { return Text(readout.Of(r).Message) }

@@ -9,6 +9,7 @@ import (
 	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/internal/text/bytesize"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos/machineconfig/installdisk"
 	"ichor.maesh.dev/talos/render"
@@ -75,7 +76,7 @@ func (c Candidate) DiskRefused() bool {
 
 func (c Candidate) diskWarning() string {
 	if c.DiskRefused() {
-		return "the agent will not install it: " + c.Install.Problem.String()
+		return "the agent will not install it: " + display.Text(c.Install.Problem)
 	}
 	switch c.Install.Outcome {
 	case installdisk.Erases:

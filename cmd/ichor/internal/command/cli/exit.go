@@ -10,6 +10,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/operate/foreground"
 	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/problem/diag"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile/objectstore"
 )
@@ -60,7 +61,7 @@ func Interruption(ctx context.Context, err error) error {
 		return err
 	}
 	// The text is compared, because a scrubbed error no longer wraps its cause.
-	text := diag.Of(err).Cause()
+	text := display.Cause(diag.Of(err))
 	plain := strings.NewReplacer(context.Canceled.Error(), "interrupted", context.Cause(ctx).Error(), "interrupted").Replace(text)
 	// A request that was cut short says nothing about its server.
 	plain = strings.ReplaceAll(plain, objectstore.ErrUnavailable.Error()+": interrupted", "interrupted")
@@ -81,7 +82,7 @@ func (a *App) Fail(err error) int {
 		return exit.Code
 	}
 	message := diag.Of(err)
-	fmt.Fprintf(a.Err, "ichor: %s\n", a.Clean(message.Cause()))
+	fmt.Fprintf(a.Err, "ichor: %s\n", a.Clean(display.Cause(message)))
 	a.Printer(a.Err, "  ").Remedies(a.renderer().Complete(message.Remedies()))
 	if exit.Hint != "" {
 		PrintCommand(a.Err, "  → %s", a.Clean(exit.Hint)) // A hint can end with a command.

@@ -10,6 +10,7 @@ import (
 	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/problem/diag"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile/objectstore"
@@ -23,7 +24,7 @@ func readOrObserve(ctx context.Context, a *cli.App, source *statusSource) (*stat
 	}
 	status, err := observeWithoutState(ctx, a, source, unread)
 	if err != nil {
-		return nil, failure.New(unread, "cannot observe the machines instead: "+diag.Of(err).Cause())
+		return nil, failure.New(unread, "cannot observe the machines instead: "+display.Cause(diag.Of(err)))
 	}
 	return status, nil
 }

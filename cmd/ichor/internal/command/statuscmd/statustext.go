@@ -11,7 +11,6 @@ import (
 	"ichor.maesh.dev/internal/text/bytesize"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/internal/text/printable"
-	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile/clusterstate"
@@ -207,12 +206,12 @@ func printHealthAndSync(a *cli.App, c status.ClusterStatus) {
 	}
 }
 
-func describeFreeze(f *clusterstate.Freeze) string {
+func describeFreeze(f *status.Freeze) string {
 	text := "no change starts until " + f.Until.UTC().Format(time.RFC3339)
-	if f.Reason == diag.None {
+	if f.Reason == "" {
 		return text
 	}
-	return text + " (" + f.Reason.String() + ")"
+	return text + " (" + f.Reason + ")"
 }
 
 func describeResult(o clusterstate.CommitOutcome) string {

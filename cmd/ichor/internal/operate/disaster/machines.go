@@ -14,6 +14,7 @@ import (
 	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/problem/diag"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/compare"
 	"ichor.maesh.dev/reconcile/engine/converge"
@@ -166,7 +167,7 @@ func (r *Recovery) firstConfigs(cluster *schema.TalosCluster, comparer *compare.
 			return recovery.Config{}, fmt.Sprintf("cannot render a config for %s: it is in maintenance mode and not "+
 				"in the fleet checkout", name)
 		}
-		if why := converge.Untrusted(m, seen, r.Trusted).Text(remedy.Renderer{Cluster: m.Spec.ClusterRef.Name}); why != "" {
+		if why := display.TextFor(converge.Untrusted(m, seen, r.Trusted), remedy.Renderer{Cluster: m.Spec.ClusterRef.Name}); why != "" {
 			return recovery.Config{}, why
 		}
 		view := comparer.View(m, seen)
@@ -198,10 +199,10 @@ func (r *Recovery) firstConfigs(cluster *schema.TalosCluster, comparer *compare.
 // earlierData refuses a disk that may hold a newer etcd than the snapshot.
 func earlierData(m *schema.TalosMachine) string {
 	name, cluster := m.Metadata.Name, m.Spec.ClusterRef.Name
-	return diag.Newf("%s has the data of an earlier Talos installation, which may include the only current etcd", name).With(
+	return display.Text(diag.Newf("%s has the data of an earlier Talos installation, which may include the only current etcd", name).With(
 		remedy.KeepData,
 		remedy.Reclaim(name).Bind(remedy.Cluster, cluster).As("erase that data").When("otherwise"),
-	).String()
+	))
 }
 
 func firstInstallLosses(cluster *schema.TalosCluster, m *schema.TalosMachine, seen talos.Observation, installer render.Installer) []installation.Loss {

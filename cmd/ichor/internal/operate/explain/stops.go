@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/internal/helper/xslices"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile"
@@ -114,7 +115,7 @@ func Blocked(report reconcile.ClusterReport) Stop {
 	remedies := c.Renderer("").Complete(reason.Status.Of(report.Ready.Reason).Remedies)
 	return Stop{
 		Headline: report.Name + ": " + report.Ready.Reason,
-		Problem:  status.Problem{Cause: report.Ready.Diagnose().Cause(), Remedies: thenApply(c, remedies)},
+		Problem:  status.Problem{Cause: display.Cause(report.Ready.Diagnose()), Remedies: thenApply(c, remedies)},
 	}
 }
 
@@ -131,7 +132,7 @@ func Operation(c status.ClusterStatus, op status.OperationStatus) Stop {
 		}
 	}
 	message := op.Diagnose()
-	p := status.Problem{Title: fmt.Sprintf("operation %s is %s", op.Name, strings.ToLower(op.Phase)), Cause: message.Cause()}
+	p := status.Problem{Title: fmt.Sprintf("operation %s is %s", op.Name, strings.ToLower(op.Phase)), Cause: display.Cause(message)}
 	switch clusterstate.OperationPhase(op.Phase) {
 	case clusterstate.OperationRefused:
 		p.Remedies = c.Renderer("").Complete(reason.Refusal.Of(op.FailureReason).Remedies)

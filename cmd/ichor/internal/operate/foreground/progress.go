@@ -9,6 +9,7 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/operate/progress"
 	"ichor.maesh.dev/internal/text/printable"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile/contract"
 )
@@ -24,8 +25,8 @@ func (r *Runner) startRunProgress(target applyTarget, agreed agreement) runProgr
 		printer := &applyProgress{console: r.Console, shown: map[string]string{}, contracts: agreed.contracts, only: agreed.only}
 		return runProgress{printer.show, func() {}}
 	}
-	display, stop := r.StartDisplay(r.Err)
-	d := progress.NewClusterDisplay(display, r.Clock, progress.Tracker{Only: agreed.only, Clusters: len(target.clusters), Foreground: true})
+	screen, stop := r.StartDisplay(r.Err)
+	d := progress.NewClusterDisplay(screen, r.Clock, progress.Tracker{Only: agreed.only, Clusters: len(target.clusters), Foreground: true})
 	for _, name := range target.names() {
 		d.Wait(name, "reading the machines and taking any backup that is due", time.Time{})
 	}
@@ -33,7 +34,7 @@ func (r *Runner) startRunProgress(target applyTarget, agreed agreement) runProgr
 		switch {
 		case len(agreed.contracts[report.Name].Refused()) > 0: // The command explains that when the run has stopped.
 		case report.Blocked:
-			d.Wait(report.Name, report.Ready.Diagnose().Cause(), report.GivesUpAt)
+			d.Wait(report.Name, display.Cause(report.Ready.Diagnose()), report.GivesUpAt)
 		default:
 			c := report.Status(r.Clock.Now())
 			c.Freshness = nil // This process does the work.

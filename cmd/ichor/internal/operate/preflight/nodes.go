@@ -13,6 +13,7 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/author/approval"
 	"ichor.maesh.dev/internal/network/nodeproxy"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/schema"
@@ -92,7 +93,7 @@ func (c *checker) checkNewNode(name string, m *schema.TalosMachine, seen talos.O
 	case !trusted && m.Spec.Fingerprint != seen.Fingerprint:
 		return failed(errors.New(name+" does not match spec.fingerprint, which changes at every boot"), approve)
 	case candidate.DiskRefused():
-		return warned(name+": "+candidate.Install.Problem.Cause(), remedy.Sentence(candidate.Install.Problem.Remedies()))
+		return warned(name+": "+display.Cause(candidate.Install.Problem), remedy.Sentence(candidate.Install.Problem.Remedies()))
 	case candidate.Loss != nil:
 		return warned(name+" "+candidate.Loss.Cause, candidate.Loss.Remedy)
 	case candidate.OtherDisk != "":

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/reconcile/runop"
@@ -250,7 +251,7 @@ func (k *cluster) followMachines(c status.ClusterStatus, now time.Time) (events 
 			if m.Work.Step != "" || changing || !m.Managed || m.Reason == "Configuring" || m.Reason == "Joining" {
 				k.changing[m.Name] = change{cmp.Or(was.since, now), cmp.Or(m.Work.Goal, was.goal), cmp.Or(m.Work.Talos, was.talos), was.doubtful && m.Work.Step == ""}
 			}
-			k.frame.Rows = append(k.frame.Rows, Row{m.Name, step, calm(m.Diagnose().Cause()), TimesOut(c.MachineDeadline(m))})
+			k.frame.Rows = append(k.frame.Rows, Row{m.Name, step, calm(display.Cause(m.Diagnose())), TimesOut(c.MachineDeadline(m))})
 		case changing && m.Ready:
 			events = append(events, was.outcome(m, now))
 			delete(k.changing, m.Name)
@@ -281,7 +282,7 @@ func (k *cluster) followOperations(c status.ClusterStatus, only []string, first 
 			events = append(events, Event{Text: fmt.Sprintf("%s: finished step %q (%s)", subject, clusterstate.StepName(op.Steps[n].Name), to.Sub(from))})
 		}
 		if k.operations[op.Digest] = max(len(op.Steps)-1, 0); active {
-			row := Row{subject, stepWaiting, calm(op.Diagnose().Cause()), TimesOut(c.OperationDeadline(op))}
+			row := Row{subject, stepWaiting, calm(display.Cause(op.Diagnose())), TimesOut(c.OperationDeadline(op))}
 			if op.Step != "" {
 				row.Step = fmt.Sprintf("at step %q", clusterstate.StepName(op.Step))
 			}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"ichor.maesh.dev/problem/diag"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/statefile/clusterstate"
 )
 
@@ -27,7 +28,7 @@ func ignoredDelivery(state *clusterstate.State, destination Destination) string 
 	case forcePushed:
 		return rewound + viaState
 	case r.Problem != diag.None:
-		return fmt.Sprintf("the agent cannot read the repository (%s)%s", r.Problem.String(), viaState)
+		return fmt.Sprintf("the agent cannot read the repository (%s)%s", display.Text(r.Problem), viaState)
 	}
 	return ""
 }
