@@ -90,7 +90,7 @@ type Facts struct {
 	Started string `json:"started,omitempty"`
 	// VirtualIP is the address that a restart of the kubelet moves.
 	VirtualIP string `json:"virtualIP,omitempty"`
-	// Component gets Image in an upgrade.
+	// Image is what an upgrade installs. Component is set if the call gives it to one in the config.
 	Component string `json:"component,omitempty"`
 	Image     string `json:"image,omitempty"`
 	// CAStage is the stage of a CA rotation that the call sets.

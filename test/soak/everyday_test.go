@@ -51,8 +51,8 @@ func TestEverydayHistories(t *testing.T) {
 }
 
 // playDay returns the zero failure if the day ends well.
-func playDay(t *testing.T, c dayCase) (failure dayFailure, history string) {
-	setup := []func(*scenario){c.shape.setUp}
+func playDay(t *testing.T, c dayCase, setup ...func(*scenario)) (failure dayFailure, history string) {
+	setup = append(setup, c.shape.setUp, func(s *scenario) { s.w.migrates = true })
 	if c.task.sdBoot {
 		setup = append(setup, withSDBoot)
 	}

@@ -14,6 +14,7 @@ import (
 	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/test/model"
@@ -89,18 +90,25 @@ func (w *World) stateOf(name string) *clusterstate.State {
 	if bytes.Equal(c.stateData, object.Data) {
 		return c.state
 	}
-	record, err := statefile.DecodeRecord(c.keys.Sealer, key, object.Data)
+	state, err := w.decodeState(c, object)
 	if err != nil {
 		w.monitor.violate(ruleState, "the state of %s can't be read back: %v", name, err)
 		return nil
 	}
-	var state clusterstate.State
-	if err := json.Unmarshal(record.Content, &state); err != nil {
-		w.monitor.violate(ruleState, "the state of %s can't be read back: %v", name, err)
-		return nil
+	c.state, c.stateData = state, object.Data
+	return state
+}
+
+func (w *World) decodeState(c *cluster, object *objectstore.Object) (state *clusterstate.State, err error) {
+	record, err := statefile.DecodeRecord(c.keys.Sealer, object.Key, object.Data)
+	if err != nil {
+		return nil, err
 	}
-	c.state, c.stateData = &state, object.Data
-	return &state
+	if isFormat1(object.Data) {
+		return w.readFormat1(c)
+	}
+	err = json.Unmarshal(record.Content, &state)
+	return state, err
 }
 
 func (w *World) cluster(name string) *cluster {

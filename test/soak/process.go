@@ -294,6 +294,9 @@ func (h *host) start() *process {
 	h.w.mu.Lock()
 	h.started++
 	id := fmt.Sprintf("%s.%d", h.name, h.started)
+	if h.w.migrates && h.started%2 == 0 {
+		h.w.storeInFormat1()
+	}
 	state := h.w.stateStore
 	h.w.mu.Unlock()
 	ctx, stop := context.WithCancel(context.Background())

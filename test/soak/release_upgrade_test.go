@@ -53,6 +53,11 @@ func TestLong_UpgradeFromRelease(t *testing.T) {
 
 func testUpgrade(t *testing.T, keys *Keys, p *checkpoint) {
 	r, c := newFixtureRun(t, keys, "current")
+	p.finish(t, r, c)
+}
+
+// finish runs the current agent from a checkpoint, and expects the calls that the release had left.
+func (p *checkpoint) finish(t *testing.T, r *run, c *cluster) {
 	p.loadStorage(r.w)
 	p.loadCluster(t, r.w, c)
 	audit := verifiedAudit(t, r.w, c)

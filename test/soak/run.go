@@ -150,6 +150,7 @@ func newRun(seed uint64, keys *Keys) *run {
 func Run(seed uint64, keys *Keys, options Options) *Result {
 	time.Sleep(time.Until(epoch))
 	r := newRun(seed, keys)
+	r.w.migrates = true
 	r.events, r.enough, r.replay, r.w.sabotage = options.events, options.enough, options.Replay, options.sabotage
 	given := cmp.Or(r.replay, &Record{})
 	r.record = Record{Seed: seed, Setup: r.chooseFrom(given.Setup)}

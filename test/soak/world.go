@@ -32,6 +32,8 @@ type World struct {
 	foreground func(context.Context, *process)
 	// adapt, if set, gives a process other machines than the modelled ones; nothing is judged by the monitor then.
 	adapt func(*process, reconcile.Config) reconcile.Config
+	// migrates makes every second process of a host find the states in format 1.
+	migrates bool
 	// unjudged turns the monitor off, whose work would distort a benchmark.
 	unjudged bool
 	sabotage

@@ -220,12 +220,15 @@ func (a Action) Intent() clusterstate.Intent {
 		Action: string(a.Kind), Owner: a.Owner, InWave: a.InWave, Operation: a.Operation, Attempt: a.Attempt,
 		Machine: a.Machine, Carrier: a.Via, UUID: a.UUID, BootID: a.Boot, Digest: a.Digest,
 		Facts: clusterstate.Facts{
-			Service: a.Service, Started: a.Facts["started"], VirtualIP: a.VirtualIP, Component: string(a.Component), Image: a.Image,
+			Service: a.Service, Started: a.Facts["started"], VirtualIP: a.VirtualIP, Image: a.Image,
 			ObjectUID: cmp.Or(a.Facts["node"], a.Facts[FactDaemonSet]), Devices: a.Devices, PowersOff: a.PowerOff, StopsAgent: a.StopsAgent,
 		},
 	}
 	if a.Member != 0 {
 		intent.Member = HexID(a.Member)
+	}
+	if a.Kind == ActSetImage {
+		intent.Facts.Component = string(a.Component)
 	}
 	if a.Kind == ActTryCAs || a.Kind == ActSetCAs {
 		intent.Facts.CAStage = a.Stage.String()
