@@ -120,7 +120,7 @@ func TestABundleWithOtherAuthoritiesIsRefused(t *testing.T) {
 			return len(r.Clusters) > 0 && r.Clusters[0].State != nil && r.Clusters[0].State.Revision.Refused != nil
 		})
 		state := report.Clusters[0].State
-		require.Contains(t, state.Revision.Refused.Findings[0], "the secrets bundle has different CAs than the machines")
+		require.Contains(t, display.Text(state.Revision.Refused.Findings[0]), "the secrets bundle has different CAs than the machines")
 		require.Equal(t, l.fleet.bundle.CAs(), state.Cluster.CAs)
 		require.True(t, readout.Of(state.Machines["cp-1"].Ready).Status, "the machine is still managed")
 	})

@@ -107,7 +107,7 @@ func TestAnAgentActsUponSignedCommitsAlone(t *testing.T) {
 	prod := b.until("prod", func(c ClusterReport) bool { return c.State != nil && c.State.Revision.Refused != nil })
 	require.Equal(t, first, prod.State.Revision.Applied)
 	require.Equal(t, second, prod.State.Revision.Refused.Commit)
-	require.Contains(t, prod.State.Revision.Refused.Findings[0], "commit "+second[:12]+" by Ada <ada@example.com> (A change) and later commits are not applied")
+	require.Contains(t, display.Text(prod.State.Revision.Refused.Findings[0]), "commit "+second[:12]+" by Ada <ada@example.com> (A change) and later commits are not applied")
 	require.NotContains(t, prod.State.Machines, "prod-w1")
 	require.Empty(t, b.cluster("evil").Name, "no cluster is worked for because an unsigned commit says so")
 	require.Contains(t, strings.Join(b.agent.Report().Problems(), "\n"), "it is not signed")

@@ -221,7 +221,7 @@ func TestAgent_OversizedPatchKeepsBackups(t *testing.T) {
 		report := l.agent(func(r Report) bool {
 			return len(r.Clusters) > 0 && r.Clusters[0].State != nil && r.Clusters[0].State.Revision.Refused != nil
 		})
-		require.Contains(t, report.Clusters[0].State.Revision.Refused.Findings[0], "the YAML expands to more than")
+		require.Contains(t, display.Text(report.Clusters[0].State.Revision.Refused.Findings[0]), "the YAML expands to more than")
 
 		before := l.contents().Snapshots[0]
 		l.turn(24 * time.Hour)

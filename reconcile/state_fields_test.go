@@ -195,7 +195,7 @@ func TestRedactMessages_ClassifiesEveryString(t *testing.T) {
 	require.ElementsMatch(t, want, fieldsWithSecret(s), "make the new field a diag.Message, or list it in unredacted")
 
 	s.Cordons[0].Skipped = diag.New(fieldSecret)
-	require.Contains(t, fieldsWithSecret(s), "Evacuation.Skipped", "the test must notice a field that is missed in one place")
+	require.Contains(t, fieldsWithSecret(s), "Message.cause", "the test must notice a field that is missed in one place")
 }
 
 // morePasses waits for three more passes over a cluster.

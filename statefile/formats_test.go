@@ -83,8 +83,12 @@ func TestEveryFieldIsOnTheFormatsPage(t *testing.T) {
 			return
 		}
 		seen[kind] = true
-		if kind == reflect.TypeFor[diag.Message]() { // It encodes itself.
+		switch kind { // These types encode themselves.
+		case reflect.TypeFor[diag.Message]():
 			walk(reflect.TypeFor[remedy.Remedy]())
+			return
+		case reflect.TypeFor[clusterstate.Readiness](), reflect.TypeFor[clusterstate.Conditions]():
+			walk(reflect.TypeFor[clusterstate.Condition]())
 			return
 		}
 		for field := range kind.Fields() {

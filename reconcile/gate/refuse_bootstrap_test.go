@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/statefile/clusterstate"
 )
@@ -30,6 +31,6 @@ func TestRefuseBootstrap_Rebuild(t *testing.T) {
 		a.State.Operations = []*clusterstate.OperationState{{Digest: "digest", Phase: clusterstate.OperationRunning, AcceptedAt: time.Unix(2, 0)}}
 		a.State.Bootstrap = &clusterstate.BootstrapRecord{Machine: "cp-1", UUID: "u1", Done: time.Unix(1, 0)}
 		test.change(&a)
-		require.Regexp(t, test.says, refuseBootstrap(a), name)
+		require.Regexp(t, test.says, display.Text(refuseBootstrap(a)), name)
 	}
 }

@@ -14,8 +14,9 @@ import (
 func setAll(t *testing.T, v reflect.Value, n int) {
 	switch v.Kind() {
 	case reflect.Struct:
-		if v.Type() == reflect.TypeFor[diag.Message]() {
-			return // Like a string, it is immutable.
+		switch v.Interface().(type) {
+		case diag.Message, Readiness, Conditions:
+			return // Like a string, it shares only memory that never changes.
 		}
 		if v.Type() == reflect.TypeFor[time.Time]() {
 			v.Set(reflect.ValueOf(time.Unix(int64(n), 0).UTC()))
@@ -65,4 +66,20 @@ func TestClone_SharesNothing(t *testing.T) {
 	require.Equal(t, &want, clone)
 	setAll(t, reflect.ValueOf(clone), 2)
 	require.Equal(t, want, original, "a change of the clone has reached the original")
+}
+
+func TestClone_ConditionsChangeSeparately(t *testing.T) {
+	list := []Condition{{Type: "A", Message: diag.New("a")}, {Type: "B"}}
+	for name, change := range map[string]func(*Conditions){
+		"add":     func(cs *Conditions) { cs.Set(Condition{Type: "C"}) },
+		"replace": func(cs *Conditions) { cs.Set(Condition{Type: "A", Status: true}) },
+		"drop":    func(cs *Conditions) { cs.Drop("A") },
+		"rewrite": func(cs *Conditions) { cs.rewriteMessages(func(diag.Message) diag.Message { return diag.New("b") }) },
+	} {
+		original := &State{Machines: map[string]*MachineState{"m": {Conditions: NewConditions(list)}}}
+		clone := original.Clone()
+		change(&clone.Machines["m"].Conditions)
+		require.NotEqual(t, list, clone.Machines["m"].Conditions.list, name)
+		require.Equal(t, list, original.Machines["m"].Conditions.list, name)
+	}
 }

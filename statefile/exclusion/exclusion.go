@@ -15,8 +15,8 @@ import (
 	"ichor.maesh.dev/statefile/clusterstate"
 )
 
-// Condition marks an excluded machine until it is seen without its old data.
-const Condition = "EtcdExcluded"
+// ConditionExcluded marks an excluded machine until it is seen without its old data.
+const ConditionExcluded = "EtcdExcluded"
 
 // Recorded reports whether a machine is excluded. The record may be nil.
 func Recorded(m *clusterstate.MachineState) bool {
@@ -47,10 +47,14 @@ func Record(s *clusterstate.State, restored, without []string, at time.Time) {
 			m.ExcludedAt = at
 			m.StaleMember = m.MemberID
 			m.MemberID = ""
-			m.Conditions.Set(clusterstate.Condition{Type: Condition, Status: true, Reason: Condition, Since: at,
-				Message: diag.New("a restore excluded it, so its etcd data is stale")})
+			m.Conditions.Set(raised(ConditionExcluded, "a restore excluded it, so its etcd data is stale", at))
 		}
 	}
+}
+
+// raised returns a condition that is true and is its own reason.
+func raised(condition, message string, since time.Time) clusterstate.Condition {
+	return clusterstate.Condition{Type: condition, Status: true, Reason: condition, Message: diag.New(message), Since: since}
 }
 
 // Clear ends a machine's exclusion.
@@ -58,5 +62,5 @@ func Clear(m *clusterstate.MachineState) {
 	m.Excluded = false
 	m.ExcludedAt = time.Time{}
 	m.StaleMember = ""
-	m.Conditions.Drop(Condition)
+	m.Conditions.Drop(ConditionExcluded)
 }

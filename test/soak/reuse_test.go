@@ -126,7 +126,7 @@ func (s *scenario) requireRefusedBy(rule string) {
 	s.sleep(5 * time.Minute)
 	refused := s.state().Revision.Refused
 	require.NotNil(s.t, refused)
-	require.Contains(s.t, refused.Findings[0], rule)
+	require.Contains(s.t, display.Text(refused.Findings[0]), rule)
 }
 
 func TestReuse_RoleNeedsARemoval(t *testing.T) {

@@ -84,7 +84,7 @@ func (s *scenario) awaitRefusal(finding string) {
 		refused := s.state().Revision.Refused
 		return refused != nil && refused.Commit == s.w.git.Tip()
 	}))
-	require.Contains(s.t, s.state().Revision.Refused.Findings[0], finding)
+	require.Contains(s.t, display.Text(s.state().Revision.Refused.Findings[0]), finding)
 }
 
 func (s *scenario) restartAgent() {

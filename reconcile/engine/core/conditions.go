@@ -55,8 +55,8 @@ func (v Verdict) With(remedies ...remedy.Remedy) Verdict {
 }
 
 // Condition returns the verdict as a condition that is true.
-func (v Verdict) Condition(kind string, since time.Time) clusterstate.Condition {
-	return clusterstate.Condition{Type: kind, Status: true, Reason: v.Reason, Message: v.Message, Since: since}
+func (v Verdict) Condition(conditionType string, since time.Time) clusterstate.Condition {
+	return clusterstate.Condition{Type: conditionType, Status: true, Reason: v.Reason, Message: v.Message, Since: since}
 }
 
 // NotInEffect are the conditions of a Ready machine that does not run all that Git declares.

@@ -54,6 +54,7 @@ func State(now time.Time) *clusterstate.State {
 		remedy.Edit(`set spec.rollout.workloads.accept to "%.12s"`, Held.Hash).When("to continue anyway"),
 		remedy.Edit("add shop/db to spec.rollout.workloads.ignore").When("if the loss is intended on every machine"),
 	)
+	s.Machines["w-1"].WorkloadsWarned = warning.Since
 	s.Machines["w-1"].Conditions = clusterstate.NewConditions([]clusterstate.Condition{warning})
 	return s
 }

@@ -62,7 +62,7 @@
     flights: [node: {machine: w-1}]
 - name: upgrade, waiting or stopped
   state:
-    upgrade: {reason: UpgradeStopped}
+    upgrade: {active: true}
 - name: upgrade, signed and paused
   state:
     upgrade: {}
