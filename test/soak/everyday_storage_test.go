@@ -60,7 +60,7 @@ func (d *day) storageWatch() func() {
 // pausedForStorage reports whether an operation has rightly stopped at the degraded storage.
 func (d *day) pausedForStorage() bool {
 	return d.trouble.name == troubleStorage && d.troubled && slices.ContainsFunc(d.state().Operations, func(op *clusterstate.OperationState) bool {
-		return op.Phase == clusterstate.OperationPaused && strings.Contains(display.Text(op.Failure), "gate storage/")
+		return op.Phase == clusterstate.OperationPaused && strings.Contains(strings.ToLower(display.Text(op.Failure)), "gate storage/")
 	})
 }
 

@@ -32,7 +32,7 @@ func TestEverydayHistories(t *testing.T) {
 	for _, c := range cases {
 		t.Run(c.name(), func(t *testing.T) {
 			t.Parallel()
-			failure, history := playDay(t, c)
+			failure, history := playDay(t, c, func(s *scenario) { s.w.migrates = true })
 			mu.Lock()
 			counts[cmp.Or(failure.cause, "passed")]++
 			mu.Unlock()
@@ -51,8 +51,8 @@ func TestEverydayHistories(t *testing.T) {
 }
 
 // playDay returns the zero failure if the day ends well.
-func playDay(t *testing.T, c dayCase, setup ...func(*scenario)) (failure dayFailure, history string) {
-	setup = append(setup, c.shape.setUp, func(s *scenario) { s.w.migrates = true })
+func playDay(t *testing.T, c dayCase, options ...func(*scenario)) (failure dayFailure, history string) {
+	setup := append(slices.Clone(options), c.shape.setUp)
 	if c.task.sdBoot {
 		setup = append(setup, withSDBoot)
 	}

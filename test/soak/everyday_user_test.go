@@ -147,7 +147,7 @@ func isReturning(m *model.Machine) bool {
 
 func (d *day) isSettling() bool {
 	state := d.state()
-	return state.Revision.Applied == d.w.git.Tip() && strings.HasPrefix(statetest.Message(state.Ready), "watching the workloads")
+	return state.Revision.Applied == d.w.git.Tip() && strings.Contains(strings.ToLower(statetest.Message(state.Ready)), "watching the workloads")
 }
 
 func (d *day) makeMove(harmed string) {

@@ -3,12 +3,14 @@ package soak
 import (
 	"cmp"
 	"fmt"
+	"strings"
 	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/problem/diag"
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/statefile/clusterstate"
 )
 
@@ -16,7 +18,8 @@ import (
 const rewordedDays = 6
 
 // TestRewordedHistories changes the cause of every message that is stored, and expects the same calls.
-// The remedies stay, because the user follows them. With -soak.shard, it plays that part of the whole sample.
+// The user must still understand it, so it gets other first words and capital letters, and keeps its remedies.
+// With -soak.shard, it plays that part of the whole sample.
 func TestRewordedHistories(t *testing.T) {
 	t.Parallel()
 	sample := everyPair(everydayTable())
@@ -28,7 +31,8 @@ func TestRewordedHistories(t *testing.T) {
 			reword := writing(func(s *clusterstate.State) {
 				s.RewriteMessages(func(m diag.Message) diag.Message {
 					reworded.Add(1)
-					return m.WithCause("other words")
+					const opening = "IN OTHER WORDS, "
+					return m.WithCause(opening + strings.TrimPrefix(strings.ToUpper(display.Cause(m)), opening))
 				})
 			})
 			want := callsOfDay(t, c, sabotage{})
@@ -42,11 +46,12 @@ func TestRewordedHistories(t *testing.T) {
 // callsOfDay returns the changing calls that each machine has accepted, in their order.
 func callsOfDay(t *testing.T, c dayCase, with sabotage) map[string][]string {
 	var world *World
-	playDay(t, c, func(s *scenario) {
+	failure, _ := playDay(t, c, func(s *scenario) {
 		world = s.w
 		s.w.spoil = with.spoil
 		s.unreported = true // The monitor compares the words of some reports.
 	})
+	require.Zero(t, failure)
 	calls := map[string][]string{}
 	for _, call := range world.cluster("prod").Journal {
 		calls[call.Machine.Name] = append(calls[call.Machine.Name], call.Method+" "+call.Action)
