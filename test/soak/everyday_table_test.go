@@ -280,24 +280,25 @@ func (c dayCase) pairs() (pairs []string) {
 // everyPair returns few cases that have every pair of choices of the table. Of equally useful cases, it takes the
 // first, which has the smallest cluster.
 func everyPair(table []dayCase) (sample []dayCase) {
-	covered := map[string]bool{}
+	uncovered := make([][]string, len(table))
+	for n, c := range table {
+		uncovered[n] = c.pairs()
+	}
 	for {
-		var best dayCase
-		most := 0
-		for _, c := range table {
-			added := len(slices.DeleteFunc(c.pairs(), func(pair string) bool { return covered[pair] }))
-			if added > most {
-				best = c
-				most = added
+		best := 0
+		for n := range table {
+			if len(uncovered[n]) > len(uncovered[best]) {
+				best = n
 			}
 		}
-		if most == 0 {
+		covered := slices.Clone(uncovered[best])
+		if len(covered) == 0 {
 			return sample
 		}
-		for _, pair := range best.pairs() {
-			covered[pair] = true
+		for n := range table {
+			uncovered[n] = slices.DeleteFunc(uncovered[n], func(pair string) bool { return slices.Contains(covered, pair) })
 		}
-		sample = append(sample, best)
+		sample = append(sample, table[best])
 	}
 }
 
