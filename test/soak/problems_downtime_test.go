@@ -23,7 +23,7 @@ func TestProblems_ChangeOfOnlyControlPlaneHidesNoHungKubelet(t *testing.T) {
 		})
 		s.hang("kubelet", "w-1")
 		s.sleep(30 * time.Second)
-		require.Equal(s.t, "tried", statetest.Alone(s.state()).Rollout.Phase)
+		require.Equal(s.t, clusterstate.PhaseTried, statetest.Alone(s.state()).Rollout.Phase)
 		require.Contains(s.t, s.read().Health.Message, "not healthy: w-1")
 	})
 }

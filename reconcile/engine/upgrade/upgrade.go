@@ -12,8 +12,6 @@ import (
 	"ichor.maesh.dev/statefile/clusterstate"
 )
 
-// Values of clusterstate.Upgrade.Stage.
-
 // maxFailures is the number of failed attempts on one machine at which a refused call stops its upgrade.
 const maxFailures = 3
 

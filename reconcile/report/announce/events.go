@@ -123,7 +123,8 @@ func deletionEvents(o Observation) []event {
 	if o.Status.Reason != "NoCluster" {
 		return nil
 	}
-	return []event{{key: fmt.Sprint("deleted ", readout.Of(o.State.Ready).Since.UnixMilli()), at: readout.Of(o.State.Ready).Since, priority: notice.Normal,
+	since := readout.Of(o.State.Ready).Since
+	return []event{{key: fmt.Sprint("deleted ", since.UnixMilli()), at: since, priority: notice.Normal,
 		title: "the cluster was deleted from Git", lines: []string{"Effect: its machines keep running, and Ichor no longer manages, observes or backs them up"}}}
 }
 

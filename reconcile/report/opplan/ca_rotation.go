@@ -82,8 +82,9 @@ func (d *description) rotationBlockers(signed secretbundle.Rotation) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(d.state.Machines)) {
 		m := d.state.Machines[name]
-		if reason.Status.Of(readout.Of(m.Ready).Reason).Is(reason.BlocksRotation) || readout.Of(m.Ready).Reason == "Unmanaged" && m.Managed && !m.Removed {
-			d.block("every machine must take part, but %s", readout.Of(m.Ready).Message)
+		ready := readout.Of(m.Ready)
+		if reason.Status.Of(ready.Reason).Is(reason.BlocksRotation) || ready.Reason == "Unmanaged" && m.Managed && !m.Removed {
+			d.block("every machine must take part, but %s", ready.Message)
 		}
 	}
 }

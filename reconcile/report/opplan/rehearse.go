@@ -88,7 +88,8 @@ func (d *description) unreachable(name string) bool {
 	memory := d.state.Machines[name]
 	silent := core.RecordedDown(d.state, name) && memory.Unhealthy.Since.IsZero()
 	busy := []string{"Upgrading", "UpgradeStopped", "RollingOut", "RolloutStopped", "Rebooting", "Operating", "ShutDown"}
-	return readout.Of(memory.Ready).Reason == "Unreachable" || silent && slices.Contains(busy, readout.Of(memory.Ready).Reason)
+	why := readout.Of(memory.Ready).Reason
+	return why == "Unreachable" || silent && slices.Contains(busy, why)
 }
 
 // failing reports whether a machine responded and was not ready when the agent last observed it.

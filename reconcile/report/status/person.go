@@ -33,9 +33,10 @@ func onlyPersonHelps(s *clusterstate.State, waits core.Waits) bool {
 	}
 	var needsAction, needsRepair bool
 	for name, m := range s.Machines {
-		why := reason.Status.Of(readout.Of(m.Ready).Reason)
+		ready := readout.Of(m.Ready)
+		why := reason.Status.Of(ready.Reason)
 		switch {
-		case readout.Of(m.Ready).Status, !isMember(m.Removed, readout.Of(m.Ready).Reason):
+		case ready.Status, !isMember(m.Removed, ready.Reason):
 		case why.Is(reason.NeedsOperator):
 			needsAction = true
 			needsRepair = needsRepair || !isHealthy(s, name)

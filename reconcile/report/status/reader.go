@@ -152,9 +152,7 @@ func (r StatusReader) cluster(ctx context.Context, name string, sealer *statefil
 				details.Snapshots, details.Reasons = stored.Snapshots, stored.Reasons
 				details.Revision = stored.Revision
 			}
-			if readout.Of(observed.Ready).Reason == core.ReasonCheckingWorkloads {
-				observed.Ready.Reword(core.ReasonCheckingWorkloads, diag.New("the workload check of the last change has not finished, and nothing is running it"))
-			}
+			observed.Ready.Reword(core.ReasonCheckingWorkloads, diag.New("the workload check of the last change has not finished, and nothing is running it"))
 			state, heartbeat.Details, freshness.Observed = observed, details, true
 			freshness.AgentDown = !freshness.Agentless && freshness.tooOld(r.MaxAge)
 		}

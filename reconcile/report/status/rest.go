@@ -126,7 +126,7 @@ func (c *ClusterStatus) anyMember(match func(MachineStatus) bool) bool {
 
 func (m MachineStatus) unreachable() bool { return m.Reason == "Unreachable" }
 
-// excluded reports whether a restore has left the machine out. Only a person can bring it back.
+// Excluded reports whether a restore has left the machine out. Only a person can bring it back.
 func (m MachineStatus) Excluded() bool { return m.condition(exclusion.ConditionExcluded) != nil }
 
 // onlyLacksExcluded reports whether the cluster is Ready except for excluded machines.

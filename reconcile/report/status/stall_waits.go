@@ -81,9 +81,10 @@ func holdsUpOthers(s *clusterstate.State) bool {
 func machineWaits(s *clusterstate.State, waits core.Waits, selects func(machine string, w *reason.Wait) bool) map[string]core.Verdict {
 	found := map[string]core.Verdict{}
 	for name, m := range s.Machines {
-		wait := reason.WaitOf(readout.Of(m.Ready).Reason)
+		ready := readout.Of(m.Ready)
+		wait := reason.WaitOf(ready.Reason)
 		if wait != nil && selects(name, wait) && readout.Find(m, core.ConditionDown) == nil {
-			maps.Copy(found, sharedWait([]string{name}, readout.Of(m.Ready).Reason, readout.Of(m.Ready).Message, waits))
+			maps.Copy(found, sharedWait([]string{name}, ready.Reason, ready.Message, waits))
 		}
 	}
 	return found
@@ -123,7 +124,8 @@ func orControlPlanes(s *clusterstate.State, names []string) []string {
 		return names
 	}
 	for name, m := range s.Machines {
-		if m.Role == string(schema.RoleControlPlane) && !m.Removed && readout.Of(m.Ready).Reason != "NotApproved" && readout.Of(m.Ready).Reason != "Unmanaged" {
+		why := readout.Of(m.Ready).Reason
+		if m.Role == string(schema.RoleControlPlane) && !m.Removed && why != "NotApproved" && why != "Unmanaged" {
 			names = append(names, name)
 		}
 	}

@@ -22,6 +22,7 @@ func Failing(s *clusterstate.State, name string) bool {
 // Starting reports whether a machine is within the normal course of its first install.
 func Starting(s *clusterstate.State, name string, now time.Time) bool {
 	m := s.Machines[name]
+	ready := readout.Of(m.Ready)
 	switch {
 	case m.ConfigSentTo == "" || !m.LastReconciled.IsZero():
 		return false
@@ -33,10 +34,10 @@ func Starting(s *clusterstate.State, name string, now time.Time) bool {
 		return true // Its Node waits for the CNI, which has its own status.
 	case failsToStart(m):
 		return now.Sub(m.Unhealthy.Since) < core.Startup
-	case reason.Status.Of(readout.Of(m.Ready).Reason).Is(reason.Down):
-		return now.Sub(readout.Of(m.Ready).Since) < core.Startup
+	case reason.Status.Of(ready.Reason).Is(reason.Down):
+		return now.Sub(ready.Since) < core.Startup
 	}
-	return now.Sub(readout.Of(m.Ready).Since) < core.DefaultTiming().Return
+	return now.Sub(ready.Since) < core.DefaultTiming().Return
 }
 
 // bootedFromDisk reports whether a new machine has been seen to run its installed system. It also answers
@@ -53,5 +54,6 @@ func failsToStart(m *clusterstate.MachineState) bool {
 	if m.Role == string(schema.RoleControlPlane) && m.MemberID == "" {
 		return false // It may be waiting for its turn to join etcd.
 	}
-	return readout.Of(m.Ready).Reason == "ChangePending" || readout.Of(m.Ready).Reason == "RebootRequired" || reason.Status.Of(readout.Of(m.Ready).Reason).Is(reason.Down)
+	why := readout.Of(m.Ready).Reason
+	return why == "ChangePending" || why == "RebootRequired" || reason.Status.Of(why).Is(reason.Down)
 }

@@ -405,9 +405,10 @@ func isHealthy(s *clusterstate.State, name string) bool {
 }
 
 func backupStatus(name string, b *clusterstate.BackupState) BackupStatus {
-	status := BackupStatus{Name: name, Ready: readout.Of(b.Ready).Status, Reason: readout.Of(b.Ready).Reason, Message: display.Text(readout.Of(b.Ready).Message), LastAttempt: OptionalTime(b.LastAttempt),
+	ready := readout.Of(b.Ready)
+	status := BackupStatus{Name: name, Ready: ready.Status, Reason: ready.Reason, Message: display.Text(ready.Message), LastAttempt: OptionalTime(b.LastAttempt),
 		LastSuccess: OptionalTime(b.LastSuccess), LastError: display.Text(b.LastError), Failures: b.Failures, Drill: drillOf(b.Drill), Snapshots: []SnapshotStatus{},
-		Destination: backup.DisplayLocation(b.Destination), Suspended: readout.Of(b.Ready).Reason == "Suspended", since: readout.Of(b.Ready).Since}
+		Destination: backup.DisplayLocation(b.Destination), Suspended: ready.Reason == "Suspended", since: ready.Since}
 	for _, one := range b.Snapshots {
 		status.Snapshots = append(status.Snapshots, SnapshotStatus{Name: one.Name, Time: OptionalTime(one.Time), Size: one.Size, Revision: one.Revision, Drill: string(one.Drill),
 			PreRestore: one.PreRestore, Requested: one.Requested, Unavailable: one.Missing || one.Lost || one.Deleting})
