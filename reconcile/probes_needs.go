@@ -184,7 +184,7 @@ func (pp *pathProbes) pathOf(probe core.Probe, problem string, err error) core.P
 	}
 	switch {
 	case errors.Is(err, talos.ErrNoConnection): // The observation uses an older connection, which a firewall passes.
-		return core.Path{Works: fact.No, Problem: core.NoNewConnection, Doubt: "Ichor could not open a new connection to its Talos API"}
+		return core.Path{Works: fact.No, LockedOut: true, Problem: core.NoNewConnection, Doubt: "Ichor could not open a new connection to its Talos API"}
 	case grpcstatus.Code(err) == codes.PermissionDenied:
 		return core.Path{Doubt: "Talos refused the probe"}
 	case err != nil:

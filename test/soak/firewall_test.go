@@ -32,6 +32,21 @@ func TestFirewall_ThatShutsAgentOutIsTriedOnce(t *testing.T) {
 	}, asReference, unreported) // The monitor does not know that this config is harmful.
 }
 
+func TestFirewall_LockoutStaysTheCauseAfterASilence(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 1, func(s *scenario) {
+		s.commitFile("worker.yaml", fleettest.FirewallPatch("10.0.1.0/24")+fleettest.ClusterRules(machineNetwork))
+		s.until(time.Hour, func() bool { return len(s.calls("config-try")) > 0 })
+		s.sleep(90 * time.Second)
+		stage := s.machine("w-1").Stage
+		s.locked(func() { s.machine("w-1").Stage = model.StageAway })
+		s.sleep(35 * time.Second) // The try ends meanwhile.
+		s.locked(func() { s.machine("w-1").Stage = stage })
+		s.awaitStatus("w-1", "^RolloutStopped")
+		require.Contains(s.t, display.Text(s.state().FlightOf("w-1").Rollout.Stopped), "a firewall rule for port 50000")
+	}, asReference, unreported)
+}
+
 func TestFirewall_ForTheTalosAPIIsTriedBeforeAnyReboot(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {

@@ -37,6 +37,8 @@ func (f *roller) verifyTry(m *schema.TalosMachine, r *clusterstate.RolloutState,
 	why = cmp.Or(why, lost)
 	switch {
 	case r.LockedOut:
+	case len(caused) <= 1 && core.LocksOut(f.In, name): // Other problems would be named too.
+		BlameTry(f.Next, name)
 	case len(caused) > 0:
 		r.Cause = diag.New(caused.String())
 	case blame:

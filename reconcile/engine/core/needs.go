@@ -42,6 +42,8 @@ type Path struct {
 	New     bool
 	// Doubt is why the need could not be tested. It may be met, even if the probe has failed.
 	Doubt string
+	// LockedOut is set if the probe could not open a new connection to the machine.
+	LockedOut bool
 }
 
 // baseline says how Ichor knows that a need was met before a change.
@@ -169,7 +171,7 @@ func proveKubelet(in *Input, name string) Path {
 func probed(need, loss string) func(*Input, string) Path {
 	return func(in *Input, name string) Path {
 		path := in.outside.Probed[Probe{name, need}]
-		if path.Works == fact.No && path.Problem != NoNewConnection {
+		if path.Works == fact.No && !path.LockedOut {
 			path.Problem = fmt.Sprintf(loss, path.Problem)
 		}
 		return path

@@ -93,6 +93,11 @@ func pathProblems(in *Input, name string) (problems health.Problems) {
 	return problems
 }
 
+// LocksOut reports whether a changed machine has refused the new connection of a probe.
+func LocksOut(in *Input, name string) bool {
+	return slices.ContainsFunc(keptNeeds(in, name), func(n need) bool { return n.prove(in, name).LockedOut })
+}
+
 // LostCheck describes a need that was met before a try and is not known to be met now, or returns "".
 // blame is false if the change need not be the cause.
 func LostCheck(in *Input, r *clusterstate.RolloutState) (why string, blame bool) {
