@@ -50,7 +50,7 @@ func (s Situation) Ours(m *schema.TalosMachine) (core.Seen, diag.Message) {
 	case seen.BootID == "":
 		return seen, diag.Newf("cannot read the boot ID of %s: %s", name, cmp.Or(seen.Problem, "no reason given"))
 	case memory == nil || !memory.Managed || !core.Marked(s.In, memory, seen.Config.Owner):
-		return seen, diag.Newf("%s is not managed by this Ichor instance (%s)", name, s.WhyUnmanaged(name, seen)).
+		return seen, diag.Newf("%s is not managed by this Ichor instance (%s)", name, s.WhyUnmanaged(name)).
 			With(core.AdoptFirst(memory, name)...)
 	}
 	return seen, diag.None

@@ -80,7 +80,7 @@ func CheckTarget(d *steps.Decision, op *clusterstate.OperationState, spec schema
 	case spec.Node != nil && op.Phase == clusterstate.OperationPending && (memory == nil || !memory.Managed):
 		return &operation.Refusal{Reason: RefusedTargetNotManaged,
 			Message: fmt.Sprintf("%s is not managed by this Ichor instance (%s)",
-				ref.Name, d.WhyUnmanaged(ref.Name, seen))}
+				ref.Name, d.WhyUnmanaged(ref.Name))}
 	}
 	return nil
 }

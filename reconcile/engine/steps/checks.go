@@ -173,15 +173,18 @@ func (d *Decision) CheckManaged(m *schema.TalosMachine) (core.Seen, diag.Message
 	case seen.Mode != talos.ModeConfigured:
 		return seen, diag.Newf("%s is in maintenance mode", name)
 	case !d.Eligible(name):
-		return seen, diag.Newf("%s is not managed by this Ichor instance (%s)", name, d.WhyUnmanaged(name, seen)).
+		return seen, diag.Newf("%s is not managed by this Ichor instance (%s)", name, d.WhyUnmanaged(name)).
 			With(core.AdoptFirst(d.Next.Machines[name], name)...)
 	}
 	return seen, diag.None
 }
 
-// WhyUnmanaged returns why Ichor may not change a reachable machine.
-func (d *Decision) WhyUnmanaged(name string, seen core.Seen) string {
+// WhyUnmanaged returns why Ichor may not change a machine.
+func (d *Decision) WhyUnmanaged(name string) string {
+	seen, responds := d.In.Observed(name)
 	switch {
+	case !responds:
+		return "it is unreachable"
 	case !core.Marked(d.In, d.Next.Machines[name], seen.Config.Owner):
 		return "another instance manages it"
 	case seen.Config.Active == "":
