@@ -86,6 +86,8 @@ func TestAStateOfANewerProgramIsRefusedAndLeftAlone(t *testing.T) {
 	for name, content := range map[string]string{
 		"a newer schemaVersion":        `{"schemaVersion":3,"cluster":{}}`,
 		"an unknown field in format 2": `{"schemaVersion":2,"surprise":true}`,
+		"one in a Ready condition":     `{"schemaVersion":2,"ready":{"surprise":true}}`,
+		"one in another condition":     `{"schemaVersion":2,"machines":{"w-1":{"conditions":[{"surprise":true}]}}}`,
 		"a field that this program doesn't know": `{"schemaVersion":1,"cluster":{"name":"prod","id":"","bundleFingerprint":""},` +
 			`"writer":{"id":"x","epoch":1},"surprise":true}`,
 	} {

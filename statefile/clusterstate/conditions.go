@@ -1,6 +1,7 @@
 package clusterstate
 
 import (
+	"bytes"
 	"encoding/json"
 	"slices"
 	"time"
@@ -69,7 +70,7 @@ func (r Readiness) Read(key.Key) Condition { return r.condition }
 func (r Readiness) MarshalJSON() ([]byte, error) { return json.Marshal(r.condition) }
 
 // UnmarshalJSON implements json.Unmarshaler.
-func (r *Readiness) UnmarshalJSON(data []byte) error { return json.Unmarshal(data, &r.condition) }
+func (r *Readiness) UnmarshalJSON(data []byte) error { return decodeStrict(data, &r.condition) }
 
 func (r *Readiness) rewriteMessages(rewrite func(diag.Message) diag.Message) {
 	r.condition = r.condition.rewritten(rewrite)
@@ -132,7 +133,7 @@ func (cs Conditions) MarshalJSON() ([]byte, error) { return json.Marshal(cs.list
 // UnmarshalJSON implements json.Unmarshaler.
 func (cs *Conditions) UnmarshalJSON(data []byte) error {
 	var list []Condition
-	err := json.Unmarshal(data, &list)
+	err := decodeStrict(data, &list)
 	*cs = NewConditions(list)
 	return err
 }
@@ -141,4 +142,11 @@ func (cs *Conditions) rewriteMessages(rewrite func(diag.Message) diag.Message) {
 	for _, c := range cs.list {
 		cs.put(c.rewritten(rewrite))
 	}
+}
+
+// decodeStrict refuses unknown fields. The decoder of the state cannot pass that option to an Unmarshaler.
+func decodeStrict(data []byte, into any) error {
+	decoder := json.NewDecoder(bytes.NewReader(data))
+	decoder.DisallowUnknownFields()
+	return decoder.Decode(into)
 }
