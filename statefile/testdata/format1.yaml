@@ -68,6 +68,14 @@
     machines: {w-1: {failedDrain: {attempts: 3, settings: s1, cause: a budget}}}
     flights: [rollout: {machine: w-1, phase: lift, failures: 1, drainFailed: true, cause: a budget, evacuation: {cordoned: true}}]
 
+- name: a rollout that was interrupted after a failed drain stays stopped
+  from:
+    machines: {w-1: {failedDrain: {attempts: 1, settings: s1, cause: a budget}}}
+    rollout: {machine: w-1, phase: lift, failures: 1, drainSettings: s1, stopped: an operation ended the wait}
+  to:
+    machines: {w-1: {failedDrain: {attempts: 1, settings: s1, cause: a budget}}}
+    flights: [rollout: {machine: w-1, phase: lift, failures: 1, drainFailed: true, stopped: an operation ended the wait}]
+
 - name: failed drains of an upgrade
   from:
     machines: {w-1: {}}

@@ -32,7 +32,7 @@ func convertRolloutDrain(state, rollout object) {
 	machine := state.child("machines").child(rollout.text("machine"))
 	failed := object{"attempts": rollout.count("failures"), "settings": settings, "cause": rollout.text("cause")}
 	gaveUp := rollout.text("stopped") != "" && slices.Contains([]string{"drain", "lift", "reboot-later"}, rollout.text("phase"))
-	if gaveUp {
+	if gaveUp && machine["failedDrain"] == nil { // A release that stored this count stopped only for other causes.
 		// The first releases stopped the rollout instead. It now waits for a person in the same way.
 		failed["attempts"] = max(rollout.count("failures"), maxDrainAttempts)
 		machine.set("failedDrain", failed)
