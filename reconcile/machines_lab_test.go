@@ -147,7 +147,7 @@ func TestHostname_ChangeDrainsAndReportsOldNode(t *testing.T) {
 	renamed := l.pushUntil("w-1", "Ready")
 	require.Equal(t, map[string]int{"w-1": 1}, l.accepted("Reboot"))
 	require.Equal(t, "db-1", renamed.Hostname)
-	require.Contains(t, fmt.Sprint(readout.All(renamed.Conditions)), "kubectl delete node w-1")
+	require.Contains(t, statetest.Describe(renamed.Conditions), "kubectl delete node w-1")
 
 	api, err := l.openKubernetes(l.fleet.bundle, []string{l.farm[0].Address()})
 	require.NoError(t, err)

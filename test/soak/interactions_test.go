@@ -150,13 +150,13 @@ func TestUpgrade_InstallSurvivesAPauseAndARevert(t *testing.T) {
 		s.bump("v1.13.6", "v1.36.2")
 		s.sleep(10 * time.Minute)
 		require.NotContains(s.t, s.calls("reboot"), "w-1")
-		require.Contains(s.t, fmt.Sprint(readout.All(s.state().Machines["w-1"].Conditions)), "Talos v1.13.7 is installed and starts at the next boot")
+		require.Contains(s.t, statetest.Describe(s.state().Machines["w-1"].Conditions), "Talos v1.13.7 is installed and starts at the next boot")
 
 		s.cluster.paused = ""
 		s.push("the end of the pause")
 		s.await("the end of the upgrade", func(state *clusterstate.State) bool { return state.Upgrade == nil })
 		require.True(s.t, s.machine("w-1").RunsDefault(), "no later reboot changes its version")
-		require.Contains(s.t, fmt.Sprint(readout.All(s.state().Machines["w-1"].Conditions)), "Ahead")
+		require.Contains(s.t, statetest.Describe(s.state().Machines["w-1"].Conditions), "Ahead")
 	})
 }
 

@@ -10,7 +10,6 @@ import (
 
 	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/statefile/clusterstate"
-	"ichor.maesh.dev/statefile/readout"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/statetest"
 )
@@ -40,7 +39,7 @@ func TestUpgrade_FallbackAdvisesNoRestore(t *testing.T) {
 	play(t, 1, 0, func(s *scenario) {
 		s.locked(func() {
 			s.w.onWrite = func(state *clusterstate.State) {
-				if strings.Contains(fmt.Sprint(readout.Of(state.Ready), readout.All(state.Machines["cp-1"].Conditions)), "lost quorum") {
+				if strings.Contains(statetest.Message(state.Ready)+statetest.Describe(state.Machines["cp-1"].Conditions), "lost quorum") {
 					s.w.monitor.breach("the boot was taken for a loss of quorum: %s", statetest.Message(state.Ready))
 				}
 			}
@@ -49,7 +48,7 @@ func TestUpgrade_FallbackAdvisesNoRestore(t *testing.T) {
 		s.bump("v1.13.7", "v1.36.2")
 		s.awaitCluster("^RolledBack: ")
 		s.sleep(5 * time.Minute)
-		require.Contains(s.t, fmt.Sprint(readout.All(s.state().Machines["cp-1"].Conditions)), "talosctl -n "+s.machine("cp-1").IP+" rollback")
+		require.Contains(s.t, statetest.Describe(s.state().Machines["cp-1"].Conditions), "talosctl -n "+s.machine("cp-1").IP+" rollback")
 		remedies := s.read().Problems[0].Remedies
 		require.Len(s.t, remedies, 4, "the revert and the correction precede one remedy for each result of the check")
 		require.Regexp(s.t, "^revert the commit .*detach any boot media from cp-1, then reboot cp-1 at its console, .*, then if that was preselected, .*--boot-entry-checked[^']*'; "+
@@ -64,7 +63,7 @@ func TestQuorum_NoRestoreIsOfferedDuringABoot(t *testing.T) {
 		s.sleep(10 * time.Minute)
 		s.power(true, "cp-1")
 		s.awaitStatus("cp-1", "boot")
-		conditions := fmt.Sprint(readout.All(s.state().Machines["cp-1"].Conditions))
+		conditions := statetest.Describe(s.state().Machines["cp-1"].Conditions)
 		require.Contains(s.t, conditions, "wait for the boot of cp-1")
 		require.NotContains(s.t, conditions, "ichor restore")
 		s.awaitReady()

@@ -251,8 +251,8 @@ func TestWaves_OnlyWaitingWorkersAreQueued(t *testing.T) {
 	play(t, 1, 4, func(s *scenario) {
 		s.bump("v1.13.7", "v1.36.2")
 		s.awaitWave("w-2", "w-3")
-		require.Contains(s.t, fmt.Sprint(readout.All(s.state().Machines["w-3"].Conditions)), "it has started")
-		require.Contains(s.t, fmt.Sprint(readout.All(s.state().Machines["w-4"].Conditions)), "it is queued")
+		require.Contains(s.t, statetest.Describe(s.state().Machines["w-3"].Conditions), "it has started")
+		require.Contains(s.t, statetest.Describe(s.state().Machines["w-4"].Conditions), "it is queued")
 		s.awaitConverged()
 	}, inWavesOf(2))
 }

@@ -3,6 +3,7 @@ package statetest
 
 import (
 	"cmp"
+	"fmt"
 	"time"
 
 	"ichor.maesh.dev/problem/diag"
@@ -65,4 +66,12 @@ func edit(r *clusterstate.Readiness, change func(*clusterstate.Condition)) {
 	c := readout.Of(*r)
 	change(&c)
 	*r = clusterstate.NewReadiness(c)
+}
+
+// Describe returns the types, reasons and whole messages of a machine's conditions.
+func Describe(conditions clusterstate.Conditions) (text string) {
+	for _, c := range readout.All(conditions) {
+		text += fmt.Sprintf("%s %s: %s\n", c.Type, c.Reason, display.Text(c.Message))
+	}
+	return text
 }
