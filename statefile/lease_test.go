@@ -13,6 +13,7 @@ import (
 	clocktesting "k8s.io/utils/clock/testing"
 
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/objectstore"
 	"ichor.maesh.dev/test/support/storetest"
 )
@@ -354,11 +355,26 @@ func TestOfManyThatWantALeaseOneHasIt(t *testing.T) {
 	require.Equal(t, 1, holders)
 }
 
+// A standby of an earlier release would otherwise take the lease at the next restart, and could not use it.
+func TestALeaseIsAsNewAsTheState(t *testing.T) {
+	store := storetest.NewMemory()
+	store.Tamper("leases/0.json", []byte(`{"schemaVersion":1,"shard":0,"holder":"","token":1,"generation":1,"nonce":"n"}`))
+	lease := newLease(t, store, "first", newHandClocks())
+	_, err := lease.Tick(t.Context())
+	require.NoError(t, err)
+	requireHeld(t, lease, true)
+	require.NoError(t, lease.Release(t.Context()))
+
+	var stored struct{ SchemaVersion int }
+	require.NoError(t, json.Unmarshal(store.Snapshot()["leases/0.json"], &stored))
+	require.GreaterOrEqual(t, stored.SchemaVersion, clusterstate.SchemaVersion)
+}
+
 func TestALeaseThatCanNotBeReadIsNotTaken(t *testing.T) {
 	for name, data := range map[string]string{
 		"garbage":       "x",
 		"another shard": `{"schemaVersion":1,"shard":7,"holder":"x","token":1,"generation":1,"nonce":"n","renewedAt":"2026-11-29T12:00:00Z"}`,
-		"a newer one":   `{"schemaVersion":2}`,
+		"a newer one":   `{"schemaVersion":3,"shard":0,"holder":"","token":1,"generation":1,"nonce":"n"}`,
 	} {
 		t.Run(name, func(t *testing.T) {
 			store := storetest.NewMemory()
