@@ -5,17 +5,20 @@ import (
 	"errors"
 	"fmt"
 
+	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/objectstore"
 )
 
 func originalKey(cluster string) string { return cluster + "/state.format-1.json" }
 
-// keepOriginal stores a copy of the known record, if the next write migrates it. Nothing reads the copy.
+func (c *Cluster) migrationEvent() Event {
+	message := fmt.Sprintf("the state now has format %d, and %s is a copy of the previous one", clusterstate.SchemaVersion, originalKey(c.opts.Name))
+	return Event{Action: "StateMigrated", Message: message}
+}
+
+// keepOriginal stores a copy of the known record, which the next write migrates. Nothing reads the copy.
 // It replaces one from an interrupted migration, because the state may have been written since.
 func (c *Cluster) keepOriginal(ctx context.Context) error {
-	if c.record == nil || !c.record.migrated {
-		return nil
-	}
 	key := originalKey(c.opts.Name)
 	cond := objectstore.IfAbsent()
 	kept, err := c.store.Get(ctx, key, "")

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/objectstore"
@@ -96,8 +97,7 @@ func TestMigration_KeepsTheLastObjectOfFormat1(t *testing.T) {
 	}
 }
 
-// Releases refuse a state by its schemaVersion alone, and must still be able to read the lease and the history.
-func TestMigration_ChangesOnlyTheStatesVersion(t *testing.T) {
+func TestMigration_KeepsTheVersionsOfOtherObjects(t *testing.T) {
 	store := storetest.NewMemory()
 	storeFormat1(t, store, 1)
 	writer := open(t, store, "new")
@@ -131,7 +131,7 @@ func TestMigration_KilledOnS3(t *testing.T) {
 
 // killMigration injects each fault at each write of a takeover, and lets another writer finish.
 func killMigration(t *testing.T, newStore func(*testing.T) objectstore.Store) {
-	const writes = 4 // The copy, the state, and two audit events.
+	const writes = 5 // The copy, the state, and three audit events.
 	for _, fault := range []storetest.Fault{storetest.CrashBefore, storetest.CrashAfter, storetest.LostReply, storetest.LateRequest} {
 		for n := 1; n <= writes; n++ {
 			store, puts := newStore(t), 0
@@ -158,6 +158,8 @@ func killMigration(t *testing.T, newStore func(*testing.T) objectstore.Store) {
 			require.NoError(t, err)
 			require.Empty(t, report.Problems)
 			require.Equal(t, "StateCreated", report.Events[0].Action)
+			migrations := xslices.Filter(report.Events, func(e statefile.Event) bool { return e.Action == "StateMigrated" })
+			require.Len(t, migrations, 1)
 		}
 	}
 }

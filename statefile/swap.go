@@ -192,8 +192,11 @@ func (c *Cluster) ready(ctx context.Context) error {
 // commit stamps and writes a state, and adopts it when it is known to be written. When it was lost, what stands there instead is read
 // and adopted, and the error is errLostRace, or says that another is the writer.
 func (c *Cluster) commit(ctx context.Context, next *clusterstate.State, generation uint64, cond objectstore.If, events []Event) error {
-	if err := c.keepOriginal(ctx); err != nil {
-		return err
+	if c.record != nil && c.record.migrated {
+		if err := c.keepOriginal(ctx); err != nil {
+			return err
+		}
+		events = append(slices.Clip(events), c.migrationEvent())
 	}
 	now := c.opts.Clock.Now().UTC()
 	if now.After(next.Latest) {
