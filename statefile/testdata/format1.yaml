@@ -63,17 +63,17 @@
 - name: a rollout that has given up its drain still waits for a person
   from:
     machines: {w-1: {}}
-    rollout: {machine: w-1, phase: drain, failures: 1, drainSettings: s1, cause: a budget, stopped: it was not rebooted, evacuation: {cordoned: true}}
+    rollout: {machine: w-1, phase: drain, failures: 1, drainSettings: s1, cause: a budget, stopped: w-1 was not rebooted after 3 attempts, evacuation: {cordoned: true}}
   to:
     machines: {w-1: {failedDrain: {attempts: 3, settings: s1, cause: a budget}}}
     flights: [rollout: {machine: w-1, phase: lift, failures: 1, drainFailed: true, cause: a budget, evacuation: {cordoned: true}}]
 
 - name: a rollout that was interrupted after a failed drain stays stopped
   from:
-    machines: {w-1: {failedDrain: {attempts: 1, settings: s1, cause: a budget}}}
+    machines: {w-1: {}}
     rollout: {machine: w-1, phase: lift, failures: 1, drainSettings: s1, stopped: an operation ended the wait}
   to:
-    machines: {w-1: {failedDrain: {attempts: 1, settings: s1, cause: a budget}}}
+    machines: {w-1: {}}
     flights: [rollout: {machine: w-1, phase: lift, failures: 1, drainFailed: true, stopped: an operation ended the wait}]
 
 - name: failed drains of an upgrade

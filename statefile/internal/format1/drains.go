@@ -2,7 +2,7 @@ package format1
 
 import (
 	"encoding/json"
-	"slices"
+	"strings"
 )
 
 // maxDrainAttempts is the count of failed drains after which only a person repeats one.
@@ -31,8 +31,7 @@ func convertRolloutDrain(state, rollout object) {
 	rollout.set("drainFailed", true)
 	machine := state.child("machines").child(rollout.text("machine"))
 	failed := object{"attempts": rollout.count("failures"), "settings": settings, "cause": rollout.text("cause")}
-	gaveUp := rollout.text("stopped") != "" && slices.Contains([]string{"drain", "lift", "reboot-later"}, rollout.text("phase"))
-	if gaveUp && machine["failedDrain"] == nil { // A release that stored this count stopped only for other causes.
+	if strings.Contains(rollout.text("stopped"), " was not rebooted after ") {
 		// The first releases stopped the rollout instead. It now waits for a person in the same way.
 		failed["attempts"] = max(rollout.count("failures"), maxDrainAttempts)
 		machine.set("failedDrain", failed)
