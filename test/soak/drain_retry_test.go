@@ -110,6 +110,25 @@ func TestDrainRetry_RunsShareTheBound(t *testing.T) {
 	}, withoutAgent)
 }
 
+func TestDrainRetry_NewSettingsEndTheCountEvenIfReverted(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 1, func(s *scenario) {
+		s.holdDrain("w-1")
+		changeWithReboot(s)
+		s.awaitStatus("w-1", "^DrainFailed")
+		s.hang("kubelet", "cp-1") // No drain starts meanwhile.
+		s.sleep(5 * time.Minute)
+		require.NotNil(s.t, s.state().Machines["w-1"].FailedDrain)
+
+		for _, settings := range []string{"automatic, drain: {force: true}", s.cluster.reboots} {
+			s.cluster.reboots = settings
+			s.push("other drain settings")
+			s.sleep(2 * time.Minute)
+			require.Nil(s.t, s.state().Machines["w-1"].FailedDrain)
+		}
+	}, unreported)
+}
+
 const repeatedOnRequest = "^DrainFailed: .*attempts, the drain is repeated only on request.*ichor node retry w-1.*--skip-drain"
 
 // Each pod passes its own dry run, but the budget lets only one go, which then has no room.
