@@ -246,6 +246,8 @@ type Heartbeat struct {
 	Branch *clusterstate.Branch
 	// Runner is empty if it is not known.
 	Runner Runner
+	// Outdated is set if the lease's last holder cannot read a state that this program writes.
+	Outdated bool
 }
 
 // Running reports whether a process renews the lease at the reader's time now.
@@ -298,7 +300,7 @@ func ReadHeartbeats(ctx context.Context, store objectstore.Store, shard int) (He
 	if err != nil {
 		return Heartbeats{}, err
 	}
-	h := Heartbeat{Lease: *lease.status(), RenewedAt: lease.RenewedAt}
+	h := Heartbeat{Lease: *lease.status(), RenewedAt: lease.RenewedAt, Outdated: lease.SchemaVersion < leaseVersion}
 	if server, is := store.(interface{ Skew() time.Duration }); is && !modified.IsZero() {
 		// Both clocks are measured against the S3 server's. A folder is on the agent's own machine.
 		h.Skew = server.Skew() + modified.Sub(lease.RenewedAt)

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"filippo.io/age"
 	"github.com/stretchr/testify/require"
@@ -148,6 +149,22 @@ func TestStateAcceptGoesOnFromARolledBackState(t *testing.T) {
 	require.Contains(t, out, "StateAccepted")
 	require.Contains(t, out, "restored from a copy")
 	require.NotContains(t, out, "\x1b")
+}
+
+func TestStateAcceptRefusesToLockTheAgentOut(t *testing.T) {
+	b := newStateBench(t)
+	b.rolledBack()
+	b.heartbeat(time.Now()) // Its lease has version 1.
+	accept := b.on("state", "accept", "prod", "--cache", b.cache, "--confirm", "prod")
+	code, _, errText := b.run(accept...)
+	require.Equal(t, cli.ExitNo, code)
+	require.Contains(t, errText, "upgrade and start the agent")
+
+	_, err := b.store.Put(t.Context(), "leases/0.json", []byte(`{"schemaVersion":2,"shard":0,"nonce":"n"}`), objectstore.If{})
+	require.NoError(t, err)
+	code, out, errText := b.run(accept...)
+	require.Zero(t, code, errText)
+	require.Contains(t, out, "generation 1 is now")
 }
 
 func TestStateAcceptAsksForTheNameOnATerminal(t *testing.T) {

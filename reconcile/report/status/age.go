@@ -105,6 +105,9 @@ func FreshnessOf(s *clusterstate.State, h statefile.Heartbeat, now time.Time) *F
 	case dead:
 		f.setProblem(diag.Newf("the agent's last heartbeat was at %s", OptionalTime(h.RenewedAt)).
 			With(remedy.Do("check that the agent is running and can reach the state")))
+	case h.Problem != "" && h.Outdated:
+		f.setProblem(diag.New("the agent is older than this ichor, and its last reconciliation failed: "+h.Problem).
+			With(remedy.Do("upgrade the agent").When("if a newer ichor has written the state"), remedy.Do("see its log")))
 	case h.Problem != "":
 		f.Problem = "the agent's last reconciliation failed: " + h.Problem
 	case f.Once:

@@ -38,3 +38,11 @@ func TestFreshness_SkewedClocks(t *testing.T) {
 		require.EqualValues(t, 7, status.FreshnessOf(&clusterstate.State{}, heartbeat, time.Now().Add(time.Hour+7*time.Second)).AgeSeconds)
 	})
 }
+
+func TestFreshness_OutdatedAgent(t *testing.T) {
+	heartbeat := statefile.Heartbeat{Lease: statefile.LeaseStatus{Held: true}, RenewedAt: time.Now()}
+	heartbeat.Problem = "StateNewer: cannot manage prod"
+	require.NotContains(t, status.FreshnessOf(&clusterstate.State{}, heartbeat, time.Now()).Problem, "upgrade the agent")
+	heartbeat.Outdated = true
+	require.Contains(t, status.FreshnessOf(&clusterstate.State{}, heartbeat, time.Now()).Problem, "upgrade the agent")
+}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"ichor.maesh.dev/cmd/ichor/internal/checkout/access"
 	"ichor.maesh.dev/cmd/ichor/internal/command/cli"
 	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/secret/scrub"
@@ -90,6 +91,14 @@ func acceptState(ctx context.Context, a *cli.App, f *stateAcceptFlags, name stri
 	}
 	if err != nil {
 		return failure.New(scrubber.Error(err), "")
+	}
+	beat, err := access.ReadHeartbeat(ctx, store, name)
+	if err != nil {
+		return failure.New(scrubber.Error(err), "")
+	}
+	if beat.Outdated && beat.Runner != statefile.RunnerApply {
+		return failure.Refuse(fmt.Errorf("the agent of %s is older than this ichor, and could not read the accepted state", name),
+			"upgrade and start the agent, and run this command again")
 	}
 	_, generation := plain.Known()
 	showOldState(a, name, state, generation)
