@@ -57,7 +57,6 @@ LIFECYCLE := ^TestBackupDirectory_RestoreRecoverAndMoveToS3$$
 without = $$(go list $(1) | grep -vxF "$$(go list $(2))")
 # These packages are the simulator and the other development tools. Most link all of the product for a few tests.
 TOOLS := ./test/support/... ./test/model ./test/talossim/... ./cmd/talossim ./test/tools/bench ./test/tools/demo ./test/acceptance
-SLOWEST_LONG := ./test/e2e ./cmd/ichor
 # These packages test the simulator, or run the reconciler on it without the command.
 SIMULATOR := ./reconcile ./test/talossim/conformance ./test/talossim ./cmd/talossim
 WITH_KUBE = ICHOR_KUBE_SERVERS=$(CURDIR)/bin/kube-servers
@@ -80,7 +79,7 @@ STAMP = -ldflags "-s -w -X $(CLI).Version=$(VERSION) -X $(CLI).ReleaseURL=$(RELE
 CRANE := github.com/google/go-containerregistry/cmd/crane@v0.22.1
 
 .PHONY: lint-new vulncheck typecheck install dist push test-dist test-packager
-.PHONY: build test test-unit test-long test-model test-weeks test-slow test-simulator test-scenarios test-programs test-race test-kube test-talos crash kube-servers restore-matrix demo tour bench lint fuzz cross everyday scope soak soak-farm
+.PHONY: build test test-unit test-long test-model test-weeks test-slow test-e2e test-simulator test-scenarios test-programs test-race test-kube test-talos crash kube-servers restore-matrix demo tour bench lint fuzz cross everyday scope soak soak-farm
 
 build: ## bin/ichor and bin/talossim
 	go build $(STAMP) -o bin/ ./cmd/ichor ./cmd/talossim
@@ -135,11 +134,14 @@ test-model: test-programs ## the other scenarios on the model, its seeded histor
 test-weeks: ## the week after each kind of recovery, on the model
 	$(GOTEST) $(REPORT) -- $(TESTFLAGS) -timeout 30m -run '$(WEEKS)' ./test/soak
 
-test-long: cross test-packager test-scenarios test-model test-weeks test-kube test-simulator test-slow ## every test that make test omits
+test-long: cross test-packager test-scenarios test-model test-weeks test-kube test-simulator test-slow test-e2e ## every test that make test omits
 
 # These tests run the largest clusters, which use CPU for as long as they slow each other down.
-test-slow: test-programs ## the LONG tests outside MODEL, KUBE and SIMULATOR
-	$(INTEGRATION) -parallel 2 -timeout 50m -run '$(LONG)' -skip '$(KUBE_E2E)' $(call without,$(SLOWEST_LONG) $(LONG_PACKAGES),$(MODEL) $(KUBE) $(SIMULATOR))
+test-slow: test-programs ## the LONG tests outside MODEL, KUBE, SIMULATOR and ./test/e2e
+	$(INTEGRATION) -parallel 2 -run '$(LONG)' $(call without,./cmd/ichor $(LONG_PACKAGES),$(MODEL) $(KUBE) $(SIMULATOR) ./test/e2e)
+
+test-e2e: test-programs ## the LONG tests of ./test/e2e
+	$(INTEGRATION) -parallel 2 -timeout 50m -run '$(LONG)' -skip '$(KUBE_E2E)' ./test/e2e
 
 test-simulator: test-programs ## the LONG tests of SIMULATOR
 	$(INTEGRATION) -parallel 2 -run '$(LONG)' $(SIMULATOR)

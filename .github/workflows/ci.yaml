@@ -17,7 +17,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [test, long, servers]
+        part: [test, long, servers, e2e]
     runs-on: ubuntu-latest
     # .ci/run installs Debian 12 packages, as root.
     container: golang:1.26-bookworm
