@@ -50,7 +50,7 @@ func Decide(in core.Input) core.Plan {
 	intake.TrackOwnership(d)
 	verdicts.NoteWaits(d)
 	upgrade.TrackSoaks(d, status.Soaking)
-	trackSucceededFiles(d)
+	trackSucceededFiles(d, status.AppliedCommitSucceeded)
 	return d.Plan
 }
 

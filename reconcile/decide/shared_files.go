@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/reconcile/engine/steps"
-	"ichor.maesh.dev/reconcile/report/status"
 	"ichor.maesh.dev/statefile/clusterstate"
 )
 
@@ -46,8 +45,9 @@ func hasSucceeded(record *clusterstate.SucceededFiles, file, digest string) bool
 	return slices.Contains(record.Digests[file], digest)
 }
 
-// trackSucceededFiles records the files of a successful commit. It must run after the status is written.
-func trackSucceededFiles(d *steps.Decision) {
+// trackSucceededFiles records the files of a successful commit. It must run after the status is written,
+// because succeeded assesses that.
+func trackSucceededFiles(d *steps.Decision, succeeded func(*clusterstate.State) bool) {
 	p, was := d.In.Promotion(), d.Next.Succeeded
 	if !p.Followed {
 		d.Next.Succeeded = nil
@@ -55,7 +55,7 @@ func trackSucceededFiles(d *steps.Decision) {
 	}
 	record := withSuccess(was, p.Files)
 	unchanged := was != nil && maps.EqualFunc(was.Digests, record.Digests, slices.Equal)
-	if !unchanged && status.AppliedCommitSucceeded(d.Next) {
+	if !unchanged && succeeded(d.Next) {
 		d.Next.Succeeded = record
 	}
 }

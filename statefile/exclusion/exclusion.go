@@ -1,8 +1,8 @@
 // Package exclusion records which control planes a restore has left out. Their disks still hold
 // the etcd that the restore replaced, and enough of them can run it beside the restored one.
 //
-// The agent and 'ichor restore --recover-cluster' both write the record. It is a condition of the
-// machine, with the ID of its old member.
+// The agent and 'ichor restore --recover-cluster' both write the record. It is part of the
+// machine's state, and has the ID of its old member.
 package exclusion
 
 import (

@@ -19,11 +19,21 @@ var readers = []string{module + "problem/display", module + "statefile/readout"}
 // TestDecisionsReadNoOutput keeps the code that decides on calls away from both.
 func TestDecisionsReadNoOutput(t *testing.T) {
 	const gateOutput = "reconcile/gate/output.go" // It writes the gate's errors, log and audit events.
-	var found []string
+	require.Equal(t, []string{gateOutput}, decidersThatImport(t, readers...))
+}
+
+// The reports show conditions and messages, so a decision could read both through them.
+func TestDecisionsReadNoReport(t *testing.T) {
+	const entry = "reconcile/decide/decide.go" // It records the verdict for the clusters that follow this one.
+	require.Equal(t, []string{entry}, decidersThatImport(t, module+"reconcile/report"))
+}
+
+// decidersThatImport returns the files that decide on calls and import one of the packages.
+func decidersThatImport(t *testing.T, packages ...string) (files []string) {
 	for _, dir := range []string{"engine", "decide", "gate", "healthgate"} {
-		found = append(found, importersOf(t, "reconcile/"+dir, readers)...)
+		files = append(files, importersOf(t, "reconcile/"+dir, packages)...)
 	}
-	require.Equal(t, []string{gateOutput}, found)
+	return files
 }
 
 // importersOf returns the product's files below a directory that import one of the packages.
