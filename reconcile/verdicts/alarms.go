@@ -7,6 +7,7 @@ import (
 	"ichor.maesh.dev/internal/text/bytesize"
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/problem/remedy"
+	"ichor.maesh.dev/reconcile/engine/converge"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
@@ -56,11 +57,27 @@ func alarmVerdict(d *steps.Decision, v core.Verdict, notReady []string) core.Ver
 	if notReady = slices.DeleteFunc(notReady, func(m string) bool { return strings.HasSuffix(m, "("+alarmReason(d.Etcd)+")") }); len(notReady) > 0 {
 		others = "; also not Ready: " + strings.Join(notReady, ", ")
 	}
-	next := core.AlarmRemedy(d.In, d.Etcd, steps.RestoreRemedy(d))
+	return core.Verdict{Reason: alarmReason(d.Etcd), Message: diag.Newf("%s; %s%s%s", alarm, stepAgainstAlarm(d), others, statusSuffix(d))}
+}
+
+// stepAgainstAlarm returns how far the repair of etcd has come, and what a person must do next.
+func stepAgainstAlarm(d *steps.Decision) diag.Message {
 	if op := repairingEtcd(d.Next); op != nil {
-		next = diag.Newf("operation %s is %s", op.Name, op.Phase)
+		return diag.Newf("operation %s is %s", op.Name, op.Phase)
 	}
-	return core.Verdict{Reason: alarmReason(d.Etcd), Message: diag.Newf("%s; %s%s%s", alarm, next, others, statusSuffix(d))}
+	// Only new etcd settings roll out during an alarm. No object can change then, so a closed gate stays closed.
+	machine, gate := steps.DelayingGate(d, converge.CordonForRollout)
+	if machine != "" && needsLargerQuota(d) {
+		return diag.Newf("%s must reboot for its new etcd settings, but no gate can open during the alarm (%s)", machine, gate).
+			With(core.Reboot(machine).Flag("--skip-gates").Then(core.SeeStatus))
+	}
+	return core.AlarmRemedy(d.In, d.Etcd, steps.RestoreRemedy(d))
+}
+
+// needsLargerQuota is false if the alarm can be disarmed without a reboot, or if corrupt data must be replaced first.
+func needsLargerQuota(d *steps.Decision) bool {
+	corrupt := d.Etcd.AllCorrupt() || len(d.Etcd.CorruptMachines()) > 0
+	return !corrupt && len(core.OverQuotaMachines(d.In, d.Etcd)) > 0
 }
 
 // quotaConditions returns the messages of EtcdNearQuota and EtcdOverQuota. They omit the size,

@@ -219,3 +219,18 @@ func TestFullEtcd_InstalledMachineBootsWithThePrintedCommand(t *testing.T) {
 		require.Empty(s.t, s.converge(patience))
 	})
 }
+
+func TestFullEtcd_OffersNoRebootPastAGateOnceItCanBeDisarmed(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 1, func(s *scenario) {
+		s.setDatabase("ready: false")
+		s.cluster.addRollout(databaseGate)
+		s.fill(10)
+		s.cluster.quota = "4294967296"
+		s.push("a larger quota")
+		s.awaitCluster("^EtcdNoSpace: .*'ichor node reboot cp-1 --skip-gates")
+		s.awaitOperation(s.typed("ichor etcd defrag cp-1 --cluster prod"), clusterstate.OperationCompleted)
+		s.awaitCluster("^EtcdNoSpace: .*'ichor etcd disarm cp-1")
+		require.Empty(t, s.calls("reboot"))
+	})
+}

@@ -53,6 +53,22 @@ func fullEtcd(percentInUse int64) func(*reader) {
 	}
 }
 
+// fullEtcdAndPowerCut leaves no API server ready, so that no gate can be evaluated. A new process has yet to search for storage.
+func fullEtcdAndPowerCut(r *reader) {
+	fullEtcd(99)(r)
+	r.power(false, "cp-1")
+	r.power(true, "cp-1")
+	if !r.noAgent {
+		r.restartAgent()
+	}
+}
+
+func fullEtcdAndClosedGate(r *reader) {
+	r.cluster.addRollout(databaseGate)
+	r.setDatabase("ready: false")
+	fullEtcd(99)(r)
+}
+
 var remedyCases = []remedyCase{
 	{"a config that locks Ichor out", "RolloutStopped", 1, 0, badPatch(sysctl(model.SettingLocksOut))},
 	{"a config that stops the boot", "RolloutStopped", 1, 0, badPatch(fileWith(model.SettingStopsBoot))},
@@ -127,6 +143,8 @@ var remedyCases = []remedyCase{
 	}},
 	{"a fragmented etcd", "EtcdNoSpace", 3, 0, fullEtcd(40)},
 	{"a full etcd", "EtcdNoSpace", 1, 0, fullEtcd(99)},
+	{"a full etcd and a power cut", "EtcdNoSpace", 1, 1, fullEtcdAndPowerCut},
+	{"a full etcd and a closed gate", "EtcdNoSpace", 3, 1, fullEtcdAndClosedGate},
 	{"a wiped worker", "NeedsApproval", 1, 1, func(r *reader) {
 		r.resetToMaintenance(r.machine("w-1"))
 		r.able["check its console"] = func() {}

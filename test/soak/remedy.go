@@ -132,6 +132,8 @@ func (x remedy) applies(c *wantedCluster, state *clusterstate.State) bool {
 	installsRepair := x.Action == schema.ActionUpgrade && want.m.Harmed() && strings.Contains(statetest.Message(state.Machines[x.Target].Ready), "to install both now")
 	needsSignature := x.SkipDrain || x.AllowDowngrade || x.BootEntryChecked || installsRepair
 	switch m := want.m; {
+	case x.SkipGates && x.Action == schema.ActionReboot && c.c.ReadOnly() && !c.c.Served():
+		return true // No gate can be evaluated until etcd has a larger quota.
 	case x.SkipGates, waits && m.Hung == "" && !needsSignature:
 		return false // A soak and a closed window must end by themselves.
 	case x.SkipDrain && m.RunsPods() && m.KeepsBrokenPods():

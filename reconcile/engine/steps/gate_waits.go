@@ -94,6 +94,19 @@ func GatesDelayed(d *Decision) bool {
 	})
 }
 
+// DelayingGate returns the machine at which a closed gate has held up this decision's wait of an owner for more than
+// a short time, and why. The machine is "" if there is none.
+func DelayingGate(d *Decision, owner string) (machine string, why diag.Message) {
+	for _, w := range d.awaited {
+		g := worstGate(w.Gates)
+		closed := g.Message != diag.None && g.OpenSince.IsZero()
+		if w.Owner == owner && closed && d.In.Elapsed(g.Since) >= d.In.Timing.Patience {
+			return w.Machine, g.Message
+		}
+	}
+	return "", diag.None
+}
+
 // GateVerdict returns the cluster's status if a gate has timed out or cannot be evaluated.
 func GateVerdict(d *Decision) (v core.Verdict) {
 	s := d.Next
