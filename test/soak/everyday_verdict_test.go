@@ -51,7 +51,8 @@ func (d *day) judgeVerdict(status jsonStatus) {
 		d.failf(falsePerson, "the last verdict needed a person, and the work has finished without one")
 	}
 	d.stuckAt = ""
-	if verdict.Status == "pending" && verdict.NeedsPerson {
+	// After a run has stopped at the limit of its plan, the user acts by confirming the next plan.
+	if verdict.Status == "pending" && verdict.NeedsPerson && !d.stopped {
 		d.stuckAt = d.w.git.Tip()
 	}
 	if !d.noAgent {
