@@ -7,7 +7,6 @@ import (
 	"ichor.maesh.dev/internal/text/bytesize"
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/problem/remedy"
-	"ichor.maesh.dev/reconcile/engine/converge"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
@@ -65,19 +64,39 @@ func stepAgainstAlarm(d *steps.Decision) diag.Message {
 	if op := repairingEtcd(d.Next); op != nil {
 		return diag.Newf("operation %s is %s", op.Name, op.Phase)
 	}
-	// Only new etcd settings roll out during an alarm. No object can change then, so a closed gate stays closed.
-	machine, gate := steps.DelayingGate(d, converge.CordonForRollout)
-	if machine != "" && needsLargerQuota(d) {
-		return diag.Newf("%s must reboot for its new etcd settings, but no gate can open during the alarm (%s)", machine, gate).
-			With(core.Reboot(machine).Flag("--skip-gates").Then(core.SeeStatus))
-	}
-	return core.AlarmRemedy(d.In, d.Etcd, steps.RestoreRemedy(d))
+	return core.AlarmRemedy(d.In, d.Etcd, steps.RestoreRemedy(d), heldReboot(d))
 }
 
-// needsLargerQuota is false if the alarm can be disarmed without a reboot, or if corrupt data must be replaced first.
-func needsLargerQuota(d *steps.Decision) bool {
-	corrupt := d.Etcd.AllCorrupt() || len(d.Etcd.CorruptMachines()) > 0
-	return !corrupt && len(core.OverQuotaMachines(d.In, d.Etcd)) > 0
+// heldReboot returns why no member reboots for its new etcd settings until a person acts, or diag.None.
+func heldReboot(d *steps.Decision) diag.Message {
+	members := core.OverQuotaMachines(d.In, d.Etcd)
+	signed := core.FindOperation(d.Next, func(op *clusterstate.OperationState) bool {
+		return op.Action == schema.ActionReboot && !op.Phase.Over() && slices.Contains(members, op.Target)
+	})
+	if signed != nil {
+		members = []string{signed.Target}
+	}
+	// No object can change during an alarm, so a closed gate stays closed.
+	for _, name := range members {
+		gate := steps.DelayingGate(d, name)
+		if gate == diag.None {
+			continue
+		}
+		skip := core.Reboot(name).Flag("--skip-gates").Then(core.SeeStatus)
+		if signed != nil {
+			skip = core.Cancel(signed).Then(skip)
+		}
+		return diag.Newf("%s must reboot for its new etcd settings, but no gate can open during the alarm (%s)", name, gate).With(skip)
+	}
+	if signed != nil || d.Next.Lock != nil {
+		return diag.None
+	}
+	for _, name := range members {
+		if status := d.Verdicts[name].Message; d.Plan.Waits.NeedsPerson(name) && len(status.Remedies()) > 0 {
+			return status
+		}
+	}
+	return diag.None
 }
 
 // quotaConditions returns the messages of EtcdNearQuota and EtcdOverQuota. They omit the size,

@@ -174,5 +174,5 @@ func describeAlarm(d *steps.Decision) diag.Message {
 	if !d.Cluster.None() || repairingEtcd(d.Next) != nil {
 		return diag.Newf("%s%s", alarm, endpointSuffix(d)) // No further repair can start.
 	}
-	return diag.Newf("%s; %s%s", alarm, core.AlarmRemedy(d.In, d.Etcd, steps.RestoreRemedy(d)), endpointSuffix(d))
+	return diag.Newf("%s; %s%s", alarm, stepAgainstAlarm(d), endpointSuffix(d))
 }

@@ -234,3 +234,48 @@ func TestFullEtcd_OffersNoRebootPastAGateOnceItCanBeDisarmed(t *testing.T) {
 		require.Empty(t, s.calls("reboot"))
 	})
 }
+
+// Gates are not evaluated while reboots are manual, so only the signed reboot finds that one is closed.
+func TestFullEtcd_SignedRebootAtAClosedGateIsReplaced(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 1, func(s *scenario) {
+		s.setDatabase("ready: false")
+		s.cluster.addRollout(databaseGate)
+		s.fill(99)
+		s.cluster.quota = "4294967296"
+		s.push("a larger quota")
+		s.awaitCluster("^EtcdNoSpace: .*reboots are manual.*'ichor node reboot cp-1 --cluster prod'")
+		first := s.typed("ichor node reboot cp-1 --cluster prod")
+		s.awaitCluster("^EtcdNoSpace: .*gate db is closed.*'ichor operation cancel " + first + ".*'ichor node reboot cp-1 --skip-gates")
+		s.typed("ichor operation cancel " + first + " --cluster prod")
+		s.awaitOperation(s.typed("ichor node reboot cp-1 --skip-gates --cluster prod"), clusterstate.OperationCompleted)
+		s.awaitCluster("^EtcdNoSpace: .*'ichor etcd disarm cp-1")
+		require.Equal(t, []string{"cp-1"}, s.calls("reboot"))
+	}, manualReboots)
+}
+
+func TestFullEtcd_OffersNoRebootToEitherOfTwoMembers(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 0, func(s *scenario) {
+		s.approveReplacement()
+		s.fill(99)
+		s.cluster.quota = "4294967296"
+		s.push("a larger quota")
+		s.sleep(10 * time.Minute)
+		require.Contains(t, s.read().Message, "approve a third control plane")
+		require.NotContains(t, s.read().Message, "ichor node reboot")
+	}, yearlyWindow)
+}
+
+func TestFullEtcd_RebootsBehindAFirewallOnTwoNetworks(t *testing.T) {
+	t.Parallel()
+	play(t, 3, 0, func(s *scenario) {
+		r := &reader{scenario: s, able: map[string]func(){}}
+		s.commit(privateFirewall())
+		r.repair()
+		fullEtcdAndClosedGate(r)
+		rebooted := len(s.calls("reboot"))
+		r.repair()
+		require.ElementsMatch(t, []string{"cp-1", "cp-2", "cp-3"}, s.calls("reboot")[rebooted:])
+	}, onTwoNetworks)
+}

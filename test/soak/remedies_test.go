@@ -1,6 +1,7 @@
 package soak
 
 import (
+	"fmt"
 	"os"
 	"regexp"
 	"slices"
@@ -67,6 +68,25 @@ func fullEtcdAndClosedGate(r *reader) {
 	r.cluster.addRollout(databaseGate)
 	r.setDatabase("ready: false")
 	fullEtcd(99)(r)
+}
+
+// fullEtcdUnder fills etcd in a cluster whose policy holds reboots back.
+func fullEtcdUnder(policy func(*scenario)) func(*reader) {
+	return func(r *reader) {
+		policy(r.scenario)
+		r.push("the policy")
+		r.repair()
+		r.agrees = "to reboot it now"
+		fullEtcd(99)(r)
+	}
+}
+
+func longFreeze(s *scenario) { s.cluster.frozen = true }
+
+// yearlyWindow declares a window that stays closed during the test.
+func yearlyWindow(s *scenario) {
+	s.cluster.reboots = "window"
+	s.cluster.addRollout(fmt.Sprintf("windows: [{schedule: '0 0 1 %d *', duration: 1h}]", time.Now().AddDate(0, 6, 0).Month()))
 }
 
 var remedyCases = []remedyCase{
@@ -145,6 +165,9 @@ var remedyCases = []remedyCase{
 	{"a full etcd", "EtcdNoSpace", 1, 0, fullEtcd(99)},
 	{"a full etcd and a power cut", "EtcdNoSpace", 1, 1, fullEtcdAndPowerCut},
 	{"a full etcd and a closed gate", "EtcdNoSpace", 3, 1, fullEtcdAndClosedGate},
+	{"a full etcd and a closed window", "EtcdNoSpace", 3, 1, fullEtcdUnder(yearlyWindow)},
+	{"a full etcd and manual reboots", "EtcdNoSpace", 3, 1, fullEtcdUnder(manualReboots)},
+	{"a full etcd and a freeze", "EtcdNoSpace", 3, 1, fullEtcdUnder(longFreeze)},
 	{"a wiped worker", "NeedsApproval", 1, 1, func(r *reader) {
 		r.resetToMaintenance(r.machine("w-1"))
 		r.able["check its console"] = func() {}

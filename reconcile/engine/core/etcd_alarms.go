@@ -122,7 +122,8 @@ func ChangesEtcd(seen Seen) bool {
 
 // AlarmRemedy returns the next step against etcd's alarms. It prints a command only when the agent
 // would accept it, and no size that changes from pass to pass. restore is the last resort.
-func AlarmRemedy(in *Input, v EtcdView, restore remedy.Remedy) diag.Message {
+// heldReboot is what keeps a member from rebooting with a larger quota until a person acts, or diag.None.
+func AlarmRemedy(in *Input, v EtcdView, restore remedy.Remedy, heldReboot diag.Message) diag.Message {
 	corrupt, over := v.CorruptMachines(), OverQuotaMachines(in, v)
 	switch {
 	case len(corrupt) == 1 && !v.NeedsRestore() && in.Cluster.Machine(corrupt[0]) != nil:
@@ -134,14 +135,14 @@ func AlarmRemedy(in *Input, v EtcdView, restore remedy.Remedy) diag.Message {
 	case len(corrupt) > 0 || v.AllCorrupt():
 		return diag.New("no majority of the members is known to have good data").With(restore)
 	case len(over) > 0:
-		return quotaRemedy(in, v, over)
+		return quotaRemedy(in, v, over, heldReboot)
 	case v.Corrupt():
 		return diag.New("the corrupt member is gone").With(remedy.Run("ichor etcd disarm %s --allow-corrupt", v.Source))
 	}
 	return diag.New("every member is below its quota").With(remedy.Run("ichor etcd disarm %s", v.Source))
 }
 
-func quotaRemedy(in *Input, v EtcdView, over []string) diag.Message {
+func quotaRemedy(in *Input, v EtcdView, over []string, heldReboot diag.Message) diag.Message {
 	var quota, size int64
 	reclaimable, pending := true, true
 	for _, name := range over {
@@ -166,6 +167,8 @@ func quotaRemedy(in *Input, v EtcdView, over []string) diag.Message {
 	case pending && other == "" && v.Voters() == 2:
 		return diag.Newf("%s; neither of two members can restart with the larger quota without losing quorum", fact).
 			With(remedy.Edit("approve a third control plane, and raise spec.controlPlane.count if it is 1"))
+	case pending && other == "" && heldReboot != diag.None:
+		return diag.Newf("%s; %s", fact, heldReboot)
 	case pending || other != "":
 		return diag.New(fact).With(SeeStatus.When("once the members have restarted with a larger quota"))
 	case reclaimable && !v.Corrupt():

@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
@@ -14,7 +15,7 @@ func TestQuotaRemedy_MemberThatIchorMayNotChange(t *testing.T) {
 	m := &schema.TalosMachine{}
 	m.Metadata.Name, m.Source.File = "cp-4", "cp-4.yaml"
 	in := &Input{Cluster: Cluster{Object: &schema.TalosCluster{}, Machines: []*schema.TalosMachine{m}}, State: &clusterstate.State{}}
-	remedy := func() string { return display.Text(quotaRemedy(in, EtcdView{}, []string{"cp-4"})) }
+	remedy := func() string { return display.Text(quotaRemedy(in, EtcdView{}, []string{"cp-4"}, diag.None)) }
 
 	require.Contains(t, remedy(), "approve cp-4 until etcd is repaired (set spec.approved: true in cp-4.yaml)")
 	require.NotContains(t, remedy(), "ichor etcd defrag")

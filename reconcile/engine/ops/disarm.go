@@ -26,7 +26,7 @@ func refuseDisarm(s Situation) (refuse, wait diag.Message) {
 		return diag.Newf("%s, which Talos would disarm too, and this operation does not set allowCorrupt", s.Etcd.DescribeAlarms()).
 			With(remedy.Cancel.Then(core.SeeStatus)), diag.None
 	case s.Etcd.ReadOnly() && len(core.OverQuotaMachines(s.In, s.Etcd)) > 0:
-		return diag.Newf("the alarm would return at once: %s", core.AlarmRemedy(s.In, s.Etcd, steps.RestoreRemedy(s.Decision))), diag.None
+		return diag.Newf("the alarm would return at once: %s", core.AlarmRemedy(s.In, s.Etcd, steps.RestoreRemedy(s.Decision), diag.None)), diag.None
 	}
 	return diag.None, diag.None
 }

@@ -85,26 +85,26 @@ func disrupting(s *clusterstate.State, machine string) bool {
 	})
 }
 
+// delays reports whether a gate has held up its machine for more than a short time.
+func (d *Decision) delays(g clusterstate.GateStatus) bool {
+	return g.Message != diag.None && d.In.Elapsed(g.Since) >= d.In.Timing.Patience
+}
+
 // GatesDelayed reports whether a gate has held up this decision's wait for more than a short time.
 func GatesDelayed(d *Decision) bool {
 	return len(d.awaited) == 0 || slices.ContainsFunc(d.awaited, func(w *clusterstate.GateWait) bool {
-		return slices.ContainsFunc(w.Gates, func(g clusterstate.GateStatus) bool {
-			return g.Message != diag.None && (gateWait{d, w}).age(g.Since) >= d.In.Timing.Patience
-		})
+		return slices.ContainsFunc(w.Gates, d.delays)
 	})
 }
 
-// DelayingGate returns the machine at which a closed gate has held up this decision's wait of an owner for more than
-// a short time, and why. The machine is "" if there is none.
-func DelayingGate(d *Decision, owner string) (machine string, why diag.Message) {
+// DelayingGate describes a closed gate that delays a machine in this decision, or returns diag.None.
+func DelayingGate(d *Decision, machine string) diag.Message {
 	for _, w := range d.awaited {
-		g := worstGate(w.Gates)
-		closed := g.Message != diag.None && g.OpenSince.IsZero()
-		if w.Owner == owner && closed && d.In.Elapsed(g.Since) >= d.In.Timing.Patience {
-			return w.Machine, g.Message
+		if g := worstGate(w.Gates); w.Machine == machine && isClosed(g) && d.delays(g) {
+			return g.Message
 		}
 	}
-	return "", diag.None
+	return diag.None
 }
 
 // GateVerdict returns the cluster's status if a gate has timed out or cannot be evaluated.

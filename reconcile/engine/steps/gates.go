@@ -209,12 +209,17 @@ func (w gateWait) fresh(g *clusterstate.GateStatus, checked time.Time) bool {
 	return !g.Advanced.IsZero() && w.age(g.Advanced) < limit
 }
 
+// isClosed is false for a gate that has passed, or that is open and must only stay so.
+func isClosed(g clusterstate.GateStatus) bool {
+	return g.Message != diag.None && g.OpenSince.IsZero()
+}
+
 // worstGate returns the gate that most needs attention, or the zero value if all have passed.
 func worstGate(gates []clusterstate.GateStatus) clusterstate.GateStatus {
 	for _, matches := range []func(clusterstate.GateStatus) bool{
 		func(g clusterstate.GateStatus) bool { return g.Blocked },
 		func(g clusterstate.GateStatus) bool { return g.Error },
-		func(g clusterstate.GateStatus) bool { return g.Message != diag.None && g.OpenSince.IsZero() },
+		isClosed,
 		func(g clusterstate.GateStatus) bool { return g.Message != diag.None },
 	} {
 		if n := slices.IndexFunc(gates, matches); n >= 0 {
