@@ -69,34 +69,47 @@ func stepAgainstAlarm(d *steps.Decision) diag.Message {
 
 // heldReboot returns why no member reboots for its new etcd settings until a person acts, or diag.None.
 func heldReboot(d *steps.Decision) diag.Message {
-	members := core.OverQuotaMachines(d.In, d.Etcd)
-	signed := core.FindOperation(d.Next, func(op *clusterstate.OperationState) bool {
-		return op.Action == schema.ActionReboot && !op.Phase.Over() && slices.Contains(members, op.Target)
-	})
-	if signed != nil {
-		members = []string{signed.Target}
+	if op := core.SignedRebootOf(d.Next, d.Wanted); op != nil {
+		return heldSignedReboot(d, op)
 	}
-	// No object can change during an alarm, so a closed gate stays closed.
-	for _, name := range members {
-		gate := steps.DelayingGate(d, name)
-		if gate == diag.None {
-			continue
-		}
-		skip := core.Reboot(name).Flag("--skip-gates").Then(core.SeeStatus)
-		if signed != nil {
-			skip = core.Cancel(signed).Then(skip)
-		}
-		return diag.Newf("%s must reboot for its new etcd settings, but no gate can open during the alarm (%s)", name, gate).With(skip)
-	}
-	if signed != nil || d.Next.Lock != nil {
+	if d.Next.Lock != nil {
 		return diag.None
 	}
+	// The rollout may start with a member that is below its quota.
+	members := slices.Concat(core.OverQuotaMachines(d.In, d.Etcd), d.Wanted)
 	for _, name := range members {
-		if status := d.Verdicts[name].Message; d.Plan.Waits.NeedsPerson(name) && len(status.Remedies()) > 0 {
+		if gate := steps.DelayingGate(d, name); gate != diag.None {
+			return describeGateInAlarm(name, gate).With(rebootPastGates(name))
+		}
+	}
+	for _, name := range members {
+		status := d.Verdicts[name].Message
+		if core.ChangesEtcd(d.In.Seen[name]) && d.Plan.Waits.NeedsPerson(name) && len(status.Remedies()) > 0 {
 			return status
 		}
 	}
 	return diag.None
+}
+
+// heldSignedReboot returns the exits of an operation that waits or has paused at a gate, or diag.None.
+func heldSignedReboot(d *steps.Decision, op *clusterstate.OperationState) diag.Message {
+	gate := steps.DelayingGate(d, op.Target)
+	if gate == diag.None {
+		return diag.None
+	}
+	held := describeGateInAlarm(op.Target, gate)
+	if op.Phase == clusterstate.OperationPaused { // Its gates are not evaluated again.
+		held = held.With(core.Resume(op).When("if the gate has opened"))
+	}
+	return held.With(core.Cancel(op).Then(rebootPastGates(op.Target)))
+}
+
+func describeGateInAlarm(machine string, gate diag.Message) diag.Message {
+	return diag.Newf("the reboot of %s waits for a gate, and no Kubernetes object can change during the alarm (%s)", machine, gate)
+}
+
+func rebootPastGates(machine string) remedy.Remedy {
+	return core.Reboot(machine).Flag("--skip-gates").Then(core.SeeStatus)
 }
 
 // quotaConditions returns the messages of EtcdNearQuota and EtcdOverQuota. They omit the size,

@@ -228,7 +228,7 @@ func TestFullEtcd_OffersNoRebootPastAGateOnceItCanBeDisarmed(t *testing.T) {
 		s.fill(10)
 		s.cluster.quota = "4294967296"
 		s.push("a larger quota")
-		s.awaitCluster("^EtcdNoSpace: .*'ichor node reboot cp-1 --skip-gates")
+		s.awaitCluster("^EtcdNoSpace: .*'ichor etcd defrag cp-1.*'ichor node reboot cp-1 --skip-gates")
 		s.awaitOperation(s.typed("ichor etcd defrag cp-1 --cluster prod"), clusterstate.OperationCompleted)
 		s.awaitCluster("^EtcdNoSpace: .*'ichor etcd disarm cp-1")
 		require.Empty(t, s.calls("reboot"))
@@ -247,6 +247,9 @@ func TestFullEtcd_SignedRebootAtAClosedGateIsReplaced(t *testing.T) {
 		s.awaitCluster("^EtcdNoSpace: .*reboots are manual.*'ichor node reboot cp-1 --cluster prod'")
 		first := s.typed("ichor node reboot cp-1 --cluster prod")
 		s.awaitCluster("^EtcdNoSpace: .*gate db is closed.*'ichor operation cancel " + first + ".*'ichor node reboot cp-1 --skip-gates")
+		s.awaitOperation(first, clusterstate.OperationPaused)
+		s.sleep(5 * time.Minute)
+		require.Regexp(t, "if the gate has opened.*'ichor operation resume .*'ichor node reboot cp-1 --skip-gates", s.read().Message)
 		s.typed("ichor operation cancel " + first + " --cluster prod")
 		s.awaitOperation(s.typed("ichor node reboot cp-1 --skip-gates --cluster prod"), clusterstate.OperationCompleted)
 		s.awaitCluster("^EtcdNoSpace: .*'ichor etcd disarm cp-1")
@@ -278,4 +281,32 @@ func TestFullEtcd_RebootsBehindAFirewallOnTwoNetworks(t *testing.T) {
 		r.repair()
 		require.ElementsMatch(t, []string{"cp-1", "cp-2", "cp-3"}, s.calls("reboot")[rebooted:])
 	}, onTwoNetworks)
+}
+
+func TestFullEtcd_RolloutStartsWithAMemberBelowItsQuota(t *testing.T) {
+	t.Parallel()
+	play(t, 3, 0, func(s *scenario) {
+		s.fill(85)
+		s.awaitOperation(s.typed("ichor etcd defrag cp-2 --cluster prod"), clusterstate.OperationCompleted)
+		s.setDatabase("ready: false")
+		s.cluster.addRollout(databaseGate)
+		s.cluster.quota = "4294967296"
+		s.push("a larger quota")
+		s.awaitCluster("^EtcdNoSpace: .* on cp-1, cp-3; .*'ichor node reboot cp-2 --skip-gates")
+	})
+}
+
+func TestFullEtcd_OffersToCorrectAMistypedGate(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 0, func(s *scenario) {
+		s.setDatabase("ready: true")
+		s.cluster.addRollout(strings.Replace(databaseGate, "status.ready", "status.redy", 1))
+		s.fill(99)
+		s.cluster.quota = "4294967296"
+		s.push("a larger quota")
+		s.awaitCluster("^EtcdNoSpace: .*if the gate is wrong, correct spec.rollout.*--skip-gates")
+		s.cluster.rollout = strings.Replace(s.cluster.rollout, "redy", "ready", 1)
+		s.push("the correction")
+		s.awaitCluster("^EtcdNoSpace: .*'ichor etcd disarm cp-1")
+	})
 }

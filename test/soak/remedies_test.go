@@ -168,6 +168,11 @@ var remedyCases = []remedyCase{
 	{"a full etcd and a closed window", "EtcdNoSpace", 3, 1, fullEtcdUnder(yearlyWindow)},
 	{"a full etcd and manual reboots", "EtcdNoSpace", 3, 1, fullEtcdUnder(manualReboots)},
 	{"a full etcd and a freeze", "EtcdNoSpace", 3, 1, fullEtcdUnder(longFreeze)},
+	{"a full etcd and a paused member", "EtcdNoSpace", 3, 0, func(r *reader) {
+		r.pauseMachine("cp-2")
+		r.able["remove the annotation"] = func() { r.cluster.paused = "" }
+		fullEtcd(99)(r)
+	}},
 	{"a wiped worker", "NeedsApproval", 1, 1, func(r *reader) {
 		r.resetToMaintenance(r.machine("w-1"))
 		r.able["check its console"] = func() {}

@@ -11,6 +11,7 @@ import (
 	"ichor.maesh.dev/internal/text/bytesize"
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/problem/remedy"
+	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/health"
@@ -153,14 +154,12 @@ func quotaRemedy(in *Input, v EtcdView, over []string, heldReboot diag.Message) 
 	}
 	fact := fmt.Sprintf("the database has reached its quota of %s on %s", bytesize.Text(quota), strings.Join(slices.Sorted(slices.Values(over)), ", "))
 	for _, name := range over {
-		if m := in.Cluster.Machine(name); m != nil && !m.Spec.Approved {
-			return diag.Newf("%s; Ichor changes only approved machines", fact).
-				With(remedy.Edit("approve %s until etcd is repaired (set spec.approved: true in %s)", name, m.Source.File))
-		}
-		if in.Record(name).Standing == clusterstate.StandingOverCap {
-			return diag.Newf("%s; %s is held", fact, name).With(remedy.Edit("raise spec.controlPlane.count until etcd is repaired"))
+		if why := whyLeftAlone(in, name); why != diag.None {
+			return diag.Newf("%s; %s", fact, why)
 		}
 	}
+	defragment := remedy.Run("ichor etcd defrag %s", over[0]).As("defragment each, starting").Then(SeeStatus)
+	defragmentHelps := reclaimable && !v.Corrupt()
 	switch other := v.Unavailable(""); {
 	case other != "" && AnyRollout(in.State) == nil && in.State.Lock == nil:
 		return diag.New(fact).With(remedy.Do("repair %s first", other).Then(SeeStatus))
@@ -168,16 +167,43 @@ func quotaRemedy(in *Input, v EtcdView, over []string, heldReboot diag.Message) 
 		return diag.Newf("%s; neither of two members can restart with the larger quota without losing quorum", fact).
 			With(remedy.Edit("approve a third control plane, and raise spec.controlPlane.count if it is 1"))
 	case pending && other == "" && heldReboot != diag.None:
-		return diag.Newf("%s; %s", fact, heldReboot)
+		first := diag.New(fact)
+		if defragmentHelps && SignedRebootOf(in.State, ControlPlaneNames(in)) == nil {
+			first = first.With(defragment)
+		}
+		return diag.Newf("%s; %s", first, heldReboot)
 	case pending || other != "":
 		return diag.New(fact).With(SeeStatus.When("once the members have restarted with a larger quota"))
-	case reclaimable && !v.Corrupt():
-		return diag.New(fact).With(
-			remedy.Run("ichor etcd defrag %s", over[0]).As("defragment each, starting").Then(SeeStatus),
-			RaiseQuota(max(quota, size)).Then(SeeStatus),
-		)
+	case defragmentHelps:
+		return diag.New(fact).With(defragment, RaiseQuota(max(quota, size)).Then(SeeStatus))
 	}
 	return diag.Newf("%s, and defragmenting would free too little", fact).With(RaiseQuota(max(quota, size)).Then(SeeStatus))
+}
+
+// whyLeftAlone returns why Ichor would not repair a member, or diag.None.
+func whyLeftAlone(in *Input, name string) diag.Message {
+	m := in.Cluster.Machine(name)
+	if m != nil && !m.Spec.Approved {
+		return diag.New("Ichor changes only approved machines").
+			With(remedy.Edit("approve %s until etcd is repaired (set spec.approved: true in %s)", name, m.Source.File))
+	}
+	if in.Record(name).Standing == clusterstate.StandingOverCap {
+		return diag.Newf("%s is held", name).With(remedy.Edit("raise spec.controlPlane.count until etcd is repaired"))
+	}
+	if m == nil {
+		return diag.None
+	}
+	if _, paused := Paused(m.Metadata); paused {
+		return diag.Newf("%s is paused", name).With(Unpause.Then(SeeStatus))
+	}
+	return diag.None
+}
+
+// SignedRebootOf returns an unfinished operation that reboots one of the machines, or nil.
+func SignedRebootOf(s *clusterstate.State, machines []string) *clusterstate.OperationState {
+	return FindOperation(s, func(op *clusterstate.OperationState) bool {
+		return op.Action == schema.ActionReboot && !op.Phase.Over() && slices.Contains(machines, op.Target)
+	})
 }
 
 // ExplainsFailure reports whether a machine fails only in ways that last as long as etcd's alarm.

@@ -97,12 +97,20 @@ func GatesDelayed(d *Decision) bool {
 	})
 }
 
-// DelayingGate describes a closed gate that delays a machine in this decision, or returns diag.None.
+// DelayingGate describes a closed gate that delays a machine in this decision, or at which its
+// operation has paused. It returns diag.None if there is none.
 func DelayingGate(d *Decision, machine string) diag.Message {
-	for _, w := range d.awaited {
-		if g := worstGate(w.Gates); w.Machine == machine && isClosed(g) && d.delays(g) {
-			return g.Message
+	for _, w := range d.Next.GateWaits {
+		g := worstGate(w.Gates)
+		op := core.AcceptedOperation(d.Next, w.Owner)
+		current := slices.Contains(d.awaited, w) || op != nil && op.Phase == clusterstate.OperationPaused
+		if w.Machine != machine || !current || !isClosed(g) || !d.delays(g) {
+			continue
 		}
+		if g.Error && !healthgate.IsStorage(g.Name) {
+			return g.Message.With(remedy.Edit("correct spec.rollout").When("if the gate is wrong"))
+		}
+		return g.Message
 	}
 	return diag.None
 }
