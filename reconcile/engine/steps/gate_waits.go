@@ -97,22 +97,31 @@ func GatesDelayed(d *Decision) bool {
 	})
 }
 
-// DelayingGate describes a closed gate that delays a machine in this decision, or at which its
-// operation has paused. It returns diag.None if there is none.
-func DelayingGate(d *Decision, machine string) diag.Message {
+// currentGates returns the gates that a machine waits for in this decision, or at which its operation has paused.
+func (d *Decision) currentGates(machine string) (gates []clusterstate.GateStatus) {
 	for _, w := range d.Next.GateWaits {
-		g := worstGate(w.Gates)
-		op := core.AcceptedOperation(d.Next, w.Owner)
-		current := slices.Contains(d.awaited, w) || op != nil && op.Phase == clusterstate.OperationPaused
-		if w.Machine != machine || !current || !isClosed(g) || !d.delays(g) {
+		if w.Machine != machine {
 			continue
 		}
-		if g.Error && !healthgate.IsStorage(g.Name) {
-			return g.Message.With(remedy.Edit("correct spec.rollout").When("if the gate is wrong"))
+		op := core.AcceptedOperation(d.Next, w.Owner)
+		paused := op != nil && op.Phase == clusterstate.OperationPaused
+		if paused || slices.Contains(d.awaited, w) {
+			gates = append(gates, w.Gates...)
 		}
-		return g.Message
 	}
-	return diag.None
+	return gates
+}
+
+// DelayingGate describes a closed gate that has held up a machine for more than a short time, or returns diag.None.
+func DelayingGate(d *Decision, machine string) diag.Message {
+	g := worstGate(d.currentGates(machine))
+	if !isClosed(g) || !d.delays(g) {
+		return diag.None
+	}
+	if g.Error && !healthgate.IsStorage(g.Name) {
+		return g.Message.With(remedy.Edit("correct spec.rollout").When("if the gate is wrong"))
+	}
+	return g.Message
 }
 
 // GateVerdict returns the cluster's status if a gate has timed out or cannot be evaluated.
