@@ -139,7 +139,7 @@ func (r *rolloutRecorder) afterWaveCalls(action string) string {
 
 // afterRollbackCall names the instants at which both workers of the wave await their rollback.
 func (r *rolloutRecorder) afterRollbackCall(action string) string {
-	flights := r.w.stateOf("prod").Flights
+	flights := slices.Clone(r.w.stateOf("prod").Flights) // The monitor reads the same state.
 	if len(slices.DeleteFunc(flights, func(f clusterstate.Flight) bool { return f.Rollback == nil })) < fixtureWave {
 		return ""
 	}
