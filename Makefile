@@ -1,5 +1,7 @@
 # Everything is built with the Go toolchain alone: no cgo, no code generation, no downloads but Go modules.
 export CGO_ENABLED := 0
+# An older Go downloads the toolchain that go.mod names, like any module. `make GOTOOLCHAIN=local` uses the installed one.
+export GOTOOLCHAIN := $(shell sed -n 's/^toolchain //p' go.mod)
 VERSION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo devel)
 STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
 GOVULNCHECK := golang.org/x/vuln/cmd/govulncheck@v1.11.0

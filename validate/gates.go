@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"sync"
 
-	"github.com/google/cel-go/cel"
-	"github.com/google/cel-go/common/types"
+	"cel.dev/cel-go/cel"
+	"cel.dev/cel-go/common/types"
 
 	"ichor.maesh.dev/internal/limit/celbound"
 	"ichor.maesh.dev/schema"

@@ -1,7 +1,7 @@
 package validate
 
 import (
-	"github.com/google/cel-go/cel"
+	"cel.dev/cel-go/cel"
 
 	"ichor.maesh.dev/internal/limit/celbound"
 	"ichor.maesh.dev/schema"

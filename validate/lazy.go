@@ -4,7 +4,7 @@ import (
 	"regexp"
 	"sync"
 
-	"github.com/google/cel-go/common/types"
+	"cel.dev/cel-go/common/types"
 
 	"ichor.maesh.dev/schema"
 )

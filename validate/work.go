@@ -3,7 +3,7 @@ package validate
 import (
 	"reflect"
 
-	"github.com/google/cel-go/common/types/ref"
+	"cel.dev/cel-go/common/types/ref"
 
 	"ichor.maesh.dev/internal/limit/celbound"
 	"ichor.maesh.dev/schema"

@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"sync"
 
-	"github.com/google/cel-go/common/types"
-	"github.com/google/cel-go/common/types/ref"
+	"cel.dev/cel-go/common/types"
+	"cel.dev/cel-go/common/types/ref"
 
 	"ichor.maesh.dev/schema"
 )

@@ -20,7 +20,7 @@ jobs:
         part: [test, long, servers, e2e]
     runs-on: ubuntu-latest
     # .ci/run installs Debian 12 packages, as root.
-    container: golang:1.26-bookworm
+    container: golang:1.27-bookworm
     timeout-minutes: 90
     steps:
     - uses: actions/checkout@fbc6f3992d24b796d5a048ff273f7fcc4a7b6c09 # v5.1.0
@@ -60,7 +60,7 @@ jobs:
         persist-credentials: false
     - uses: actions/setup-go@924ae3a1cded613372ab5595356fb5720e22ba16 # v6.5.0
       with:
-        go-version: "1.26"
+        go-version-file: go.mod
         check-latest: true
     # This fills the build cache, so that the build does not count against the time limit of the test.
     - run: go build ./cmd/ichor
@@ -75,7 +75,7 @@ jobs:
         persist-credentials: false
     - uses: actions/setup-go@924ae3a1cded613372ab5595356fb5720e22ba16 # v6.5.0
       with:
-        go-version: "1.26"
+        go-version-file: go.mod
         check-latest: true
     - run: make test-race
       env:
@@ -90,7 +90,7 @@ jobs:
         persist-credentials: false
     - uses: actions/setup-go@924ae3a1cded613372ab5595356fb5720e22ba16 # v6.5.0
       with:
-        go-version: "1.26" # Releases are built with it.
+        go-version-file: go.mod # Releases are built with it.
         check-latest: true
         cache: false # It would take the key of the race job, which has far more to compile.
     - run: make vulncheck

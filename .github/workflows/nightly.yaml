@@ -20,7 +20,7 @@ jobs:
         persist-credentials: false
     - uses: actions/setup-go@924ae3a1cded613372ab5595356fb5720e22ba16 # v6.5.0
       with:
-        go-version: "1.26"
+        go-version-file: go.mod
         check-latest: true
         cache: false
     # Each run has its own range of seeds, which a re-run repeats. Only a serious harm, a crash or the timeout fails the
@@ -51,7 +51,7 @@ jobs:
         persist-credentials: false
     - uses: actions/setup-go@924ae3a1cded613372ab5595356fb5720e22ba16 # v6.5.0
       with:
-        go-version: "1.26"
+        go-version-file: go.mod
         check-latest: true
         cache: false
     - run: make --keep-going everyday test-weeks tour crash

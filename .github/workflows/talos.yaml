@@ -48,7 +48,7 @@ jobs:
         persist-credentials: false
     - uses: actions/setup-go@924ae3a1cded613372ab5595356fb5720e22ba16 # v6.5.0
       with:
-        go-version: "1.26"
+        go-version-file: go.mod
         check-latest: true
         cache: false
     - name: Build before the machines take the memory

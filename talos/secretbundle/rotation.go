@@ -90,9 +90,9 @@ func (b *Bundle) GenerateNext(a Authority, now time.Time) (*Bundle, error) {
 	var err error
 	switch a {
 	case AuthorityTalos:
-		ca, err = secrets.NewTalosCA(now)
+		ca, err = secrets.NewTalosCA(now, config.TalosVersion1_14)
 	case AuthorityKubernetes:
-		ca, err = secrets.NewKubernetesCA(now, config.TalosVersionCurrent)
+		ca, err = secrets.NewKubernetesCA(now, config.TalosVersion1_14)
 	default:
 		return nil, fmt.Errorf("cannot rotate the CA %q; use talos or kubernetes", a)
 	}

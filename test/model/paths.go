@@ -21,7 +21,7 @@ func (c *Config) readPaths() {
 	c.nodeSubnets = p.K8sNodeConfig().NodeIP().ValidSubnets()
 	c.endpointHost = p.K8sClusterConfig().ClusterEndpoint().Hostname()
 	if p.Machine().Type().IsControlPlane() {
-		c.etcdSubnets = p.Cluster().Etcd().AdvertisedSubnets()
+		c.etcdSubnets = p.EtcdMemberConfig().AdvertisedSubnets()
 	}
 	c.uplink = uplink.Of(p)
 	for _, vip := range p.NetworkVirtualIPConfigs() {

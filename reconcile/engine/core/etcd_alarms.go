@@ -15,6 +15,7 @@ import (
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/health"
+	"ichor.maesh.dev/talos/machineconfig/talosrelease"
 )
 
 // etcd's alarms. Either makes the whole cluster refuse writes, while its members still vote.
@@ -84,11 +85,11 @@ func (v EtcdView) blames(id uint64) bool {
 // EtcdQuota returns the limit on a member's database file in bytes, or 0 if there is none. Talos
 // does not report it, so it comes from the config that the machine runs.
 func EtcdQuota(seen Seen) int64 {
-	if seen.Active == nil || seen.Active.Cluster() == nil {
+	if seen.Active == nil {
 		return defaultQuota
 	}
 	var quota int64
-	for _, text := range seen.Active.Cluster().Etcd().ExtraArgs()["quota-backend-bytes"] {
+	for _, text := range talosrelease.EtcdMember(seen.Active).ExtraArgs()["quota-backend-bytes"] {
 		quota, _ = strconv.ParseInt(text, 0, 64)
 	}
 	return max(0, cmp.Or(quota, defaultQuota))

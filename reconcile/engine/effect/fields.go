@@ -17,6 +17,7 @@ import (
 	"ichor.maesh.dev/internal/yaml/stableyaml"
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/problem/remedy"
+	"ichor.maesh.dev/talos/machineconfig/talosrelease"
 	"ichor.maesh.dev/talos/render"
 )
 
@@ -130,7 +131,7 @@ func (f field) items(c config.Provider) map[string]string {
 }
 
 func etcd(c config.Provider) values {
-	e := c.Cluster().Etcd()
+	e := talosrelease.EtcdMember(c)
 	return values{"image": e.Image(), "args": e.ExtraArgs(), "advertised": e.AdvertisedSubnets(), "listen": e.ListenSubnets()}
 }
 

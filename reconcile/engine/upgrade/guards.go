@@ -125,10 +125,10 @@ func storageVersion(in *core.Input) (newest string) {
 }
 
 func experimentalFlag(seen core.Seen) string {
-	if seen.Active == nil || seen.Active.Cluster() == nil {
+	if seen.Active == nil {
 		return ""
 	}
-	return xslices.First(slices.Sorted(maps.Keys(seen.Active.Cluster().Etcd().ExtraArgs())), func(flag string) bool {
+	return xslices.First(slices.Sorted(maps.Keys(talosrelease.EtcdMember(seen.Active).ExtraArgs())), func(flag string) bool {
 		return strings.HasPrefix(flag, "experimental-")
 	})
 }

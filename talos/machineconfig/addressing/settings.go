@@ -9,6 +9,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config"
 
 	"ichor.maesh.dev/internal/helper/xslices"
+	"ichor.maesh.dev/talos/machineconfig/talosrelease"
 )
 
 // Settings are the parts of a machine config that give it addresses, and select among them.
@@ -50,7 +51,7 @@ func Of(c config.Provider) (s Settings) {
 	}
 	s.readKubelet(c)
 	if c.Machine().Type().IsControlPlane() && c.Cluster() != nil {
-		etcd := c.Cluster().Etcd()
+		etcd := talosrelease.EtcdMember(c)
 		s.EtcdAdvertised = Selection{Setting: "etcd.advertisedSubnets", Subnets: etcd.AdvertisedSubnets(), External: true}
 		s.EtcdListening = Selection{Setting: "etcd.listenSubnets", Subnets: etcd.ListenSubnets()}
 	}

@@ -31,7 +31,7 @@ func Flags(c config.Provider) (flags []Flag) {
 	if !c.Machine().Type().IsControlPlane() {
 		return flags
 	}
-	add("etcd", c.Cluster().Etcd().ExtraArgs())
+	add("etcd", EtcdMember(c).ExtraArgs())
 	if server := c.K8sAPIServerConfig(); server != nil {
 		add("kube-apiserver", server.ExtraArgs())
 	}

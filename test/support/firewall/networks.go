@@ -33,7 +33,7 @@ func (l Links) in(subnets []string) (found []netip.Addr) {
 
 // Etcd returns the addresses that etcd advertises (controllers/etcd/spec.go).
 func (l Links) Etcd(p config.Provider) []netip.Addr {
-	return l.in(p.Cluster().Etcd().AdvertisedSubnets())
+	return l.in(p.EtcdMemberConfig().AdvertisedSubnets())
 }
 
 // Kubelet returns the Node's address, if one matches (controllers/k8s/nodeip.go).

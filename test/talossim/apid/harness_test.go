@@ -40,7 +40,7 @@ type authority struct {
 func newAuthority(t *testing.T) *authority {
 	t.Helper()
 
-	ca, err := secrets.NewTalosCA(time.Now())
+	ca, err := secrets.NewTalosCA(time.Now(), nil)
 	require.NoError(t, err)
 
 	pool := x509.NewCertPool()

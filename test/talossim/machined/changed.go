@@ -57,8 +57,8 @@ func (m *Machine) publishCluster(p config.Provider) {
 		if p.Machine().Type().IsControlPlane() {
 			spec := etcdres.NewSpec(etcdres.NamespaceName, etcdres.SpecID)
 			s := spec.TypedSpec()
-			s.Name, s.Image = name, p.Cluster().Etcd().Image()
-			s.ExtraArgs = argValues[etcdres.ArgValues](p.Cluster().Etcd().ExtraArgs())
+			s.Name, s.Image = name, p.EtcdMemberConfig().Image()
+			s.ExtraArgs = argValues[etcdres.ArgValues](p.EtcdMemberConfig().ExtraArgs())
 			s.AdvertisedAddresses = []netip.Addr{m.cfg.Address}
 			s.ListenPeerAddresses, s.ListenClientAddresses = s.AdvertisedAddresses, s.AdvertisedAddresses
 			m.put(spec)

@@ -12,7 +12,6 @@ import (
 	"github.com/cosi-project/runtime/pkg/safe"
 	"github.com/cosi-project/runtime/pkg/state"
 	"github.com/cosi-project/runtime/pkg/state/impl/inmem"
-	"github.com/cosi-project/runtime/pkg/state/impl/namespaced"
 	"github.com/cosi-project/runtime/pkg/state/registry"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -35,11 +34,9 @@ var resourceDefinitions = sync.OnceValues(func() ([]*meta.ResourceDefinition, er
 
 // newState makes a boot's resource state with the namespaces and types that Talos registers.
 func newState(ctx context.Context) (state.State, error) {
-	st := state.WrapCore(namespaced.NewState(func(ns string) state.CoreState {
-		return inmem.NewStateWithOptions(
-			inmem.WithHistoryInitialCapacity(8), inmem.WithHistoryMaxCapacity(1024), inmem.WithHistoryGap(4),
-		)(ns)
-	}))
+	st := state.WrapCore(inmem.NewStateWithOptions(
+		inmem.WithHistoryInitialCapacity(64), inmem.WithHistoryMaxCapacity(4096), inmem.WithHistoryGap(16),
+	))
 	namespaces, types := registry.NewNamespaceRegistry(st), registry.NewResourceRegistry(st)
 	if err := namespaces.RegisterDefault(ctx); err != nil {
 		return nil, fmt.Errorf("registering the resource namespaces: %w", err)

@@ -152,7 +152,7 @@ func (m *Machine) etcdHealthChanged(healthy bool) {
 // reach beyond the simulated machine.
 func (e *etcdService) configure() error {
 	e.binary = e.m.etcdBinary()
-	settings, err := flagset.ParseEtcd(flagset.Format(e.m.conf.current().Cluster().Etcd().ExtraArgs()))
+	settings, err := flagset.ParseEtcd(flagset.Format(e.m.conf.current().EtcdMemberConfig().ExtraArgs()))
 	if err == nil {
 		e.quota = settings.QuotaBackendBytes
 	}
