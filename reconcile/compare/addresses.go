@@ -24,7 +24,7 @@ func changesTime(c meaning.Change) bool {
 }
 
 func changesEtcdProcess(c meaning.Change) bool {
-	return strings.HasPrefix(c.Setting, "cluster.etcd.extraArgs") || c.Setting == "cluster.etcd.image"
+	return strings.HasPrefix(c.Setting, "EtcdMemberConfig.extraArgs") || c.Setting == "EtcdMemberConfig.image"
 }
 
 // changesPathToRegistry includes the time, because a wrong clock makes certificates invalid.

@@ -59,7 +59,7 @@ func ownedProblem(patch *loadedPatch, document *yaml.Node) error {
 }
 
 // ownedKinds are the documents that hold nothing but the bundle's keys and identities.
-var ownedKinds = []string{"DiscoveryIdentityConfig", "KubeAPIServerCAConfig", "KubeAggregatorCAConfig", "KubeEtcdEncryptionConfig"}
+var ownedKinds = []string{"DiscoveryIdentityConfig", "EtcdCAConfig", "KubeAPIServerCAConfig", "KubeAggregatorCAConfig", "KubeEtcdEncryptionConfig"}
 
 func ownedDocumentProblem(patch *loadedPatch, root *yaml.Node) error {
 	const refusal = "%s comes from %s; a patch may not set or delete it"

@@ -8,6 +8,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config"
 	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
 	"github.com/siderolabs/talos/pkg/machinery/config/encoder"
+	etcdconfig "github.com/siderolabs/talos/pkg/machinery/config/types/etcd"
 	k8sconfig "github.com/siderolabs/talos/pkg/machinery/config/types/k8s"
 	runtimeconfig "github.com/siderolabs/talos/pkg/machinery/config/types/runtime"
 
@@ -152,6 +153,8 @@ func (d *draft) imageFields() map[Component]*string {
 			found[Scheduler] = &document.PodImage
 		case *k8sconfig.KubeProxyConfigV1Alpha1:
 			found[Proxy] = &document.ProxyImage
+		case *etcdconfig.EtcdMemberConfigV1Alpha1:
+			found[Etcd] = &document.MemberImage
 		case *k8sconfig.KubeCoreDNSConfigV1Alpha1:
 			found[CoreDNS] = &document.PodImage
 		}

@@ -1,6 +1,7 @@
 package model
 
 import (
+	"cmp"
 	"sync"
 
 	"ichor.maesh.dev/talos/machineconfig/talosrelease"
@@ -15,7 +16,11 @@ func (m *Machine) defaultEtcd() defaultEtcd {
 	known, found := defaultEtcds.Load(m.Version)
 	if !found {
 		images, _ := talosrelease.DefaultImages(m.Version)
-		known = defaultEtcd{images.Etcd, talosrelease.Etcd(m.Version)}
+		release := cmp.Or(talosrelease.Etcd(m.Version), "v3.5")
+		if talosrelease.IsUntested(m.Version) { // The model takes the hardest case: a new etcd release.
+			release = talosrelease.Offset(talosrelease.Etcd(talosrelease.Latest), 1)
+		}
+		known = defaultEtcd{images.Etcd, release}
 		defaultEtcds.Store(m.Version, known)
 	}
 	return known.(defaultEtcd)

@@ -79,19 +79,24 @@ func versionField(d *steps.Decision, m *schema.TalosMachine, running string) str
 	return "talosVersion"
 }
 
-// etcdOf returns the etcd release that a control plane runs with a Talos version.
+// etcdOf returns the etcd release that a control plane runs with a Talos version, or "" if that is unknown.
 func etcdOf(seen core.Seen, version string) string {
-	return cmp.Or(semver.MajorMinor(imagename.EtcdReleaseOf(seen.Config.Images.Etcd)), talosrelease.Etcd(version))
+	release := cmp.Or(semver.MajorMinor(imagename.EtcdReleaseOf(seen.Config.Images.Etcd)), talosrelease.Etcd(version))
+	if release == "" && minor(version) == minor(seen.TalosVersion) {
+		return semver.MajorMinor(seen.Etcd.Version)
+	}
+	return release
 }
 
 // EtcdObjection returns why a member must not move between two etcd releases, or diag.None.
+// An empty release is unknown.
 func EtcdObjection(in *core.Input, name, from, to string) diag.Message {
 	switch storage := storageVersion(in); {
-	case from == to:
+	case from == to, to == "":
 		return diag.None
-	case minor(to) > minor(from)+1:
+	case from != "" && minor(to) > minor(from)+1:
 		return diag.Newf("etcd on %s cannot skip a release between %s and %s", name, from, to)
-	case minor(to) < minor(from) && storage == "":
+	case (from == "" || minor(to) < minor(from)) && storage == "":
 		return diag.Newf("no member reports the storage version, so etcd %s may be unable to read the data of %s", to, name)
 	case minor(to) < minor(storage):
 		return diag.Newf("etcd %s cannot read storage version %s; reinstall the old version and recover the snapshot from before the upgrade", to, storage)
@@ -144,5 +149,18 @@ func IsPointOfNoReturn(in *core.Input, m *schema.TalosMachine) bool {
 	return !slices.ContainsFunc(core.ControlPlaneNames(in), func(name string) bool {
 		other, _ := in.Observed(name)
 		return name != m.Metadata.Name && other.Etcd.MemberID != 0 && minor(etcdOf(other, other.TalosVersion)) < to
+	})
+}
+
+// isLastToUnknownEtcd reports whether m is the last member to move to a Talos version whose etcd is
+// unknown. That may be a point of no return.
+func isLastToUnknownEtcd(in *core.Input, m *schema.TalosMachine) bool {
+	seen, _ := in.Observed(m.Metadata.Name)
+	if !core.IsControlPlane(m) || !entersUntested(seen) || etcdOf(seen, seen.Config.Installer.Version) != "" {
+		return false
+	}
+	return !slices.ContainsFunc(core.ControlPlaneNames(in), func(name string) bool {
+		other, _ := in.Observed(name)
+		return name != m.Metadata.Name && other.Etcd.MemberID != 0 && !talosrelease.IsUntested(other.TalosVersion)
 	})
 }

@@ -82,6 +82,7 @@ func CheckJoin(d *steps.Decision, m *schema.TalosMachine, seen core.Seen) core.V
 		return core.Verdictf("WrongVersion", "%s booted Talos %s, %s", name, booted, fmt.Sprintf(format, args...)).
 			With(remedy.Do("boot it from a Talos %s image", target))
 	}
+	etcd := talosrelease.Etcd(booted)
 	switch unsupported := unsupportedKubernetes(booted, seen.Config.Targets); {
 	case booted == "" || target == "" || minor(booted) == minor(target):
 	case TooOldForConfig(seen):
@@ -93,7 +94,7 @@ func CheckJoin(d *steps.Decision, m *schema.TalosMachine, seen core.Seen) core.V
 		return wrong("which is newer than Git declares")
 	case minor(booted) < minor(target)-1:
 		return wrong("which is more than one minor version behind")
-	case core.IsControlPlane(m) && seen.Config.Targets.Etcd == "" && minor(talosrelease.Etcd(booted)) < minor(storageVersion(d.In)):
+	case core.IsControlPlane(m) && seen.Config.Targets.Etcd == "" && etcd != "" && minor(etcd) < minor(storageVersion(d.In)):
 		return wrong("whose etcd cannot read storage version %s", storageVersion(d.In))
 	}
 	return core.Verdict{}

@@ -120,7 +120,7 @@ func prepareTalos(d *steps.Decision, queue []*schema.TalosMachine, running []clu
 
 func snapshotOccasion(d *steps.Decision, m *schema.TalosMachine) string {
 	switch {
-	case IsPointOfNoReturn(d.In, m):
+	case IsPointOfNoReturn(d.In, m), isLastToUnknownEtcd(d.In, m):
 		return "etcd"
 	case d.Next.Upgrade.Done == 0:
 		return string(clusterstate.StageTalos)

@@ -23,7 +23,7 @@ func (s Settings) Digest() string {
 		}
 		value := s[name].text
 		switch name {
-		case "UnattendedInstallConfig.installer.image", "cluster.etcd.image", "KubeCoreDNSConfig.image":
+		case "UnattendedInstallConfig.installer.image", "EtcdMemberConfig.image", "KubeCoreDNSConfig.image":
 			// A Talos upgrade can also move these to another repository.
 			continue
 		case "KubeletConfig.image", "KubeAPIServerConfig.image", "KubeControllerManagerConfig.image",

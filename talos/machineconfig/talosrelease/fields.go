@@ -100,7 +100,7 @@ func fieldNamed(t reflect.Type, name string) (reflect.StructField, bool) {
 	fields, known := cached.(map[string]reflect.StructField)
 	if !known {
 		fields = map[string]reflect.StructField{}
-		for field := range t.Fields() {
+		for _, field := range reflect.VisibleFields(t) { // These include the fields of an inlined struct.
 			tagged, _, _ := strings.Cut(field.Tag.Get("yaml"), ",")
 			fields[tagged] = field
 		}

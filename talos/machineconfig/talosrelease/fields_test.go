@@ -13,8 +13,11 @@ import (
 func TestNewerFields_ExistInTheMachinery(t *testing.T) {
 	for kind, fields := range newerFields {
 		text := fmt.Sprintf("{apiVersion: v1alpha1, kind: %s}", kind)
-		if kind == "v1alpha1" {
+		switch kind {
+		case "v1alpha1":
 			text = "{version: v1alpha1, machine: {}}"
+		case "VethConfig":
+			text = "{apiVersion: v1alpha1, kind: VethConfig, name: a, peer: {name: b}}"
 		}
 		loaded, err := configloader.NewFromBytes([]byte(text))
 		require.NoError(t, err, kind)

@@ -22,11 +22,11 @@ func TestDefaultImages(t *testing.T) {
 	}{
 		"v1.12.10":     {"registry.k8s.io/etcd:v3.6.11", true},
 		"v1.13.0":      {"registry.k8s.io/etcd:v3.6.9", true},
-		"v1.13.99":     {"registry.k8s.io/etcd:v3.6.12", false},
+		"v1.13.99":     {"registry.k8s.io/etcd:v3.6.14", false},
 		"v1.14.0-rc.1": {"registry.k8s.io/etcd:3.7.1", false},
 		"v1.14.2":      {"registry.k8s.io/etcd:3.7.1", true},
-		"v1.14.4":      {"registry.k8s.io/etcd:3.7.2", true},
-		"v1.14.5":      {"registry.k8s.io/etcd:3.7.3", true},
+		"v1.14.4":      {"registry.k8s.io/etcd:v3.7.2", true},
+		"v1.14.5":      {"registry.k8s.io/etcd:v3.7.3", true},
 		"v1.10.7":      {},
 		"":             {},
 	} {

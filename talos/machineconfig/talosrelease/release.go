@@ -20,7 +20,7 @@ var (
 	Newest, Latest = releases[len(releases)-1].name, releases[len(releases)-1].latest
 	// Untested is the release after Newest, which an annotation can allow.
 	Untested = Offset(Newest, 1)
-	// UntestedKubernetes is the Kubernetes release that needs Untested.
+	// UntestedKubernetes is the Kubernetes release after the newest supported one. The same annotation allows it.
 	UntestedKubernetes = Offset(releases[len(releases)-1].kubernetes, 1)
 )
 
@@ -77,11 +77,11 @@ var introduced = func() map[string]string {
 	return index
 }()
 
-// Etcd returns the etcd release, such as v3.6, that a Talos version runs by default. It assumes that
-// an untested version has the next one, so that the precautions for a new etcd apply.
+// Etcd returns the etcd release, such as v3.6, that a Talos version runs by default. It returns ""
+// if that is unknown, as it is for an untested version.
 func Etcd(version string) string {
-	if IsUntested(version) {
-		return Offset(Etcd(Latest), 1)
+	if IsUntested(version) || !semver.IsValid(version) {
+		return ""
 	}
 	images, _ := DefaultImages(version)
 	_, tag, found := strings.Cut(images.Etcd, ":")
@@ -95,14 +95,10 @@ func Etcd(version string) string {
 // does not support. It does so in maintenance mode too, whatever version the config installs.
 func ValidatesKubernetes(version string) bool { return AtLeast(version, "v1.11") }
 
-// CheckKubernetes returns an error unless a Talos version supports a Kubernetes version.
-// [Untested] gets the range of [Newest] moved up by one version, as each release so far has done.
+// CheckKubernetes returns an error if a Talos version does not support a Kubernetes version. The
+// range of an untested version is unknown, so that check is left to its installer and its API.
 func CheckKubernetes(talos, kubernetes string) error {
-	if semver.MajorMinor(talos) == Untested {
-		previous := Offset("v"+strings.TrimPrefix(kubernetes, "v"), -1) + ".0"
-		if CheckKubernetes(Latest, previous) != nil {
-			return fmt.Errorf("version %s of Kubernetes is not expected to work with Talos %s", kubernetes, talos)
-		}
+	if IsUntested(talos) {
 		return nil
 	}
 	host, err := compatibility.ParseTalosVersion(&machine.VersionInfo{Tag: talos})

@@ -91,24 +91,4 @@ func GainNoexec(from, to string) (kinds []string) {
 	return kinds
 }
 
-// Default is a behavior that a Talos release changes for configs that do not set it.
-type Default struct {
-	// Name is what the annotation allow-change lists to accept it.
-	Name string
-	// Unless are the settings, as package meaning names them, any of which makes it irrelevant.
-	Unless []string
-	// Change continues "Talos VERSION", and Keep says how to keep the old behavior.
-	Change, Keep string
-}
-
-// ChangedDefaults returns the defaults that an upgrade changes.
-func ChangedDefaults(from, to string) (changed []Default) {
-	for _, r := range releases {
-		if AtLeast(to, r.name) && !AtLeast(from, r.name) {
-			changed = append(changed, r.defaults...)
-		}
-	}
-	return changed
-}
-
 func lists(words, word string) bool { return slices.Contains(strings.Fields(words), word) }

@@ -14,8 +14,8 @@ type release struct {
 	// fields are those that a version added to an older kind, as "KIND path". A field that a later
 	// release lists again was backported.
 	fields map[string][]string
-	// values are those that the release added to an older field.
-	values []newValue
+	// values are those that a version added to an older field.
+	values map[string][]newValue
 	// reserved are the flags that Talos starts to refuse in extraArgs, by component, and freed those
 	// that it no longer sets.
 	reserved, freed map[string]string
@@ -33,6 +33,9 @@ type imagesSince struct {
 }
 
 const experimentalEtcd = "experimental-compact-hash-check-enabled experimental-initial-corrupt-check experimental-watch-progress-notify-interval"
+
+// tpmLockSince is the first version whose container runtime waits for every volume with a TPM key.
+const tpmLockSince = "v1.14.9"
 
 // releases is ordered from oldest to newest. Those before Oldest only record document kinds.
 // docs/dev/new-release.md describes how to add a row.
@@ -65,7 +68,7 @@ var releases = []release{
 		waiting: "cloudflared lldpd nebula newt nut-client tailscale zerotier",
 	},
 	{
-		name: "v1.12", latest: "v1.12.12", kubernetes: "v1.35.0",
+		name: "v1.12", latest: "v1.12.12", kubernetes: "v1.35.8",
 		images: []imagesSince{
 			{"v1.12.0", Images{"registry.k8s.io/etcd:v3.6.7", "registry.k8s.io/pause:3.10"}},
 			{"v1.12.5", Images{"registry.k8s.io/etcd:v3.6.8", "registry.k8s.io/pause:3.10"}},
@@ -90,11 +93,12 @@ var releases = []release{
 		waiting: "bird2 netbird",
 	},
 	{
-		name: "v1.13", latest: "v1.13.12", kubernetes: "v1.36.2",
+		name: "v1.13", latest: "v1.13.14", kubernetes: "v1.36.3",
 		images: []imagesSince{
 			{"v1.13.0", Images{"registry.k8s.io/etcd:v3.6.9", "registry.k8s.io/pause:3.10.1"}},
 			{"v1.13.1", Images{"registry.k8s.io/etcd:v3.6.11", "registry.k8s.io/pause:3.10.1"}},
 			{"v1.13.4", Images{"registry.k8s.io/etcd:v3.6.12", "registry.k8s.io/pause:3.10.1"}},
+			{"v1.13.10", Images{"registry.k8s.io/etcd:v3.6.14", "registry.k8s.io/pause:3.10.1"}},
 		},
 		kinds: []string{
 			"BlackholeRouteConfig", "EnvironmentConfig", "ExternalVolumeConfig", "ImageVerificationConfig", "KubeSpanConfig",
@@ -107,7 +111,7 @@ var releases = []release{
 			},
 			"v1.13.4": {"OOMConfig strictCgroupClassOrdering"},
 		},
-		values: []newValue{
+		values: map[string][]newValue{"v1.13.0": {
 			{"LinkAliasConfig name", "a pattern", contains("%d")},
 			{"v1alpha1 cluster.apiServer.extraArgs", "a list", hasList},
 			{"v1alpha1 cluster.controllerManager.extraArgs", "a list", hasList},
@@ -115,14 +119,16 @@ var releases = []release{
 			{"v1alpha1 cluster.proxy.extraArgs", "a list", hasList},
 			{"v1alpha1 cluster.scheduler.extraArgs", "a list", hasList},
 			{"v1alpha1 machine.kubelet.extraArgs", "a list", hasList},
-		},
+		}},
 	},
 	{
-		name: "v1.14", latest: "v1.14.5", kubernetes: "v1.37.0",
+		name: "v1.14", latest: "v1.14.9", kubernetes: "v1.37.1",
 		images: []imagesSince{
 			{"v1.14.0", Images{"registry.k8s.io/etcd:3.7.1", "registry.k8s.io/pause:3.10.2"}},
-			{"v1.14.3", Images{"registry.k8s.io/etcd:3.7.2", "registry.k8s.io/pause:3.10.2"}},
-			{"v1.14.5", Images{"registry.k8s.io/etcd:3.7.3", "registry.k8s.io/pause:3.10.2"}},
+			{"v1.14.3", Images{"registry.k8s.io/etcd:v3.7.2", "registry.k8s.io/pause:3.10.2"}},
+			{"v1.14.5", Images{"registry.k8s.io/etcd:v3.7.3", "registry.k8s.io/pause:3.10.2"}},
+			{"v1.14.7", Images{"registry.k8s.io/etcd:v3.7.4", "registry.k8s.io/pause:3.10.2"}},
+			{"v1.14.9", Images{"registry.k8s.io/etcd:v3.7.5", "registry.k8s.io/pause:3.10.2"}},
 		},
 		kinds: []string{
 			"BGPInstanceConfig", "CRIBaseRuntimeSpecConfig", "CRICustomizationConfig", "ContainerConfig", "DiscoveryIdentityConfig",
@@ -142,7 +148,10 @@ var releases = []release{
 			"UserVolumeConfig filesystem.xfs", "UserVolumeConfig scrub", "UserVolumeConfig trim", "VolumeConfig encryption.allowDiscards",
 			"VolumeConfig filesystem", "VolumeConfig mount.disableAccessTime", "VolumeConfig scrub", "VolumeConfig trim",
 		}},
-		values: []newValue{{"UserVolumeConfig filesystem.type", "btrfs", contains("btrfs")}},
+		values: map[string][]newValue{
+			"v1.14.0": {{"UserVolumeConfig filesystem.type", "btrfs", contains("btrfs")}},
+			"v1.14.8": {{"EtcFileConfig name", "a file under iscsi/ or nvme/", matches(`^(iscsi|nvme)/`)}},
+		},
 		reserved: map[string]string{
 			"kube-apiserver": "tls-min-version",
 			// Talos adds a flag for each address family, and kube-controller-manager refuses this one beside them.
@@ -152,9 +161,50 @@ var releases = []release{
 		},
 		freed:  map[string]string{"etcd": experimentalEtcd},
 		noexec: []string{"ExistingVolumeConfig", "ExternalVolumeConfig", "UserVolumeConfig"},
-		defaults: []Default{{Name: "nts", Unless: []string{"TimeSyncConfig.servers", "TimeSyncConfig.disabled", "TimeSyncConfig.bootTimeout"},
+		defaults: []Default{{Name: "nts", Affects: usesDefaultTime,
 			Change: "gets the time with NTS unless DHCP or the platform names a time server. That needs TCP port 4460 and unredirected NTP " +
 				"to time.cloudflare.com, and etcd and the kubelet wait for it",
 			Keep: "set a time server in a patch, even time.cloudflare.com"}},
+	},
+	{
+		name: "v1.15", latest: "v1.15.0", kubernetes: "v1.38.0",
+		images: []imagesSince{{"v1.15.0", Images{"registry.k8s.io/etcd:v3.7.5", "registry.k8s.io/pause:3.10.2"}}},
+		kinds: []string{
+			"CPUPartitionConfig", "CPUScalingConfig", "ContentLibraryConfig", "DiskSMARTConfig", "EtcdCAConfig", "EtcdMemberConfig",
+			"InlineDataVolumeConfig", "KubeAuthenticationWebhookConfig", "MacVLANConfig", "NetworkLinkIngressConfig",
+			"SeccompProfileConfig", "StaticEndpointsConfig", "StoragePoolConfig", "VXLANConfig", "VirtualMachineConfig",
+			"VirtualMachineProfileConfig", "WorkloadResourceConfig",
+		},
+		fields: map[string][]string{"v1.15.0": {
+			"BGPInstanceConfig neighbors.authPassword", "BGPInstanceConfig neighbors.ebgpMultiHop", "BGPInstanceConfig neighbors.gracefulRestart",
+			"BondConfig addresses.scope", "BondConfig primary", "BridgeConfig addresses.scope",
+			"ContainerConfig dependsOn.network", "ContainerConfig devices", "ContainerConfig lifecycle", "ContainerConfig mounts.volume",
+			"ContainerConfig resources.limits.swap", "ContainerConfig security.readOnlyRootFS", "ContainerConfig security.seccompProfile",
+			"DummyLinkConfig addresses.scope", "EthernetConfig flowControl", "EthernetConfig selector",
+			"ExistingVolumeConfig trim.chunkDelay", "ExistingVolumeConfig trim.chunkSize", "ExistingVolumeConfig trim.minLength",
+			"ExternalVolumeConfig mount.nfs",
+			"FilesystemTrimConfig chunkDelay", "FilesystemTrimConfig chunkSize", "FilesystemTrimConfig minLength",
+			"KmsgLogConfig extraTags", "KubeAuthorizerConfig kubeconfig", "KubeCredentialProviderConfig configFiles",
+			"KubeFlannelCNIConfig healthzPort", "KubeFlannelCNIConfig kubeNetworkPoliciesArgs", "KubePrismConfig readinessCheck",
+			"KubeSpanConfig filters.peerEndpoints", "LinkConfig addresses.scope", "ResolverConfig hostDNS.logLevel",
+			"SecurityProfileConfig ignoreCtrlAltDelete", "SecurityProfileConfig selinuxCategories",
+			"UserVolumeConfig mount.group", "UserVolumeConfig mount.mode", "UserVolumeConfig mount.owner",
+			"UserVolumeConfig trim.chunkDelay", "UserVolumeConfig trim.chunkSize", "UserVolumeConfig trim.minLength",
+			"VLANConfig addresses.scope", "VRFConfig addresses.scope", "VethConfig addresses.scope", "VethConfig peer.addresses.scope",
+			"VolumeConfig trim.chunkDelay", "VolumeConfig trim.chunkSize", "VolumeConfig trim.minLength",
+			"WireguardConfig addresses.scope", "v1alpha1 machine.features.trustdCheckExtKeyUsage",
+		}},
+		values: map[string][]newValue{"v1.15.0": {{"UserVolumeConfig volumeType", "tmpfs", contains("tmpfs")}}},
+		defaults: []Default{
+			{Name: "ipvs", Affects: needsBuiltInIPVS,
+				Change: "no longer has IPVS built in, and kube-proxy is set to use it",
+				Keep:   "load the kernel modules ip_vs and that of the scheduler, such as ip_vs_rr, on every machine in this commit"},
+			{Name: "containerd-config", Affects: hasContainerdServerSection,
+				Change: "reads containerd's config as version 4, which ignores the [metrics], [grpc] and [ttrpc] sections and the socket in [debug]",
+				Keep:   `move those settings to their plugins in this commit, such as [plugins."io.containerd.server.v1.metrics"]`},
+			{Name: "multipath", Affects: hasOldMultipathConfig,
+				Change: "comes with a multipathd that ignores its ExtensionServiceConfig, and waits for /etc/multipath.conf",
+				Keep:   "add an EtcFileConfig named multipath.conf before the upgrade"},
+		},
 	},
 }

@@ -39,8 +39,7 @@ func TestTable_RowsAreComplete(t *testing.T) {
 }
 
 func TestEtcd(t *testing.T) {
-	for version, want := range map[string]string{"": "v3.5", "v1.10.7": "v3.5", "v1.11.0-alpha.1": "v3.6", "v1.13.9": "v3.6", "v1.14.0": "v3.7"} {
+	for version, want := range map[string]string{"": "", Untested + ".0": "", "v1.15.0": "v3.7", "v1.10.7": "v3.5", "v1.11.0-alpha.1": "v3.6", "v1.13.9": "v3.6", "v1.14.0": "v3.7"} {
 		require.Equal(t, want, Etcd(version), version)
 	}
-	require.Equal(t, Offset(Etcd(Latest), 1), Etcd(Untested+".0"))
 }

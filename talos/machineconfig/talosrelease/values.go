@@ -3,6 +3,7 @@ package talosrelease
 import (
 	"fmt"
 	"reflect"
+	"regexp"
 	"strings"
 
 	"github.com/siderolabs/talos/pkg/machinery/config/config"
@@ -20,9 +21,11 @@ type newValue struct {
 var newerValues = func() map[string][]*Field {
 	index := map[string][]*Field{}
 	for _, r := range releases {
-		for _, v := range r.values {
-			kind, dotted, _ := strings.Cut(v.field, " ")
-			index[kind] = append(index[kind], &Field{Kind: kind, Path: strings.Split(dotted, "."), Value: v.name, matches: v.matches, since: []string{r.name + ".0"}})
+		for version, values := range r.values {
+			for _, v := range values {
+				kind, dotted, _ := strings.Cut(v.field, " ")
+				index[kind] = append(index[kind], &Field{Kind: kind, Path: strings.Split(dotted, "."), Value: v.name, matches: v.matches, since: []string{version}})
+			}
 		}
 	}
 	return index
@@ -54,8 +57,11 @@ func valueAt(v reflect.Value, path []string) reflect.Value {
 	return v
 }
 
-func contains(text string) func(reflect.Value) bool {
-	return func(v reflect.Value) bool { return strings.Contains(fmt.Sprint(v.Interface()), text) }
+func contains(text string) func(reflect.Value) bool { return matches(regexp.QuoteMeta(text)) }
+
+func matches(pattern string) func(reflect.Value) bool {
+	compiled := regexp.MustCompile(pattern)
+	return func(v reflect.Value) bool { return compiled.MatchString(fmt.Sprint(v.Interface())) }
 }
 
 // hasList reports whether a map of extraArgs has a list. Only the encoder tells a list of one from a string.

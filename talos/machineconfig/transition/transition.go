@@ -59,7 +59,7 @@ func Find(before, after meaning.Settings) (found []Danger) {
 func OfUpgrade(from, to string, before, after meaning.Settings) []Danger {
 	found := gainsNoexec(from, to, before, after)
 	for _, changed := range talosrelease.ChangedDefaults(from, to) {
-		if !slices.ContainsFunc(changed.Unless, func(setting string) bool { return after.Get(setting) != "" }) {
+		if changed.Affects(after) {
 			found = append(found, Danger{Name: changed.Name, OfVersion: true,
 				Message: fmt.Sprintf("Talos %s %s; to keep the old behavior, %s", to, changed.Change, changed.Keep)})
 		}
