@@ -19,7 +19,6 @@ import (
 	"github.com/cosi-project/runtime/pkg/resource"
 	"github.com/cosi-project/runtime/pkg/state"
 	"github.com/cosi-project/runtime/pkg/state/impl/inmem"
-	"github.com/cosi-project/runtime/pkg/state/impl/namespaced"
 	cosiserver "github.com/cosi-project/runtime/pkg/state/protobuf/server"
 	"github.com/siderolabs/talos/pkg/machinery/api/common"
 	machineapi "github.com/siderolabs/talos/pkg/machinery/api/machine"
@@ -100,7 +99,7 @@ func maintenanceNode(t testing.TB) *fakeNode {
 func startNode(t testing.TB, config *tls.Config) *fakeNode {
 	t.Helper()
 	n := &fakeNode{t: t, tls: config, bootID: "b3a1d2c4-0000-4000-8000-000000000001"}
-	n.state = state.WrapCore(namespaced.NewState(inmem.Build))
+	n.state = state.WrapCore(inmem.NewState())
 	system := hardware.NewSystemInformation(hardware.SystemInformationID)
 	system.TypedSpec().UUID = "4C4C4544-0039-3010-8048-B7C04F384432"
 	n.put(system)

@@ -19,8 +19,8 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 	"github.com/spf13/cobra"
 
+	"ichor.maesh.dev/talos/machineconfig/talosrelease"
 	"ichor.maesh.dev/test/talossim"
-	"ichor.maesh.dev/test/talossim/machined"
 	"ichor.maesh.dev/test/talossim/world"
 )
 
@@ -70,7 +70,8 @@ DIR/nodes.json lists the machines, and DIR/NODE/journal.jsonl records every call
 	cmd.Flags().StringVar(&options.Second, "second", "", "address of the first machine on a second network; the others follow in order")
 	cmd.Flags().Float64Var(&options.TimeScale, "time-scale", 1, "speed-up factor for Talos's delays and timeouts")
 	cmd.Flags().StringVar(&platform, "platform", string(talossim.Metal), "metal, nocloud or container")
-	cmd.Flags().StringVar(&options.TalosVersion, "talos-version", "", "Talos version that the machines boot before they are installed (default "+machined.Version+")")
+	options.NewTalosVersion = talosrelease.Latest
+	cmd.Flags().StringVar(&options.TalosVersion, "talos-version", "", "Talos version that the machines boot before they are installed (default "+options.NewTalosVersion+")")
 	cmd.Flags().StringSliceVar(&options.Used, "used", nil, "machines that start with an earlier Talos installation and a full second disk")
 	cmd.Flags().BoolVarP(&verbose, "verbose", "v", false, "log machine activity to stderr")
 	cmd.MarkFlagRequired("dir") //nolint:errcheck // the flag exists

@@ -127,6 +127,8 @@ func (m *Machine) checkBootstrap() error {
 		return failure(codes.FailedPrecondition, "time is not in sync yet")
 	case m.Etcd != nil:
 		return failure(codes.AlreadyExists, "etcd data directory is not empty")
+	case m.controlsMembership():
+		return m.checkMembershipRequest()
 	case m.Service != "Preparing" && m.Service != "Finished" && m.Service != "Failed" && !m.etcdAwaitsCondition():
 		return refusal("bootstrap is not available yet")
 	}

@@ -141,6 +141,7 @@ func (m *Machine) PeerURL() string { return "https://" + m.selected(firewall.Lin
 
 func (m *Machine) stepEtcd() {
 	m.unpeered = m.unpeered && m.refusedByPeers()
+	m.discardLearner()
 	switch {
 	case m.etcdAwaitsCondition():
 		m.startEtcdService()
@@ -216,7 +217,9 @@ func (m *Machine) Recover() {
 	id, err := talos.RestoredMemberID([]string{m.PeerURL()})
 	counts, damage := CountSnapshot(data)
 	if err = errors.Join(err, damage); err != nil {
-		m.Etcd = &Etcd{} // A failed restore leaves a data directory behind.
+		if !m.controlsMembership() {
+			m.Etcd = &Etcd{} // A failed restore leaves a data directory behind.
+		}
 		m.SetEtcdService("Failed", err.Error())
 		return
 	}

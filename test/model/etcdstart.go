@@ -26,11 +26,17 @@ func (m *Machine) pullEtcd() bool {
 		return false
 	}
 	start := m.afterPull
-	m.afterPull = nil
 	if !m.HasImage(m.etcdImage()) {
-		m.SetEtcdService("Failed", "failed to pull image "+m.etcdImage()+": not found")
+		failure := "failed to pull image " + m.etcdImage() + ": not found"
+		if m.controlsMembership() {
+			m.retryEtcdPull(failure)
+			return false
+		}
+		m.afterPull = nil
+		m.SetEtcdService("Failed", failure)
 		return false
 	}
+	m.afterPull = nil
 	if start != nil {
 		start()
 	}

@@ -8,7 +8,7 @@ import (
 )
 
 // knownControlPlanes returns the addresses at which a control plane looks for etcd (internal/pkg/etcd/endpoints.go):
-// the cluster endpoint, what the API servers advertise, and with discovery every address of a control plane.
+// the cluster endpoint, static endpoints, what the API servers advertise, and with discovery every address of a control plane.
 func (m *Machine) knownControlPlanes() (known []string) {
 	if m.Active == nil || m.Active.Provider == nil {
 		return nil
@@ -16,12 +16,19 @@ func (m *Machine) knownControlPlanes() (known []string) {
 	if _, err := netip.ParseAddr(m.Active.endpointHost); err == nil {
 		known = append(known, m.Active.endpointHost)
 	}
-	discovers := len(m.Active.Provider.DiscoveryServiceConfigs()) > 0
+	if static := m.Active.Provider.StaticEndpointsConfig(); static != nil {
+		for _, address := range static.Addresses() {
+			known = append(known, address.String())
+		}
+	}
+	discovers := m.discovers()
+	// A control plane asks the cluster endpoint for the API servers.
+	asksAPI := discovers || m.Cluster.EndpointServes("https://"+m.Active.endpointHost)
 	for _, other := range m.Cluster.Machines {
 		if discovers && other.ControlPlane() && other.Configured() {
 			known = append(known, other.addresses()...)
 		}
-		if other.API.Running > 0 {
+		if asksAPI && other.API.Running > 0 {
 			known = append(known, other.API.advertised)
 		}
 	}
@@ -29,10 +36,15 @@ func (m *Machine) knownControlPlanes() (known []string) {
 	return slices.Compact(known)
 }
 
+func (m *Machine) discovers() bool {
+	return m.Active.Provider == nil || len(m.Active.Provider.DiscoveryServiceConfigs()) > 0
+}
+
 // findsEtcdOf reports whether a machine knows an address on which a member listens.
 func (m *Machine) findsEtcdOf(member *Machine) bool {
 	if member.SecondIP == "" || len(member.bootConfig.etcdSubnets) == 0 {
-		return true // It listens on its only address, or on all.
+		// It listens on its only address, or on all.
+		return m.discovers() || slices.Contains(m.knownControlPlanes(), member.IP)
 	}
 	known := m.knownControlPlanes()
 	return slices.ContainsFunc(member.links().Etcd(member.bootConfig.Provider), func(address netip.Addr) bool {

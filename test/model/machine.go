@@ -302,7 +302,7 @@ func (m *Machine) startServices() {
 	}
 }
 
-// stepBoot moves a machine towards StageRunning. A control plane gets there as an etcd voter.
+// stepBoot moves a machine towards StageRunning.
 func (m *Machine) stepBoot() {
 	if !m.Up() || m.Active.Has(SettingStopsBoot) || m.StopsBootWith != "" && m.Active.Has(m.StopsBootWith) || m.Cluster.imageFault(m.Image) == ImageNeverReady {
 		return
@@ -310,7 +310,7 @@ func (m *Machine) stepBoot() {
 	m.startServices()
 	if m.ControlPlane() {
 		m.stepEtcd()
-		if m.Service == "Waiting" || !m.HasImage(m.etcdImage()) && m.Service != "Running" || m.Etcd == nil || m.Learner || !m.Etcd.Has(m.Member) {
+		if m.etcdHoldsBoot() {
 			return
 		}
 	}

@@ -243,7 +243,7 @@ func (o *Options) defaulted() ([]NodeSpec, error) {
 			specs[i].Address = next.String()
 		}
 		next = next.Next()
-		specs[i].TalosVersion = cmp.Or(specs[i].TalosVersion, o.TalosVersion, before[specs[i].Name].TalosVersion, machined.Version)
+		specs[i].TalosVersion = cmp.Or(specs[i].TalosVersion, o.TalosVersion, before[specs[i].Name].TalosVersion, o.NewTalosVersion, machined.Version)
 		specs[i].Used = specs[i].Used || before[specs[i].Name].Used || slices.Contains(o.Used, specs[i].Name)
 		if err := specs[i].fill(before[specs[i].Name]); err != nil {
 			return nil, err

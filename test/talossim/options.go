@@ -57,8 +57,9 @@ type Options struct {
 	// ForeignKubernetes leaves port 6443 of the control planes, and what kubelets report, to somebody else, who follows
 	// [world.Kubernetes] and [Node.KubeletUp]: tests that run Kubernetes' own servers. The machines show what that API says.
 	ForeignKubernetes bool
-	// TalosVersion is the default of NodeSpec.TalosVersion. Default v1.13.6.
-	TalosVersion string
+	// TalosVersion is the default of NodeSpec.TalosVersion. Without it, a machine that the directory
+	// already has keeps its version, and a new one gets NewTalosVersion, or else v1.13.6.
+	TalosVersion, NewTalosVersion string
 	// Platform is Metal unless given.
 	Platform Platform
 	// Schematics are the texts of the schematics that the registry knows from the start.

@@ -35,7 +35,7 @@ func (m *Machine) register(s *grpc.Server) {
 	}
 	storageapi.RegisterStorageServiceServer(s, &storageAPI{m: m})
 	timeapi.RegisterTimeServiceServer(s, &timeAPI{m: m})
-	filtered := state.WrapCore(state.Filter(m.st, accessPolicy(m.st)))
+	filtered := state.WrapCore(state.Filter(redacting{m.st, m}, m.checkAccess))
 	cosiv1alpha1.RegisterStateServer(s, server.NewState(filtered))
 }
 
@@ -100,7 +100,9 @@ func (a *api) Rollback(ctx context.Context, _ *machine.RollbackRequest) (*machin
 func (a *api) ServiceList(context.Context, *emptypb.Empty) (*machine.ServiceListResponse, error) {
 	list := &machine.ServiceList{}
 	for _, id := range a.m.services.ids() {
-		list.Services = append(list.Services, a.m.services.get(id).info())
+		if a.m.lists(id) {
+			list.Services = append(list.Services, a.m.services.get(id).info())
+		}
 	}
 	return &machine.ServiceListResponse{Messages: []*machine.ServiceList{list}}, nil
 }

@@ -23,8 +23,8 @@ func (a *api) Bootstrap(ctx context.Context, in *machine.BootstrapRequest) (*mac
 	if !m.within(ctx, 5*time.Second, m.synced) {
 		return nil, status.Error(codes.FailedPrecondition, "time is not in sync yet")
 	}
-	if m.volumes.notEmpty(etcdDataPath) {
-		return nil, status.Error(codes.AlreadyExists, "etcd data directory is not empty")
+	if err := m.refuseBootstrap(); err != nil {
+		return nil, err
 	}
 	if m.cfg.Faults.dropped(ctx) {
 		return &machine.BootstrapResponse{Messages: []*machine.Bootstrap{{}}}, nil
@@ -43,6 +43,9 @@ func (m *Machine) within(ctx context.Context, d time.Duration, f func() bool) bo
 }
 
 func (m *Machine) bootstrapEtcd(ctx context.Context, in *machine.BootstrapRequest) error {
+	if m.controlsMembership() {
+		return m.requestBootstrap(ctx, in)
+	}
 	if err := m.services.stop(ctx, "etcd"); err != nil {
 		return fmt.Errorf("failed to stop etcd: %w", err)
 	}

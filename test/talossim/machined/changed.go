@@ -98,6 +98,11 @@ func (m *Machine) publishEndpoint(p config.Provider) {
 		}
 	}
 	m.putEndpoint(k8s.ControlPlaneKubernetesEndpointsID, addrs)
+	var static []netip.Addr
+	if listed := p.StaticEndpointsConfig(); listed != nil {
+		static = slices.Clone(listed.Addresses())
+	}
+	m.putEndpoint(k8s.ControlPlaneStaticEndpointsID, static)
 }
 
 // kubeletInputs is what the kubelet has to be restarted for.

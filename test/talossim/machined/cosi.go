@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"reflect"
-	"strings"
 	"sync"
 
 	"github.com/cosi-project/runtime/pkg/resource"
@@ -13,10 +12,6 @@ import (
 	"github.com/cosi-project/runtime/pkg/state"
 	"github.com/cosi-project/runtime/pkg/state/impl/inmem"
 	"github.com/cosi-project/runtime/pkg/state/registry"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-
-	"ichor.maesh.dev/test/talossim/apid"
 )
 
 // resourceDefinitions is shared by all boots, because deriving the names of the types is slow.
@@ -59,32 +54,6 @@ func newState(ctx context.Context) (state.State, error) {
 		}
 	}
 	return st, nil
-}
-
-// accessPolicy is who may see what through the API (Talos: internal/app/resources/access.go).
-func accessPolicy(st state.State) state.FilteringRule {
-	return func(ctx context.Context, access state.Access) error {
-		if !access.Verb.Readonly() {
-			return status.Error(codes.PermissionDenied, "write access is not allowed")
-		}
-		rd, err := safe.StateGet[*meta.ResourceDefinition](ctx, st,
-			resource.NewMetadata(meta.NamespaceName, meta.ResourceDefinitionType, strings.ToLower(access.ResourceType), resource.VersionUndefined))
-		if state.IsNotFoundError(err) {
-			return status.Errorf(codes.PermissionDenied, "resource type %q is not supported", access.ResourceType)
-		}
-		if err != nil {
-			return err
-		}
-		if rd.TypedSpec().Sensitivity == meta.Sensitive && !apid.IsAdmin(ctx) {
-			return apid.NotAuthorized()
-		}
-		_, err = safe.StateGet[*meta.Namespace](ctx, st,
-			resource.NewMetadata(meta.NamespaceName, meta.NamespaceType, access.ResourceNamespace, resource.VersionUndefined))
-		if state.IsNotFoundError(err) {
-			return status.Errorf(codes.PermissionDenied, "namespace %q is not supported", access.ResourceNamespace)
-		}
-		return err
-	}
 }
 
 // put makes a resource be there with the given content. What is there already and equal stays untouched, as Talos's

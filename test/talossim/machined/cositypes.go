@@ -64,6 +64,7 @@ func resourceTypes() []meta.ResourceWithRD {
 		&etcd.PKIStatus{},
 		&etcd.Spec{},
 		&etcd.Member{},
+		&etcd.MembershipStatus{},
 		&files.EtcFileSpec{},
 		&files.EtcFileStatus{},
 		&hardware.MemoryModule{},

@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"time"
 
+	etcdres "github.com/siderolabs/talos/pkg/machinery/resources/etcd"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 	"google.golang.org/grpc"
@@ -82,6 +83,7 @@ func (m *Machine) leaveCluster(ctx context.Context) error {
 	if err := m.volumes.removeAll(etcdDataPath); err != nil {
 		return fmt.Errorf("failed to remove %s: %w", etcdDataPath, err)
 	}
+	m.setMembership(etcdres.MembershipPhaseLeft, "")
 	if m.atLeast("v1.14") { // It keeps the directory, which may be a mount point.
 		return m.volumes.mkdir(etcdDataPath)
 	}

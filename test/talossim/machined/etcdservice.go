@@ -161,6 +161,9 @@ func (e *etcdService) configure() error {
 
 func (e *etcdService) pre(ctx context.Context) error {
 	m := e.m
+	if m.controlsMembership() {
+		return e.launch(ctx)
+	}
 	if err := m.pullForService(ctx, m.etcdImage()); err != nil {
 		return err
 	}
@@ -405,6 +408,7 @@ func (m *Machine) promote(ctx context.Context, id uint64) {
 			err = m.promoteOnce(attempt, c, id)
 			_ = c.Close() // one call was all
 			if err == nil {
+				m.setMembership(etcdres.MembershipPhaseMember, "")
 				m.log.Info("etcd member promoted", "member", etcdres.FormatMemberID(id))
 				return true
 			}

@@ -56,6 +56,9 @@ func (m *Machine) publishBootLoader() {
 	security := runtime.NewSecurityStateSpec(runtime.NamespaceName)
 	security.TypedSpec().SecureBoot = m.cfg.SecureBoot
 	security.TypedSpec().BootedWithUKI = strings.HasPrefix(variables["LoaderEntryDefault"], "Talos-")
+	if m.enforcesSELinux() {
+		security.TypedSpec().SELinuxState = runtime.SELinuxStateEnforcing
+	}
 	m.put(security)
 	if !security.TypedSpec().BootedWithUKI {
 		return

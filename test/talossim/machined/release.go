@@ -2,6 +2,7 @@ package machined
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -29,6 +30,8 @@ func (m *Machine) System() world.Image {
 func (m *Machine) atLeast(release string) bool {
 	return talosrelease.AtLeast(m.release.Version, release)
 }
+
+func (m *Machine) enforcesSELinux() bool { return slices.Contains(m.release.KernelArgs, "enforcing=1") }
 
 // legacyMaintenance reports whether the separate maintenance server of 1.11 and 1.12 answers.
 func (m *Machine) legacyMaintenance() bool { return !m.atLeast("v1.13") && !m.conf.configured() }

@@ -3,10 +3,12 @@ package machined
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/siderolabs/talos/pkg/machinery/api/machine"
 	machineconfig "github.com/siderolabs/talos/pkg/machinery/config/machine"
+	etcdres "github.com/siderolabs/talos/pkg/machinery/resources/etcd"
 
 	"ichor.maesh.dev/test/talossim/world"
 )
@@ -121,11 +123,12 @@ func (m *Machine) bootPhases() []phase {
 	return append(phases, one("userSetup", "writeUserFiles", m.writeUserFiles), one("startEverything", "startAllServices", m.startEverything))
 }
 
-// startEverything waits until every service is up: on a control plane that is until etcd is healthy.
+// startEverything waits until every service is up: on a control plane before Talos 1.15, that is until etcd is healthy.
 func (m *Machine) startEverything(ctx context.Context) error {
 	ids := []string{"cri", "kubelet"}
 	if m.conf.machineType().IsControlPlane() {
 		ids = append(ids, "etcd", "trustd")
+		m.setMembership(etcdres.MembershipPhasePreparing, "")
 	}
 	if m.release.Fault == world.ServiceWaits {
 		ids = append(ids, waitingExtension)
@@ -138,6 +141,7 @@ func (m *Machine) startEverything(ctx context.Context) error {
 			return err
 		}
 	}
+	ids = slices.DeleteFunc(ids, func(id string) bool { return id == "etcd" && m.controlsMembership() })
 	ctx, cancel := m.pace.Waiting(ctx, bootTimeout, m.etcd.atWork)
 	defer cancel()
 	return m.services.waitUp(ctx, append([]string{"machined", "apid", "containerd"}, ids...)...)

@@ -135,6 +135,9 @@ func (l *lifecycleAPI) Upgrade(in *machine.LifecycleServiceUpgradeRequest, srv g
 	if image == "" {
 		return status.Error(codes.InvalidArgument, "installer image name is required")
 	}
+	if l.m.atLeast("v1.15") && l.m.enforcesSELinux() && in.GetContainerd().GetDriver() == common.ContainerDriver_CRI {
+		return status.Error(codes.FailedPrecondition, "upgrade using the CRI containerd instance is not supported when SELinux is in enforcing mode")
+	}
 	l.m.logUpgradeStart(image)
 	key := keyOf(in.GetContainerd(), image)
 	content, found := l.m.images.find(key, l.m.pace.Clock.Now())

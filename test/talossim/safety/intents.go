@@ -34,7 +34,7 @@ func methods() map[string][]string {
 		"shutdown": {"Shutdown"}, "leave": {"EtcdLeaveCluster"}, "forfeit": {"EtcdForfeitLeadership"}, "forfeit-leadership": {"EtcdForfeitLeadership"},
 		"defragment": {"EtcdDefragment"}, "disarm-alarms": {"EtcdAlarmDisarm"}, "restart-service": {"ServiceRestart"}, "restart-kubelet": {"ServiceRestart"}, "upload": {"EtcdRecover"},
 		"recover": {"Bootstrap"}, "install": {"Install"}, "upgrade": {"Upgrade"}, "legacy-upgrade": {"Upgrade"}, "set-image": {"ApplyConfiguration"},
-		"try-cas": {"ApplyConfiguration"}, "set-cas": {"ApplyConfiguration"}, "wipe-disks": {"BlockDeviceWipe"},
+		"try-cas": {"ApplyConfiguration"}, "set-cas": {"ApplyConfiguration"}, "try-endpoint": {"ApplyConfiguration"}, "wipe-disks": {"BlockDeviceWipe"},
 	}
 }
 
