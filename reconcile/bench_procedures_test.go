@@ -279,7 +279,7 @@ func (s upgradeScript) session(name string, use func(context.Context, *talos.Ses
 
 func (s upgradeScript) upgradeTalos(name, image string) {
 	s.session(name, func(ctx context.Context, session *talos.Session) {
-		pulled, err := session.PullImage(ctx, talos.SystemImages, image)
+		pulled, err := session.PullImage(ctx, talos.InstallerImages, image)
 		require.NoError(s.t, err)
 		nodes, err := s.api.Nodes(ctx)
 		require.NoError(s.t, err)

@@ -15,7 +15,6 @@ import (
 
 	cosiv1alpha1 "github.com/cosi-project/runtime/api/v1alpha1"
 	machineapi "github.com/siderolabs/talos/pkg/machinery/api/machine"
-	"google.golang.org/grpc"
 
 	"ichor.maesh.dev/talos/connection"
 	"ichor.maesh.dev/talos/render"
@@ -33,12 +32,12 @@ func (c *Client) dial(ctx context.Context, target Target, role secretbundle.Role
 	if err != nil {
 		return nil, err
 	}
-	return c.connect(ctx, target, false, config)
+	return c.connect(ctx, target, string(role), false, config)
 }
 
 func (c *Client) dialMaintenance(ctx context.Context, target Target, fingerprint string) (*Session, error) {
 	// In maintenance mode the certificate is made at boot and signed by nobody known: only its fingerprint says who it is.
-	return c.connect(ctx, target, true, &tls.Config{
+	return c.connect(ctx, target, string(secretbundle.RoleReader), true, &tls.Config{
 		InsecureSkipVerify: true,
 		VerifyConnection: func(state tls.ConnectionState) error {
 			shown := fingerprintOf(state)
@@ -51,12 +50,13 @@ func (c *Client) dialMaintenance(ctx context.Context, target Target, fingerprint
 	})
 }
 
-func (c *Client) connect(ctx context.Context, target Target, maintenance bool, config *tls.Config) (*Session, error) {
+// connect opens a session. role is only for the messages of refusals.
+func (c *Client) connect(ctx context.Context, target Target, role string, maintenance bool, config *tls.Config) (*Session, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.limits.dial)
 	defer cancel()
-	var options []grpc.DialOption
+	options := connection.RefusalOptions(role)
 	if c.readOnly {
-		options = connection.ReadOnlyOptions()
+		options = append(options, connection.ReadOnlyOptions()...)
 	}
 	channel, state, err := connection.DialOnce(ctx, target.Address(), config, options...)
 	if err != nil {

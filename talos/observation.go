@@ -34,6 +34,9 @@ type Observation struct {
 	FoundAt string
 	// Problem is the redacted reason why some or all of the state could not be read, or empty.
 	Problem string
+	// Refused is the part of Problem that the machine has refused to show. What those reads would
+	// have filled in is then no fact, and the machine's health is unknown.
+	Refused string
 	// DialProblem is why no connection was established, without the machine's name and address;
 	// scrubbed.
 	DialProblem string

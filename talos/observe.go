@@ -28,7 +28,7 @@ type limits struct {
 var defaultLimits = limits{dial: 4 * time.Second, read: 5 * time.Second, etcd: 10 * time.Second, all: 15 * time.Second}
 
 // Observe reads a machine's state concurrently, within 15 seconds, and modifies nothing. It uses
-// the os:reader role except for configs, manifests and the boot ID, which require os:admin. Unreadable parts
+// the os:reader role except for configs, manifests, static pods and the boot ID, which require os:admin. Unreadable parts
 // are left unknown and explained in Problem. Connections are reused between calls and dropped on
 // any error. If a reply is lost, the observation has no UUID, so that nothing is decided from its other parts.
 func (c *Client) Observe(ctx context.Context, target Target) (seen Observation) {
@@ -73,6 +73,8 @@ func (c *Client) Observe(ctx context.Context, target Target) (seen Observation) 
 	observation.Installation.Platform = cmp.Or(look.platform, observation.Installation.Platform)
 	observation.Installation.SDBoot = observation.BootEntries.SystemdBoot(observation.Installation.SDBoot)
 	observation.Problem = strings.Join(look.problems, "; ")
+	slices.Sort(look.refusals) // The reads end in any order.
+	observation.Refused = strings.Join(slices.Compact(look.refusals), "; ")
 	return observation
 }
 
@@ -167,6 +169,7 @@ type look struct {
 	mu          sync.Mutex
 	observation *Observation
 	problems    []string
+	refusals    []string
 	// platform is from the reply to Version.
 	platform string
 	// broken says that a connection may be at fault for a problem.
@@ -220,6 +223,7 @@ func (l *look) probe(ctx context.Context, doing string, limit time.Duration, rea
 // addProblemsOf takes over the failures of a finished look. The caller holds l.mu.
 func (l *look) addProblemsOf(other *look) {
 	l.problems = append(l.problems, other.problems...)
+	l.refusals = append(l.refusals, other.refusals...)
 	l.broken = l.broken || other.broken
 	l.incomplete = l.incomplete || other.incomplete
 }
@@ -242,6 +246,8 @@ func (l *look) problem(err error) {
 	switch status.Code(err) {
 	case codes.Unavailable, codes.Canceled:
 		l.broken = true
+	case codes.PermissionDenied:
+		l.refusals = append(l.refusals, status.Convert(err).Message())
 	}
 }
 

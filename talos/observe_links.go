@@ -8,11 +8,13 @@ import (
 	"strings"
 
 	"github.com/siderolabs/talos/pkg/machinery/meta"
+	"github.com/siderolabs/talos/pkg/machinery/redactable"
 	"github.com/siderolabs/talos/pkg/machinery/resources/network"
 	runtimeres "github.com/siderolabs/talos/pkg/machinery/resources/runtime"
 	"golang.org/x/mod/semver"
 
 	"ichor.maesh.dev/internal/helper/fact"
+	"ichor.maesh.dev/talos/connection"
 	"ichor.maesh.dev/talos/links"
 	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 	"ichor.maesh.dev/talos/machineconfig/talosrelease"
@@ -50,9 +52,13 @@ func (s *Session) hasExternalNetwork(ctx context.Context) (bool, error) {
 	if platform != "" && platform != imagename.Metal {
 		return true, nil
 	}
-	_, err = get[*runtimeres.MetaKey](ctx, s.state, runtimeres.NamespaceName, runtimeres.MetaKeyType, runtimeres.MetaKeyTagToID(meta.MetalNetworkPlatformConfig))
+	// From Talos 1.15, a reader may get this key only without its value. That it exists is enough.
+	_, err = get[*runtimeres.MetaKey](redactable.WithMode(ctx, redactable.ModeAccept), s.state, runtimeres.NamespaceName, runtimeres.MetaKeyType, runtimeres.MetaKeyTagToID(meta.MetalNetworkPlatformConfig))
+	if err == nil || errors.Is(err, connection.ErrRedacted) {
+		return true, nil
+	}
 	if !errors.Is(err, errMissing) {
-		return err == nil, err
+		return false, err
 	}
 	cmdline, err := s.cmdline(ctx)
 	return configuresNetwork(strings.Fields(cmdline)), err

@@ -87,7 +87,8 @@ func expectedPods(active config.Provider) []StaticPod {
 // readStaticPods fills in pods from their definitions and the status that the kubelet reports.
 func (l *look) readStaticPods(ctx context.Context, admin *Session, pods []StaticPod) error {
 	s := l.session
-	definitions, err := list[*k8s.StaticPod](ctx, s.state, k8s.NamespaceName, k8s.StaticPodType)
+	// From Talos 1.15, a reader cannot get the values of flags.
+	definitions, err := list[*k8s.StaticPod](ctx, admin.state, k8s.NamespaceName, k8s.StaticPodType)
 	if err != nil {
 		return err
 	}

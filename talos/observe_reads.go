@@ -15,6 +15,8 @@ import (
 	configres "github.com/siderolabs/talos/pkg/machinery/resources/config"
 	"github.com/siderolabs/talos/pkg/machinery/resources/k8s"
 	"github.com/siderolabs/talos/pkg/machinery/resources/network"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	"ichor.maesh.dev/internal/helper/xslices"
@@ -160,6 +162,9 @@ func (l *look) etcd(ctx context.Context) {
 func (l *look) members(ctx context.Context) {
 	l.probe(ctx, "reading etcd's members", l.client.limits.etcd, func(ctx context.Context) (func(*Observation), error) {
 		members, err := l.session.members(ctx)
+		if status.Code(err) == codes.PermissionDenied {
+			return nil, err
+		}
 		return func(o *Observation) {
 			if err != nil {
 				o.Etcd.MembersProblem = l.session.failed("reading etcd's members", err).Error()
@@ -276,7 +281,7 @@ func (s *Session) services(ctx context.Context) ([]Service, error) {
 		}
 		services = append(services, service)
 	}
-	return services, nil
+	return s.withEtcdMembership(ctx, services)
 }
 
 // startedAt is the time of the event with which a service that runs began to: later ones in that state tell of its health.
@@ -310,6 +315,9 @@ func (s *Session) readData(ctx context.Context) (func(*Observation), error) {
 func (s *Session) readEtcdStatus(ctx context.Context) (func(*Observation), error) {
 	var found EtcdObservation
 	err := s.etcdStatus(ctx, &found)
+	if status.Code(err) == codes.PermissionDenied {
+		return nil, err
+	}
 	if err != nil {
 		// An etcd that does not answer is no problem of the observation: its service says why.
 		return func(*Observation) {}, nil

@@ -12,7 +12,7 @@ import (
 func (c *Client) ReadConfig(ctx context.Context, target Target, credentials *tls.Config) (config.Provider, error) {
 	credentials = credentials.Clone()
 	credentials.ServerName = target.Host()
-	session, err := c.connect(ctx, target, false, credentials)
+	session, err := c.connect(ctx, target, "the talosconfig's role", false, credentials)
 	if err != nil {
 		return nil, err
 	}

@@ -53,7 +53,7 @@ func (c *Client) talosAccepts(ctx context.Context, target Target, choose chooseI
 	if err != nil {
 		return false, err
 	}
-	session, err := c.connect(ctx, target, false, config)
+	session, err := c.connect(ctx, target, string(secretbundle.RoleReader), false, config)
 	if dial, ok := errors.AsType[*dialFailure](err); ok && isCertificateDemand(dial.err) {
 		return false, nil
 	}

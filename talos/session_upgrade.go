@@ -9,23 +9,45 @@ import (
 
 	"github.com/siderolabs/talos/pkg/machinery/api/common"
 	machineapi "github.com/siderolabs/talos/pkg/machinery/api/machine"
+	runtimeres "github.com/siderolabs/talos/pkg/machinery/resources/runtime"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"ichor.maesh.dev/talos/connection"
 	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 	"ichor.maesh.dev/talos/machineconfig/talosrelease"
 )
 
-// ImageStore is a namespace of the machine's on-disk containerd.
+// ImageStore is a namespace of one of the machine's containerd instances.
 type ImageStore int
 
 // The image stores.
 const (
-	// SystemImages holds the installer, the kubelet and etcd.
+	// SystemImages holds the kubelet and etcd.
 	SystemImages ImageStore = iota
 	// CRIImages holds the images of pods.
 	CRIImages
+	// InstallerImages is where the machine can run an installer from.
+	InstallerImages
 )
+
+// locate returns the containerd instance of a store. With SELinux enforcing, Talos 1.15 runs an installer only
+// in the instance that keeps its images in memory. Other machines keep it on disk, because memory may be short.
+func (s *Session) locate(ctx context.Context, store ImageStore) (*common.ContainerdInstance, error) {
+	instance := store.instance()
+	if store != InstallerImages {
+		return instance, nil
+	}
+	version, err := s.version(ctx)
+	if err != nil || !talosrelease.AtLeast(version, "v1.15") {
+		return instance, err
+	}
+	security, err := get[*runtimeres.SecurityState](ctx, s.state, runtimeres.NamespaceName, runtimeres.SecurityStateType, runtimeres.SecurityStateID)
+	if err == nil && security.TypedSpec().SELinuxState == runtimeres.SELinuxStateEnforcing {
+		instance.Driver = common.ContainerDriver_CONTAINERD
+	}
+	return instance, unlessMissing(err)
+}
 
 func (store ImageStore) instance() *common.ContainerdInstance {
 	instance := &common.ContainerdInstance{Driver: common.ContainerDriver_CRI, Namespace: common.ContainerdNamespace_NS_SYSTEM}
@@ -39,7 +61,11 @@ func (store ImageStore) instance() *common.ContainerdInstance {
 // may be repeated. A missing image is ErrImageNotFound.
 func (s *Session) PullImage(ctx context.Context, store ImageStore, image string) (string, error) {
 	doing := "pulling " + s.scrubber.Text(image)
-	name, err := s.pull(ctx, store.instance(), image)
+	instance, err := s.locate(ctx, store)
+	if err != nil {
+		return "", s.failed(doing, err)
+	}
+	name, err := s.pull(ctx, instance, image)
 	if from := status.Convert(err); strings.Contains(from.Message(), image) { // Otherwise the limit on a node's text cuts out the cause.
 		err = status.Error(from.Code(), WithoutImage(s.scrubber.Text(from.Message()), s.scrubber.Text(image)))
 	}
@@ -55,12 +81,21 @@ func (s *Session) PullImage(ctx context.Context, store ImageStore, image string)
 func (s *Session) RefreshImage(ctx context.Context, store ImageStore, image string) (string, error) {
 	version, err := s.version(ctx)
 	if err == nil && !s.maintenance && talosrelease.AtLeast(version, "v1.13") {
-		_, err = machineapi.NewImageServiceClient(s.channel).Remove(ctx, &machineapi.ImageServiceRemoveRequest{Containerd: store.instance(), ImageRef: storedName(image)})
+		err = s.removeImage(ctx, store, image)
 	}
 	if err != nil && status.Code(err) != codes.NotFound {
 		return "", s.failed("removing the cached "+s.scrubber.Text(image), err)
 	}
 	return s.PullImage(ctx, store, image)
+}
+
+func (s *Session) removeImage(ctx context.Context, store ImageStore, image string) error {
+	instance, err := s.locate(ctx, store)
+	if err != nil {
+		return err
+	}
+	_, err = machineapi.NewImageServiceClient(s.channel).Remove(ctx, &machineapi.ImageServiceRemoveRequest{Containerd: instance, ImageRef: storedName(image)})
+	return err
 }
 
 // storedName returns the name under which Talos keeps an image, because a removal accepts no other.
@@ -113,7 +148,7 @@ type InstallResult struct {
 // maxInstallOutput is how much of the installer's output is kept for redaction, in bytes.
 const maxInstallOutput = 64 << 10
 
-// Install writes the boot files of an installer in SystemImages, on Talos 1.13 and later. It does
+// Install writes the boot files of an installer in InstallerImages, on Talos 1.13 and later. It does
 // not reboot. A failed installer is a nonzero ExitCode and no error.
 //
 // Unless Classify returns OutcomeRefused, the installer may have started, and it outlives the
@@ -152,8 +187,12 @@ func (s *Session) startInstall(ctx context.Context, image string) (machineapi.Li
 	if err := s.configuredOnly(); err != nil {
 		return nil, err
 	}
+	instance, err := s.locate(ctx, InstallerImages)
+	if err != nil {
+		return nil, fmt.Errorf("cannot tell where it runs installers: %w: %w", err, connection.ErrNotSent)
+	}
 	return machineapi.NewLifecycleServiceClient(s.channel).Upgrade(ctx, &machineapi.LifecycleServiceUpgradeRequest{
-		Containerd: SystemImages.instance(), Source: &machineapi.InstallArtifactsSource{ImageName: image},
+		Containerd: instance, Source: &machineapi.InstallArtifactsSource{ImageName: image},
 	})
 }
 
@@ -167,6 +206,7 @@ func (s *Session) InstallerRunning(ctx context.Context) (bool, error) {
 		_, err = stream.Recv()
 	}
 	switch {
+	case errors.Is(err, connection.ErrNotSent):
 	case status.Code(err) == codes.InvalidArgument:
 		return false, nil
 	case status.Code(err) == codes.FailedPrecondition:

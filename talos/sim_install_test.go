@@ -49,13 +49,13 @@ func TestRefreshImage_AsksTheRegistryForAPinnedImage(t *testing.T) {
 	r, n := newMachine(t, "127.0.40.119", "v1.13.6", "v1.13")
 	r.configure(n, r.render(n))
 	r.awaitEmptyEtcd(n, "")
-	_, err := r.session(n).RefreshImage(r.soon(), talos.SystemImages, image)
+	_, err := r.session(n).RefreshImage(r.soon(), talos.InstallerImages, image)
 	require.NoError(t, err)
 
 	r.farm.SetImage(image, world.Image{Fault: world.Missing})
-	_, err = r.session(n).PullImage(r.soon(), talos.SystemImages, image)
+	_, err = r.session(n).PullImage(r.soon(), talos.InstallerImages, image)
 	require.NoError(t, err, "the machine has the image")
-	_, err = r.session(n).RefreshImage(r.soon(), talos.SystemImages, image)
+	_, err = r.session(n).RefreshImage(r.soon(), talos.InstallerImages, image)
 	requireImageNotFound(t, err)
 }
 
@@ -120,7 +120,7 @@ func TestUpgrade_FailuresOnGRUB(t *testing.T) {
 	require.Equal(t, fact.No, o.HasKernelArgs())
 
 	r.farm.SetImage(":v1.13.7", world.Image{})
-	cached, err := r.session(n).PullImage(r.soon(), talos.SystemImages, installer+":v1.13.7")
+	cached, err := r.session(n).PullImage(r.soon(), talos.InstallerImages, installer+":v1.13.7")
 	require.NoError(t, err)
 	require.Equal(t, broken, cached, "the store outlives a reboot")
 	repaired := r.pull(n, "v1.13.7")

@@ -57,7 +57,7 @@ func (r *rig) readyAfter(n *talossim.Node, oldBoot string) talos.Observation {
 
 func (r *rig) pull(n *talossim.Node, version string) string {
 	r.t.Helper()
-	name, err := r.session(n).RefreshImage(r.soon(), talos.SystemImages, installer+":"+version)
+	name, err := r.session(n).RefreshImage(r.soon(), talos.InstallerImages, installer+":"+version)
 	require.NoError(r.t, err)
 	return name
 }
@@ -95,7 +95,7 @@ func TestUpgrade_FromTalos112To114(t *testing.T) {
 	require.True(t, o.NeedsLegacyUpgrade())
 	_, err := r.session(n).Install(r.soon(), r.pull(n, "v1.13.6"))
 	require.Equal(t, talos.OutcomeRefused, talos.Classify(err))
-	_, err = r.session(n).PullImage(r.soon(), talos.SystemImages, installer+":v1.99.0")
+	_, err = r.session(n).PullImage(r.soon(), talos.InstallerImages, installer+":v1.99.0")
 	requireImageNotFound(t, err)
 	requireImageNotFound(t, r.session(n).LegacyUpgrade(r.soon(), installer+":v1.99.0", talos.RebootDefault))
 
@@ -145,7 +145,7 @@ func TestInstall_FaultyImages(t *testing.T) {
 	r, n := runningRig(t, "127.0.40.102", "v1.13.6", "v1.13")
 	set := func(fault world.ImageFault) { r.farm.SetImage(":v1.13.9", world.Image{Fault: fault}) }
 	set(world.Missing)
-	_, err := r.session(n).PullImage(r.soon(), talos.SystemImages, installer+":v1.13.9")
+	_, err := r.session(n).PullImage(r.soon(), talos.InstallerImages, installer+":v1.13.9")
 	requireImageNotFound(t, err)
 
 	set(world.Expired)
@@ -177,7 +177,7 @@ func TestInstall_FaultyImages(t *testing.T) {
 	r.farm.SetImage(":v1.13.8", world.Image{PullTime: 1000 * time.Hour})
 	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 	defer cancel()
-	_, err = r.session(n).PullImage(ctx, talos.SystemImages, installer+":v1.13.8")
+	_, err = r.session(n).PullImage(ctx, talos.InstallerImages, installer+":v1.13.8")
 	require.Equal(t, talos.OutcomeUnknown, talos.Classify(err))
 
 	r.farm.SetImage(":v1.13.8", world.Image{Fault: world.Hangs})

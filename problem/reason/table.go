@@ -78,6 +78,7 @@ var statuses = []Info{
 	{"WrongMachine", Critical, NeedsOperator | Inoperable | BlocksRotation | Down, "A machine with another UUID responds at the endpoint", either{edit("correct spec.endpoint or, if it is the right machine, give it a new name with that UUID")}, "machines.md#reuse-a-machine-or-its-name"},
 	{"AddressPending", Warning, 0, "The machine responds only at its previous address or maintenanceEndpoint", either{edit("give it its address with a patch, DHCP or DNS, or correct spec.endpoint")}, "machines.md#links-and-addresses"},
 	{"IdentityUnknown", Fault, Down, "The machine responds, but a read has failed or timed out", either{do("if this persists, check its console and the network to it")}, ""},
+	{"HealthUnknown", Fault, 0, "Talos has refused a read, so no change to the machine is confirmed", either{do("use a release of Ichor that supports the machine's Talos version")}, ""},
 	{"ConfigUnread", Fault, 0, "The config of the machine cannot be read", either{do("if this persists, fix the cause in the message")}, ""},
 	{"NotRunning", Fault, Down, "The machine is installing, rebooting, upgrading or shutting down", either{do("if this persists, check its console")}, ""},
 	{"NotReady", Fault, Down, "A service or static pod is unhealthy", either{run("ichor node logs MACHINE --cluster CLUSTER").When("to see why")}, "rollouts.md#when-a-machine-is-healthy"},

@@ -96,7 +96,8 @@ func (c *Comparer) firewallSources(in *core.Input, state *clusterstate.State) []
 
 // awaitsAddress reports whether a booting machine has yet to get an address that its config selects, such as a VPN's.
 func awaitsAddress(seen core.Seen) bool {
-	return seen.Stage == "booting" && len(nodeaddress.Mismatches(seen.Active, seen.Observation)) > 0
+	starting := seen.Stage == "booting" || seen.Etcd.Service == "Waiting" && !seen.Etcd.CrashLooping()
+	return starting && len(nodeaddress.Mismatches(seen.Active, seen.Observation)) > 0
 }
 
 // addDeclared gives a machine that shows no addresses those in its files, as validation does. Its endpoint

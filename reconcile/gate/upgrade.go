@@ -22,7 +22,9 @@ var errInstallerFailed = errors.New("the installer exited")
 func sendPull(ctx context.Context, d delivery) (err error) {
 	store := talos.CRIImages
 	switch d.Action.Component {
-	case render.Talos, render.Kubelet, render.Etcd:
+	case render.Talos:
+		store = talos.InstallerImages
+	case render.Kubelet, render.Etcd:
 		store = talos.SystemImages
 	case core.RegistryProbe: // The pods' own copy must stay, because the registry may not answer.
 		store = talos.SystemImages

@@ -308,6 +308,8 @@ func machineStatus(d *steps.Decision, m *schema.TalosMachine) core.Verdict {
 	case seen.Config.Problem == "" && seen.Config.Active == "":
 		return core.Verdictf("ConfigUnread", "cannot read the config of %s to compare it with Git: %s", name,
 			cmp.Or(seen.Problem, "no reason given"))
+	case seen.Refused != "":
+		return core.Verdictf("HealthUnknown", "the health of %s is unknown, because %s", name, seen.Refused)
 	case seen.Ready && seen.Stage != "running":
 		return core.Verdictf("Booting", "%s is booting", name)
 	case seen.Ready && seen.NodeReady == fact.No:

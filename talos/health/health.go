@@ -31,6 +31,8 @@ const (
 	Kubelet   = "kubelet"
 	Boot      = "boot"
 	Node      = "nodeReady"
+	// Unknown is the only problem of a machine that has refused a read.
+	Unknown = "unknown"
 )
 
 // crashLoopRestarts separates a crash loop from a start that failed on a port still in use.
@@ -76,6 +78,9 @@ func Check(o talos.Observation) Problems {
 		return Problems{{Component: "apid", Message: "the Talos API does not respond"}}
 	case talos.ModeMaintenance:
 		return Problems{{Component: Boot, Message: "the machine is in maintenance mode"}}
+	}
+	if o.Refused != "" {
+		return Problems{{Component: Unknown, Message: "its health is unknown, because " + o.Refused}}
 	}
 	var problems Problems
 	if o.Stage != "running" {

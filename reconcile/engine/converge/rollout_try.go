@@ -25,7 +25,7 @@ func (f *roller) verifyTry(m *schema.TalosMachine, r *clusterstate.RolloutState,
 		caused = slices.DeleteFunc(caused, func(p health.Problem) bool { return p.Component == health.Etcd })
 	}
 	// A machine may be unable to become healthy for unrelated reasons, such as a missing CNI.
-	noWorse := !r.WasReady && len(caused) == 0 && !core.RunsReady(seen) && tried.Age >= tried.Limit/2
+	noWorse := !r.WasReady && seen.Refused == "" && len(caused) == 0 && !core.RunsReady(seen) && tried.Age >= tried.Limit/2
 	lost, blame := core.LostCheck(f.In, r)
 	if lost == "" && (why == "" || noWorse) {
 		if f.Queued(activity.Rollout) != diag.None || admit.HeldByAlarm(f.Decision, name) {
@@ -92,5 +92,5 @@ func recovered(in *core.Input, next *clusterstate.State, r *clusterstate.Rollout
 	if r.WasReady || rollsBack(next, r.Machine) {
 		return core.Unhealthy(in, next, r.Machine) == ""
 	}
-	return seen.Stage == "running" || seen.Stage == "booting"
+	return core.StaysUp(seen.Stage) && seen.Refused == ""
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
@@ -101,15 +102,20 @@ func FailingFor(in *Input, s *clusterstate.State, name string, limit time.Durati
 		return false
 	}
 	seen, _ := in.Observed(name)
-	return (seen.Stage == "running" || seen.Stage == "booting") && !RunsReady(seen) &&
-		in.Elapsed(memory.Unhealthy.Since) >= limit
+	return StaysUp(seen.Stage) && seen.Refused == "" && !RunsReady(seen) && in.Elapsed(memory.Unhealthy.Since) >= limit
 }
 
-// Booting reports whether a machine is in the normal course of a boot. A control plane whose etcd
-// finds no quorum stays in that stage, so the time is limited.
+// Booting reports whether a machine is in the normal course of a boot. That of a control plane lasts
+// until its etcd has a quorum, so the time is limited.
 func Booting(in *Input, s *clusterstate.State, name string) bool {
 	seen, _ := in.Observed(name)
-	return seen.Stage == "booting" && !FailingFor(in, s, name, 2*in.Timing.Patience)
+	limit := 2 * in.Timing.Patience
+	if seen.Stage == "running" && talos.ManagesEtcdMembership(seen.TalosVersion) {
+		// That stage says nothing about etcd.
+		awaitsEtcd := seen.Etcd.Service != "" && seen.Etcd.ServiceHealthy != fact.Yes
+		return awaitsEtcd && !seen.BootedAt.IsZero() && in.Now.Sub(seen.BootedAt) < limit
+	}
+	return seen.Stage == "booting" && !FailingFor(in, s, name, limit)
 }
 
 // NeedsRepair reports whether a machine has failed for too long to be merely starting. A change
@@ -134,7 +140,7 @@ func OtherAPIServerDown(in *Input, s *clusterstate.State, controlPlanes []string
 		problems := Problems(seen)
 		switch why := Unhealthy(in, s, other); {
 		case other == name || why == "":
-		case problems.Has(health.APIServer):
+		case problems.Has(health.APIServer), problems.Has(health.Unknown):
 			return diag.Newf("the API server on %s must be ready first (%s)", other, why).With(Inspect(in, other))
 		case len(problems) == 0:
 			return diag.Newf("%s must be healthy first (%s)", other, why)

@@ -125,6 +125,9 @@ func ExplainsItself(p health.Problem) bool {
 
 // Problems returns what fails on a machine, by its own report and from outside.
 func Problems(seen Seen) health.Problems {
+	if seen.Refused != "" {
+		return health.Check(seen.Observation)
+	}
 	problems := slices.Concat(seen.outside.causes, health.Check(seen.Observation))
 	for _, outside := range seen.outside.problems {
 		if n := slices.IndexFunc(problems, func(p health.Problem) bool { return p.Component == outside.Component }); n >= 0 {
