@@ -243,6 +243,8 @@ func (r *Run) send(ctx context.Context, s Session, a *action) error {
 		return s.ApplyConfig(ctx, talos.ApplyRequest{Config: config.Bytes, Mode: talos.ApplyNoReboot})
 	case ActDowngrade:
 		return r.sendDowngrade(ctx, s, a)
+	case ActTryEndpoint:
+		return r.sendEndpoint(ctx, s, a)
 	case ActReset:
 		return s.Reset(ctx, talos.ResetRequest{Partitions: []string{"EPHEMERAL"}, ForEtcd: true, Reboot: true})
 	case ActReboot:

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -35,7 +36,9 @@ const (
 	// ActUpload sends the snapshot to the target, and ActRecover starts etcd from it.
 	ActUpload  ActionKind = "upload"
 	ActRecover ActionKind = "recover"
-	// ActReboot reboots a machine whose etcd has given up joining.
+	// ActTryEndpoint gives a joiner the addresses of etcd's members, until Talos reverts that.
+	ActTryEndpoint ActionKind = "try-endpoint"
+	// ActReboot reboots a machine that has left etcd, or has given up joining.
 	ActReboot ActionKind = "reboot"
 	// ActRestart restarts a kubelet. ActReplace deletes a pod so that its DaemonSet recreates it.
 	ActRestart ActionKind = "restart-kubelet"
@@ -122,6 +125,8 @@ type action struct {
 	Member uint64
 	// Images are those that ActDowngrade sets.
 	Images map[render.Component]string
+	// Addresses are those that ActTryEndpoint adds.
+	Addresses []netip.Addr
 }
 
 // nextStep is what is done next: exactly one of Action, Phase, Survivors, Wait, Stop is set.

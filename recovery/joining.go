@@ -85,6 +85,9 @@ func (d *decision) join(name, reference string, members []talos.EtcdMember) next
 		if etcd.Service == "Failed" || etcd.Service == "Finished" {
 			return d.reboot(name)
 		}
+		if step := d.tryEndpoint(name, reference); !step.none() {
+			return step
+		}
 		return wait("%s is joining etcd (%s: %s)", name, cmp.Or(etcd.Service, "no service yet"), etcd.ServiceMessage)
 	case fact.Unknown:
 		return wait("cannot tell yet whether %s has etcd data: %s", name, cmp.Or(d.Seen[name].Problem, "it is booting"))
@@ -101,6 +104,8 @@ func (d *decision) join(name, reference string, members []talos.EtcdMember) next
 		return wait("%s is catching up as a learner; members join one at a time", name)
 	case etcd.ServiceHealthy != fact.Yes:
 		return wait("%s has joined etcd but is not healthy yet", name)
+	case d.triesEndpoint(name):
+		return wait("%s has joined etcd; waiting for Talos to revert the address that it was given for that", name)
 	}
 	return d.uncordonStep(name)
 }
@@ -196,7 +201,7 @@ func (d *decision) machineOf(member talos.EtcdMember) string {
 	return ""
 }
 
-// reboot is for a machine that gave up joining: Talos does that after half an hour, and begins again at the next boot.
+// reboot is for a machine that has left etcd or has given up joining. Talos tries again only at the next boot.
 func (d *decision) reboot(name string) nextStep {
 	last := d.m.last(ActReboot, name)
 	if last != nil && last.BootID == d.Seen[name].BootID && !neverSent(last) {

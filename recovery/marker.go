@@ -80,7 +80,7 @@ type Marker struct {
 	// Wipe names the machines whose etcd data may be erased.
 	Wipe []string `json:"wipe,omitempty"`
 	// Holder is the control plane that runs the old etcd until all others have left, and is then
-	// the only one wiped. It is empty if all are wiped.
+	// the only one wiped. It can be the target, and is empty if all are wiped.
 	Holder string `json:"holder,omitempty"`
 	// Own is the control plane, if any, that hosted the agent that started the restore. Unless it
 	// is the target, it keeps its old data until the others have joined, because wiping it stops

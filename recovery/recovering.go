@@ -95,6 +95,9 @@ func (d *decision) send(after string) nextStep {
 	}
 	name := d.m.Target
 	seen := d.Seen[name]
+	if seen.Etcd.Service == "Finished" && talos.ManagesEtcdMembership(seen.TalosVersion) {
+		return d.reboot(name) // It has left etcd, so Talos refuses a recovery in this boot.
+	}
 	up, tried := d.m.last(ActUpload, name), d.m.last(ActRecover, name)
 	if tried != nil && tried.Attempt >= maxRecoveries && tried.Outcome != OutcomeRefused && !d.died(tried) && !d.earlier(tried) {
 		return stop("%s did not recover etcd after %d attempts%s", name, tried.Attempt, cmp.Or(after, "; check its console"))
@@ -134,9 +137,12 @@ func (d *decision) restoring(begun *Intent) nextStep {
 	seen := d.Seen[name]
 	etcd := seen.Etcd
 	// A second call would cancel the pull or the restore of an accepted one.
-	untouched := begun.Outcome != OutcomeOK && (etcd.Service != "" || seen.Problem == "") && service(seen.Services) == begun.Facts[factService]
+	unchanged := (etcd.Service != "" || seen.Problem == "") && service(seen.Services) == begun.Facts[factService]
+	untouched := unchanged && begun.Outcome != OutcomeOK
+	// Talos 1.15 shows the failure of one attempt until the next has ended.
+	stale := unchanged && etcd.Stopped()
 	switch {
-	case untouched && d.certainly(begun) < d.Timing.Trace:
+	case (untouched || stale) && d.certainly(begun) < d.Timing.Trace:
 		return wait("%s was asked to recover etcd; waiting for its etcd service to react", name)
 	case untouched: // it never arrived
 		return d.send("")

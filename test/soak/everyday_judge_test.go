@@ -130,7 +130,7 @@ func (d *day) watchReboot(m *model.Machine) {
 func (d *day) isAheadOfImage(m *model.Machine) bool {
 	for _, attempt := range []int{1, 2} {
 		if d.task.image == newVersion && m.Active.Has(attemptKey(attempt)) {
-			return lower(m.Version, d.talosOf(attempt))
+			return lower(m.Version, d.cluster.raisedTalos(attempt))
 		}
 	}
 	return false

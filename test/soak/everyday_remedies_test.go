@@ -210,7 +210,7 @@ const repaired = 3
 // newestTalos returns the highest attempt whose Talos version a machine runs.
 func (d *day) newestTalos() (attempt int) {
 	for n := range 3 {
-		if len(d.machinesThat(func(m *model.Machine) bool { return m.Version == d.talosOf(n) })) > 0 {
+		if len(d.machinesThat(func(m *model.Machine) bool { return m.Version == d.cluster.raisedTalos(n) })) > 0 {
 			attempt = n
 		}
 	}

@@ -1,7 +1,6 @@
 package soak
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -26,6 +25,8 @@ type dayTask struct {
 	// carryOn takes the user's own next step, if one is due. It reports whether the task needs no further one.
 	carryOn func(d *day) bool
 	image   imageChange
+	// start, if set, chooses the versions with which the cluster starts.
+	start func(*scenario)
 	// sdBoot gives the machines systemd-boot instead of GRUB.
 	sdBoot bool
 	// rollsBack is set if a machine that the task breaks returns to its previous config.
@@ -49,7 +50,18 @@ const (
 	// taskNewInstaller upgrades within Talos 1.14, whose installer can replace a broken default entry.
 	taskNewInstaller = "talos-1.14-upgrade-sd-boot"
 	taskUndo         = "undo-kubernetes"
+	taskTalos115     = "talos-1.15-upgrade"
 )
+
+// The patches of a day are in the form of contract v1.13.
+var dayOnTalos115 = booting("v1.15.0", undoFrom, "v1.13")
+
+func dayOnTalos114(s *scenario) { s.cluster.versions = upgradePath[1] }
+
+func dayBeforeTalos115(s *scenario) {
+	booting("v1.14.9", upgradePath[0].kubernetes, "v1.13")(s)
+	s.cluster.nextTalos = "v1.15.0"
+}
 
 func dayTasks() []dayTask {
 	return []dayTask{
@@ -57,14 +69,17 @@ func dayTasks() []dayTask {
 		{name: "reboot-change", declare: (*day).declareFile, underWay: atStage("reboot"), rollsBack: true},
 		{name: "talos-upgrade", declare: (*day).declareTalos, underWay: atStage("install"), image: newVersion, rollsBack: true},
 		{name: "talos-upgrade-sd-boot", declare: (*day).declareTalos, underWay: atStage("install"), image: newVersion, sdBoot: true, rollsBack: true},
-		{name: taskNewInstaller, declare: (*day).declareTalos, underWay: atStage("install"), image: newVersion, sdBoot: true, rollsBack: true},
+		{name: taskNewInstaller, start: dayOnTalos114, declare: (*day).declareTalos, underWay: atStage("install"), image: newVersion, sdBoot: true, rollsBack: true},
+		{name: taskTalos115, start: dayBeforeTalos115, declare: (*day).declareTalos, underWay: atStage("install"), image: newVersion, rollsBack: true},
 		{name: "first-schematic", declare: (*day).declareSchematic, underWay: atStage("install"), image: newSchematic},
 		{name: "first-schematic-sd-boot", declare: (*day).declareSchematic, underWay: atStage("install"), image: newSchematic, sdBoot: true},
 		{name: taskKubernetes, declare: (*day).declareKubernetes, underWay: atStage("Kubernetes step")},
 		{name: taskReplace, declare: (*day).declareReplacement, underWay: (*day).replacementIsJoining},
 		{name: taskShutdown, sign: (*day).signShutdown, underWay: (*day).isShuttingDown, carryOn: (*day).startAfterShutdown},
 		{name: "restore", sign: (*day).signRestore, underWay: (*day).isRestoring},
-		{name: taskUndo, before: (*day).revertKubernetes, sign: (*day).signUndo, underWay: (*day).isRestoring},
+		{name: "restore-on-talos-1.15", start: dayOnTalos115, sign: (*day).signRestore, underWay: (*day).isRestoring},
+		{name: taskUndo, start: startingAt(undoTalos, undoFrom), before: (*day).revertKubernetes, sign: (*day).signUndo, underWay: (*day).isRestoring},
+		{name: taskUndo + "-on-talos-1.15", start: dayOnTalos115, before: (*day).revertKubernetes, sign: (*day).signUndo, underWay: (*day).isRestoring},
 	}
 }
 
@@ -125,16 +140,11 @@ func (d *day) declareFile(attempt int) {
 	d.declarePatch(attemptFile(attempt, d.trouble.harm))
 }
 
-// talosOf returns the Talos version of an attempt.
-func (d *day) talosOf(attempt int) string {
-	return addPatch(cmp.Or(d.cluster.versions, upgradePath[0]).talos, attempt)
-}
-
 // declareTalos raises the version together with a config that needs a reboot. Only a boot fault is the image's.
 func (d *day) declareTalos(attempt int) {
 	d.cluster.patches.talos = attempt
 	if fault := bootFaults[d.trouble.harm]; fault != 0 {
-		d.breakImage(":"+d.talosOf(attempt), fault)
+		d.breakImage(":"+d.cluster.raisedTalos(attempt), fault)
 	}
 	d.declareFile(attempt)
 }
@@ -234,7 +244,7 @@ func (d *day) signRestore() {
 // revertKubernetes upgrades by a minor version, and reverts that commit.
 func (d *day) revertKubernetes() {
 	for _, version := range []string{undoTo, undoFrom} {
-		d.bump(undoTalos, version)
+		d.bump(d.cluster.versions.talos, version)
 		if d.noAgent {
 			d.apply(nil)
 		} else {

@@ -56,11 +56,8 @@ func playDay(t *testing.T, c dayCase, options ...func(*scenario)) (failure dayFa
 	if c.task.sdBoot {
 		setup = append(setup, withSDBoot)
 	}
-	if c.task.name == taskNewInstaller {
-		setup = append(setup, func(s *scenario) { s.cluster.versions = upgradePath[1] })
-	}
-	if c.task.name == taskUndo {
-		setup = append(setup, startingAt(undoTalos, undoFrom))
+	if c.task.start != nil {
+		setup = append(setup, c.task.start)
 	}
 	if c.trouble.name == troubleStaging {
 		setup = append(setup, withUnfollowedStaging)

@@ -75,6 +75,8 @@ type wantedCluster struct {
 	defragments bool
 	// reference is set by makeReference.
 	reference bool
+	// nextTalos, if set, is the version that the first raise of Talos leads to.
+	nextTalos string
 	// patches raises the versions. before is what a revert returns to.
 	patches, before patches
 	harmful         harmful
@@ -148,7 +150,7 @@ func (c *wantedCluster) wantedKeys() []string {
 
 // controlPlanePatch restarts the API servers at every second live change.
 func (c *wantedCluster) controlPlanePatch() string {
-	if c.reference {
+	if c.reference || c.contract == "v1.15" {
 		args := fmt.Sprintf("event-ttl: %dh", 1+c.live/2)
 		if c.spoiled == model.FlagStopsAPIServer {
 			args += ", " + model.FlagStopsAPIServer + ": x"

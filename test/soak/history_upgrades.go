@@ -26,7 +26,15 @@ var upgradePath = []versions{{"v1.13.6", "v1.36.2"}, {"v1.14.1", "v1.36.3"}, {"v
 // declared returns the versions in Git.
 func (c *wantedCluster) declared() versions {
 	v := cmp.Or(c.versions, upgradePath[0])
-	return versions{addPatch(v.talos, c.patches.talos), addPatch(v.kubernetes, c.patches.kubernetes)}
+	return versions{c.raisedTalos(c.patches.talos), addPatch(v.kubernetes, c.patches.kubernetes)}
+}
+
+// raisedTalos returns the Talos version after it has been raised n times.
+func (c *wantedCluster) raisedTalos(n int) string {
+	if n > 0 && c.nextTalos != "" {
+		return addPatch(c.nextTalos, n-1)
+	}
+	return addPatch(cmp.Or(c.versions, upgradePath[0]).talos, n)
 }
 
 // waiveSnapshot adds a suspended backup to a cluster without backups once its minor versions change, as its owner must.

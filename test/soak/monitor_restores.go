@@ -91,6 +91,9 @@ func (o *monitor) acceptedOfRestore(p *process, t taken) {
 		if i.Action == recovery.ActDowngrade {
 			action = "config-confirm"
 		}
+		if i.Action == recovery.ActTryEndpoint {
+			action = "config-try"
+		}
 		return carrier == t.Machine.Name && i.BootID == boot && (action == t.Action || t.Method == "ApplyConfiguration" && i.Action == recovery.ActConfig)
 	})
 	switch {

@@ -247,7 +247,7 @@ func (s Situation) releases(machines []recovery.Machine) restorecheck.Nodes {
 }
 
 // choose picks the target and holder. If etcd is healthy with two or more members, only the holder
-// is wiped and the agent's machine recovers, so that the agent survives. If all are wiped, another
+// is wiped, and the agent's machine recovers if it can without a reboot, so that the agent survives. If all are wiped, another
 // machine recovers and the agent's goes last. In either case the target has the oldest etcd.
 func (s Situation) choose(w *way) {
 	w.Target = w.own
@@ -258,15 +258,34 @@ func (s Situation) choose(w *way) {
 	if !healthy || len(w.Machines) < 2 || len(w.Machines) != len(s.Wanted) || len(s.Etcd.Members) != len(w.Machines) {
 		return
 	}
-	if w.own != "" && w.releases.CanRecover(w.own) {
+	if w.own != "" && w.releases.CanRecover(w.own) && !s.recoversOnlyAfterBoot(w.own) {
 		w.Target = w.own
+	}
+	if s.recoversOnlyAfterBoot(w.Target) { // It will be the holder too.
+		for _, m := range w.Machines {
+			if seen, _ := s.In.Observed(m.Name); seen.Leads() && m.Name != w.own && w.releases.CanRecover(m.Name) {
+				w.Target = m.Name
+			}
+		}
 	}
 	s.chooseHolder(w)
 }
 
-// chooseHolder prefers etcd's leader, and never picks the target or the agent's machine.
+// recoversOnlyAfterBoot reports whether a machine that has left etcd must reboot before it can recover a snapshot.
+func (s Situation) recoversOnlyAfterBoot(name string) bool {
+	return talos.ManagesEtcdMembership(s.In.Seen[name].TalosVersion)
+}
+
+// chooseHolder never picks the agent's machine. A target that must reboot anyway is the holder, so that
+// only one machine reboots without a drain. Otherwise it is another machine, and etcd's leader if possible.
 func (s Situation) chooseHolder(w *way) {
 	w.Holder = ""
+	if s.recoversOnlyAfterBoot(w.Target) {
+		if w.Target != w.own {
+			w.Holder = w.Target
+		}
+		return
+	}
 	for _, m := range w.Machines {
 		if m.Name == w.Target || m.Name == w.own {
 			continue

@@ -49,8 +49,8 @@ func ForecastRestore(in core.Input, spec schema.RestoreOperation, previous *reco
 	for _, m := range way.Machines {
 		forecast.Machines = append(forecast.Machines, m.Name)
 	}
-	if way.Holder != "" {
-		forecast.Wiped = []string{way.Holder}
+	if chosen.Holder != "" {
+		forecast.Wiped = []string{chosen.Holder}
 		return forecast
 	}
 	forecast.Wiped = forecast.Machines
@@ -83,6 +83,9 @@ func AvoidTarget(m *recovery.Marker, last string, releases restorecheck.Nodes) {
 	}
 	for _, other := range m.Machines {
 		if other.Name != last && other.Name != m.Own && other.Name != m.Holder && releases.CanRecover(other.Name) {
+			if m.Holder == m.Target {
+				m.Holder = other.Name
+			}
 			m.Target = other.Name
 			return
 		}

@@ -237,7 +237,9 @@ func (d *description) restoreSteps(restore schema.RestoreOperation, forecast *op
 		if len(left) > 1 {
 			d.warn("the control planes' roles follow etcd's current leader; an election before the restore starts can change them")
 		}
-		d.step("%s joins etcd after its reset", forecast.Holder)
+		if forecast.Holder != forecast.Target {
+			d.step("%s joins etcd after its reset", forecast.Holder)
+		}
 	default:
 		d.step("all control planes are wiped, because %s: %s reset (%s)", forecast.Full, isOrAreList(forecast.Machines), d.partitions(forecast.Machines...))
 		d.step("%s recovers etcd from the snapshot, %s; the result is verified against the snapshot", forecast.Target, raised)
@@ -304,6 +306,9 @@ func restoreMinutes(members int, forecast *ops.RestoreForecast) (least, most int
 	boots := 1
 	if forecast == nil || forecast.Holder != "" {
 		boots = max(1, members-1)
+	}
+	if forecast != nil && forecast.Holder != "" && forecast.Holder == forecast.Target {
+		boots = members
 	}
 	return boots*2 + members - 1 + 2, boots*5 + members - 1 + 2
 }
