@@ -307,6 +307,9 @@ func (m *Machine) stepBoot() {
 	if !m.Up() || m.Active.Has(SettingStopsBoot) || m.StopsBootWith != "" && m.Active.Has(m.StopsBootWith) || m.Cluster.imageFault(m.Image) == ImageNeverReady {
 		return
 	}
+	if m.awaitsTPMLock() {
+		return
+	}
 	m.startServices()
 	if m.ControlPlane() {
 		m.stepEtcd()

@@ -4,7 +4,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/siderolabs/talos/pkg/machinery/config/config"
 	"github.com/siderolabs/talos/pkg/machinery/constants"
+	"golang.org/x/mod/semver"
 
 	"ichor.maesh.dev/talos"
 )
@@ -27,6 +29,17 @@ func (m *Machine) volumes() []talos.Volume {
 		}
 	}
 	return volumes
+}
+
+// awaitsTPMLock reports whether a failed volume with a TPM key keeps the container runtime from starting.
+func (m *Machine) awaitsTPMLock() bool {
+	if !m.DataDiskDead || m.Stage != StageBooting || semver.Compare(m.Version, "v1.14.9") < 0 {
+		return false
+	}
+	return slices.ContainsFunc(m.Active.Provider.UserVolumeConfigs(), func(volume config.UserVolumeConfig) bool {
+		encryption := volume.Encryption()
+		return encryption != nil && slices.ContainsFunc(encryption.Keys(), func(key config.EncryptionKey) bool { return key.TPM() != nil })
+	})
 }
 
 const noDisk = "no disks matched selector for volume"

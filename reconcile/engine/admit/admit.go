@@ -86,6 +86,8 @@ type Request struct {
 	Signed *schema.NodeOperation
 	// StagesConfig is set for an upgrade that boots the config in Git instead of the stored one.
 	StagesConfig bool
+	// TalosVersion is the one that an upgrade installs.
+	TalosVersion string
 	// SkipDrain is set for a RequestedReboot that leaves the pods in place.
 	SkipDrain bool
 	// Refusal returns why the image of a SignedTalos must not be installed. It needs an observed machine.

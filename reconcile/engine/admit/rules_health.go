@@ -97,9 +97,12 @@ func checkReboot(d *steps.Decision, r Request) Verdict {
 	return waitIf(steps.TooManyWorkersDown(d, r.Machine, true))
 }
 
-// checkBootAddresses refuses a boot after which a service that runs now would not start.
-func checkBootAddresses(d *steps.Decision, r Request) Verdict {
+// checkNextBoot refuses a boot after which a service that runs now would not start.
+func checkNextBoot(d *steps.Decision, r Request) Verdict {
 	seen, _ := d.In.Observed(r.Machine)
+	if why := core.VolumeBlocksBoot(seen, cmp.Or(r.TalosVersion, seen.TalosVersion)); why != diag.None {
+		return stopf("%s is not rebooted: %s", r.Machine, why)
+	}
 	stranded := core.StrandedByBoot(seen)
 	if r.StagesConfig {
 		stranded = seen.Config.Stranded

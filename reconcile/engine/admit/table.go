@@ -106,7 +106,7 @@ var checks = map[Reason]func(*steps.Decision, Request) Verdict{
 	JoinerFailed:         checkJoiners,
 	Replacing:            checkReplacement,
 	WorkersDown:          checkWorkers,
-	NoAddressAtBoot:      checkBootAddresses,
+	NoAddressAtBoot:      checkNextBoot,
 	BootEntryInDoubt:     checkBootEntry,
 	EtcdPortClosed:       checkEtcdPorts,
 	UnfitToReboot:        checkReboot,

@@ -84,6 +84,12 @@ func (s Situation) doubtAboutBoot() diag.Message {
 	}
 	for _, name := range s.Wanted {
 		seen, _ := s.In.Observed(name)
+		if why := core.VolumeBlocksBoot(seen, seen.TalosVersion); why != diag.None {
+			return diag.Newf("a restore reboots %s, but its %s", name, why.Bare()).With(
+				remedy.Cancel.Then(remedy.Edit("remove the volume from the machine's patches")),
+				remedy.Do("repair its disk").Then(remedy.Resume),
+			)
+		}
 		if stranded := core.StrandedByBoot(seen); stranded != "" {
 			return diag.Newf("a restore reboots %s with its present config, and its %s", name, stranded).With(
 				remedy.Cancel.Then(remedy.Edit("correct that setting")),

@@ -9,12 +9,16 @@ import (
 	"ichor.maesh.dev/reconcile/engine/steps"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 )
 
 // askTalos asks for a step of a machine's Talos upgrade. signed may be nil.
 func askTalos(d *steps.Decision, step admit.Step, m *schema.TalosMachine, signed *schema.NodeOperation) admit.Verdict {
 	name := m.Metadata.Name
-	r := admit.Request{Step: step, Machine: name, Signed: signed}
+	r := admit.Request{Step: step, Machine: name, Signed: signed, TalosVersion: d.In.Seen[name].Config.Installer.Version}
+	if signed != nil {
+		r.TalosVersion = imagename.ReleaseOf(signed.Image)
+	}
 	if seen, _ := d.In.Observed(name); !core.ImagesCompared(seen) || seen.BootID == "" {
 		r.Obstacle = diag.Newf("cannot compare %s with Git: %s", name, cmp.Or(seen.Config.Problem, seen.Problem, "it is still booting"))
 	} else {
