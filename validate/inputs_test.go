@@ -73,7 +73,7 @@ func TestRenderChange_OrdinaryInputs(t *testing.T) {
 		"kind after v1.10":        {input{patch: document + "ZswapConfig", cluster: []string{"v1.13.6", "v1.10.5\n  contract: v1.10"}}, "error: document-version: .*ZswapConfig needs Talos v1.11"},
 		"kind of v1.10":           {input{patch: document + "EthernetConfig\nname: eth0", cluster: []string{"v1.13.6", "v1.10.5\n  contract: v1.10"}}, ""},
 		"deleted installer":       {patch("machine: {install: {image: {$patch: delete}}}"), "^patch.yaml:1:11: error: component-image: .*no installer image"},
-		"replaced installer":      {input{patch: document + "UnattendedInstallConfig\n$patch: delete\n---\nmachine: {install: {disk: /dev/sda}}", cluster: talos114}, "^patch.yaml:5:11: error: component-image: .*no installer image"},
+		"replaced installer":      {input{patch: document + "UnattendedInstallConfig\n$patch: delete\n---\nmachine: {install: {disk: /dev/sda}}", cluster: talos114}, ""},
 		"reset disk selector":     {input{patch: document + "UnattendedInstallConfig\nreboot: false", cluster: talos114}, "^patch.yaml:1:1: error: config: .*repeat provisioning.diskSelector"},
 		"file without op":         {patch("machine: {files: [{path: /var/a, content: a}]}"), "error: machine-files"},
 		"worker taint":            {inline("{machine: {nodeTaints: {a: 'b:NoSchedule'}}}"), "error: node-restriction"},

@@ -136,7 +136,7 @@ func (r renderedMachine) checkVersions(dead deadSet) {
 		}
 		if release != "" && release != spec.KubernetesVersion && !dead.has(r, "spec.kubernetesVersion") {
 			r.report(rulePinnedImage, Warning, []string{image}, "the patch pins %s at %s, but kubernetesVersion is %s; "+
-				"update the patch with each upgrade, which stops before it would break the version skew policy", component, release, spec.KubernetesVersion)
+				"remove the image from the patch, or update it with each upgrade, which stops before it would break the version skew policy", component, release, spec.KubernetesVersion)
 		}
 	}
 }

@@ -79,6 +79,10 @@ func (r *renderer) overridden(patched config.Provider) map[fieldSetting][]PatchL
 			continue // Other rules report an image that is missing, or has no version.
 		}
 		found[setting] = r.linesOf(setting)
+		if setting.name.ofImage() && inOtherForm(patched, r.cluster.Spec.ContractVersion(), settingPaths[setting.name][1][0]) {
+			// The image carries over, so the deletion of the generated form can stay.
+			found[setting] = slices.DeleteFunc(found[setting], func(line PatchLine) bool { return line.Deletes })
+		}
 	}
 	return found
 }

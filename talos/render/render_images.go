@@ -65,7 +65,7 @@ func (r *renderer) defaultedImages(provider config.Provider) (found []*Error) {
 func (r *renderer) droppedInstaller() *Error {
 	problem := &Error{Position: positionOf(r.cluster.Source, "spec.patches"),
 		Message: "the config has no installer image, so Talos would install its own default instead of the declared version and schematic; " +
-			"set the disk in spec.install, and do not delete the image or replace UnattendedInstallConfig with machine.install"}
+			"set the disk in spec.install, and do not delete the image"}
 	for _, patch := range r.applied {
 		for _, document := range patch.nodes {
 			root := content(document)

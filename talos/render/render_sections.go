@@ -40,6 +40,10 @@ func (r *renderer) conflicts(provider config.Provider) (kinds []string) {
 // refuses a section beside its document, so the document's settings move into the section. This
 // changes only configs that would be invalid.
 func (r *renderer) keepSections(provider config.Provider) (config.Provider, error) {
+	provider, err := r.carryImages(provider)
+	if err != nil {
+		return nil, err
+	}
 	conflicts := r.conflicts(provider)
 	if len(conflicts) == 0 {
 		return provider, nil
