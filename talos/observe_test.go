@@ -249,7 +249,7 @@ func TestAnUnreadableConfigIsNotQuoted(t *testing.T) {
 	o := testClient(t).Observe(soon(t), n.target)
 	require.NotEmpty(t, o.ActiveDigest)
 	require.Empty(t, o.PersistentDigest)
-	require.Contains(t, o.Problem, "cannot parse its config")
+	require.Contains(t, o.Problem, "the config has an unknown field")
 	require.False(t, strings.Contains(o.Problem, "canary"))
 }
 

@@ -11,7 +11,6 @@ import (
 	machineapi "github.com/siderolabs/talos/pkg/machinery/api/machine"
 	configpb "github.com/siderolabs/talos/pkg/machinery/api/resource/config"
 	"github.com/siderolabs/talos/pkg/machinery/config"
-	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
 	configres "github.com/siderolabs/talos/pkg/machinery/resources/config"
 	"github.com/siderolabs/talos/pkg/machinery/resources/hardware"
 	runtimeres "github.com/siderolabs/talos/pkg/machinery/resources/runtime"
@@ -24,6 +23,7 @@ import (
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos/machineconfig/canonical"
+	"ichor.maesh.dev/talos/machineconfig/configparse"
 )
 
 const bootIDPath = "/proc/sys/kernel/random/boot_id"
@@ -165,10 +165,9 @@ func (s *Session) readConfig(ctx context.Context, id string) (knownConfig, error
 			return known, nil
 		}
 	}
-	provider, err := configloader.NewFromBytes(spec.GetYamlMarshalled())
+	provider, err := configparse.Parse(spec.GetYamlMarshalled())
 	if err != nil {
-		// The loader's own words may quote the config.
-		return knownConfig{}, errors.New("cannot parse its config; a newer Talos may have written it")
+		return knownConfig{}, err
 	}
 	digest, err := canonical.Digest(provider)
 	if err != nil {

@@ -3,14 +3,18 @@ package render
 import (
 	"errors"
 	"reflect"
+	"regexp"
 
-	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
 	"github.com/siderolabs/talos/pkg/machinery/config/generate/secrets"
 
 	"ichor.maesh.dev/internal/yaml/yamllimit"
+	"ichor.maesh.dev/talos/machineconfig/configparse"
 	"ichor.maesh.dev/talos/machineconfig/talosrelease"
 	"ichor.maesh.dev/talos/secretbundle"
 )
+
+// configVersion matches a text that is meant to be a machine config.
+var configVersion = regexp.MustCompile(`(?m)^version: v1alpha1\b`)
 
 // ImportBundle extracts the secrets from a control plane's machine config or a secrets bundle.
 func ImportBundle(data []byte) (*secretbundle.Bundle, error) {
@@ -20,7 +24,10 @@ func ImportBundle(data []byte) (*secretbundle.Bundle, error) {
 	if err := yamllimit.Check(data); err != nil {
 		return nil, err
 	}
-	provider, err := configloader.NewFromBytes(data)
+	provider, err := configparse.Parse(data)
+	if err != nil && configVersion.Match(data) {
+		return nil, err
+	}
 	if err != nil || provider.RawV1Alpha1() == nil || provider.RawV1Alpha1().MachineConfig == nil || provider.RawV1Alpha1().ClusterConfig == nil {
 		return nil, errors.New("the input is neither a Talos secrets bundle nor a machine config")
 	}
@@ -29,12 +36,12 @@ func ImportBundle(data []byte) (*secretbundle.Bundle, error) {
 		return nil, errors.New("a worker's config does not contain the keys; use a control plane's config (talosctl " +
 			"get machineconfig v1alpha1 -o jsonpath='{.spec}')")
 	}
-	kubernetes, aggregator := provider.K8sAPIServerCAConfig(), provider.K8sAggregatorCAConfig()
+	kubernetes, aggregator, etcd := provider.K8sAPIServerCAConfig(), provider.K8sAggregatorCAConfig(), provider.EtcdCAConfig()
 	if len(raw.MachineConfig.MachineAcceptedCAs) > 0 || kubernetes != nil && len(kubernetes.AcceptedCAs()) > 1 ||
-		aggregator != nil && len(aggregator.AcceptedCAs()) > 1 {
+		aggregator != nil && len(aggregator.AcceptedCAs()) > 1 || etcd != nil && len(etcd.AcceptedCAs()) > 1 {
 		return nil, errors.New("the config has acceptedCAs, which a secrets bundle cannot hold; finish the CA rotation first")
 	}
-	if raw.ClusterConfig.EtcdConfig == nil {
+	if etcd == nil {
 		return nil, errors.New("the secrets bundle is incomplete or damaged: certs.etcd is required")
 	}
 	imported, err := secrets.NewBundleFromConfig(secrets.NewClock(), provider)
