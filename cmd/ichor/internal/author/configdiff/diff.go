@@ -112,6 +112,17 @@ func (t Tree) Find(fields ...string) *yaml.Node {
 // Text is Find for a scalar. It returns "" if there is none.
 func (t Tree) Text(fields ...string) string { return yamlnode.Text(t.Find(fields...)) }
 
+// Delete removes a field below a document, if it exists.
+func (t Tree) Delete(field string) {
+	at := At(field)
+	last := len(at.Path) - 1
+	parent := yamlnode.Child(t.roots[at.Document], at.Path[:last]...)
+	if key, _ := yamlnode.Entry(parent, at.Path[last]); key != nil {
+		i := slices.Index(parent.Content, key)
+		parent.Content = slices.Delete(parent.Content, i, i+2)
+	}
+}
+
 // Between is Diff for two configs.
 func Between(from, to config.Provider) ([]Change, error) {
 	before, err := Parse(from)

@@ -82,6 +82,8 @@ type machine struct {
 	redacted []configdiff.Change
 	// pinned are the components whose images a patch must set.
 	pinned []render.Component
+	// carried are the fields of the images that Ichor sets, although patches write their section or document.
+	carried []string
 	// labels and taints are those that the machine may not set itself.
 	labels map[string]string
 	taints []string
@@ -152,6 +154,15 @@ func build(ctx context.Context, source *Source, options Options, keepFiles bool)
 	return fleet, err
 }
 
+// diff returns the changes that patches must make. It removes the carried images from both trees.
+func (m *machine) diff(from, to configdiff.Tree) []configdiff.Change {
+	for _, field := range m.carried {
+		from.Delete(field)
+		to.Delete(field)
+	}
+	return withDiskSelector(configdiff.Diff(from, to), to)
+}
+
 // compare finds what the machine's patches must change.
 func (b *builder) compare(m *machine) error {
 	rendered, err := b.renderUnfinished(m, render.Options{Platform: "cloud"})
@@ -168,6 +179,9 @@ func (b *builder) compare(m *machine) error {
 	if err == nil {
 		err = b.convertKeys(m, base)
 	}
+	if err == nil {
+		err = b.convertEtcd(m, base)
+	}
 	if err != nil {
 		return err
 	}
@@ -176,7 +190,8 @@ func (b *builder) compare(m *machine) error {
 		return err
 	}
 	m.redacted = configdiff.Diff(m.target, redacted)
-	for _, c := range withDiskSelector(configdiff.Diff(base, m.target), m.target) {
+	m.carried = b.carriedFields(m)
+	for _, c := range m.diff(base, m.target) {
 		m.changes = append(m.changes, change{Change: c, key: c.Key(), secret: b.isSecret(m, c)})
 	}
 	b.notePins(m)

@@ -14,13 +14,13 @@ import (
 	"strings"
 
 	"github.com/siderolabs/talos/pkg/machinery/config"
-	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
 	"golang.org/x/mod/semver"
 
 	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/internal/yaml/yamllimit"
 	"ichor.maesh.dev/internal/yaml/yamlnode"
+	"ichor.maesh.dev/talos/machineconfig/configparse"
 	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
 	"ichor.maesh.dev/talos/render"
 )
@@ -122,7 +122,7 @@ func parseConfig(c Config) (config.Provider, error) {
 	}
 	if err != nil {
 		if format := Recognize(c.Text); format != nil && format.Command == "configs" {
-			return nil, fmt.Errorf("%s:%s: the config is not valid YAML", c.Path, lineOf(err))
+			return nil, fmt.Errorf("%s:%d: the config is not valid YAML", c.Path, configparse.Explain(err).Line)
 		}
 	}
 	full := false
@@ -135,26 +135,18 @@ func parseConfig(c Config) (config.Provider, error) {
 	if !full {
 		return nil, nil
 	}
-	// The cause may quote a secret.
-	provider, err := configloader.NewFromBytes(c.Text)
-	if err != nil {
-		return nil, failure.New(fmt.Errorf("%s:%s: the config has an unknown field, a value of the wrong type or an unfilled variable", c.Path, lineOf(err)),
-			"'talosctl validate --mode metal --config "+c.Path+"' shows the cause")
+	provider, err := configparse.Parse(c.Text)
+	if failed, ok := errors.AsType[*configparse.Error](err); ok {
+		located := fmt.Errorf("%s:%d: %w", c.Path, failed.Line, failed)
+		if failed.UnknownKind {
+			return nil, located
+		}
+		return nil, failure.New(located, "'talosctl validate --mode metal --config "+c.Path+"' shows any mistake")
 	}
 	if cluster := provider.K8sClusterConfig(); provider.RawV1Alpha1().ClusterConfig == nil || cluster == nil || provider.K8sKubeletConfig() == nil {
 		return nil, fmt.Errorf("%s: the config has no Kubernetes cluster; move it out of the directory", c.Path)
 	}
 	return provider, nil
-}
-
-var lineNumber = regexp.MustCompile(`\b(?:line |L)(\d+)`)
-
-// lineOf returns the last line that an error names. An earlier one is that of the document.
-func lineOf(err error) string {
-	if matches := lineNumber.FindAllStringSubmatch(err.Error(), 2); matches != nil {
-		return matches[len(matches)-1][1]
-	}
-	return "1"
 }
 
 func (s *Source) takeBundle(configs []Config) error {

@@ -51,6 +51,9 @@ func (b *builder) declare(options Options) error {
 	if options.Observe {
 		b.cluster.Spec.Mode = schema.ModeObserve
 	}
+	if err := b.acceptUntested(options); err != nil {
+		return err
+	}
 	b.declareNetwork(b.machines[first])
 	for _, m := range b.machines {
 		short, _, _ := strings.Cut(m.Hostname, ".")
@@ -119,10 +122,23 @@ func (b *builder) declareCluster(m *machine, name string) {
 		spec.ControlPlane.Schedulable = &schedulable
 	}
 	b.cluster = schema.TalosCluster{APIVersion: schema.APIVersion, Kind: schema.KindCluster, Metadata: schema.ObjectMeta{Name: name}, Spec: spec}
-	if slices.ContainsFunc(b.machines, func(m *machine) bool { return semver.MajorMinor(m.TalosVersion) == talosrelease.Untested }) {
-		b.annotate(schema.AnnotationAllowUntested, talosrelease.Untested)
-		b.Notef("this Ichor was not tested with Talos %s; the annotation %s accepts that risk", talosrelease.Untested, schema.AnnotationAllowUntested)
+}
+
+// acceptUntested requires observe mode for a Talos release that Ichor does not know, so that backups
+// work and nothing changes a machine unasked. Validation refuses any later release.
+func (b *builder) acceptUntested(options Options) error {
+	i := slices.IndexFunc(b.machines, func(m *machine) bool { return semver.MajorMinor(m.TalosVersion) == talosrelease.Untested })
+	if i < 0 {
+		return nil
 	}
+	if !options.Observe {
+		return fmt.Errorf("%s: the node has Talos %s, and this Ichor supports up to %s; use a newer Ichor, or add --observe to only observe and back up the cluster",
+			b.machines[i].Origin, b.machines[i].TalosVersion, talosrelease.Newest)
+	}
+	b.annotate(schema.AnnotationAllowUntested, talosrelease.Untested)
+	b.Notef("this Ichor was not tested with Talos %s; the annotation %s lets it observe the cluster, and taking control accepts that risk",
+		talosrelease.Untested, schema.AnnotationAllowUntested)
+	return nil
 }
 
 func (b *builder) annotate(key, value string) {

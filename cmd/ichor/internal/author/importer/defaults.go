@@ -90,7 +90,7 @@ func (d *Defaults) MarkUnexplained(n *Node, known Known) error {
 			}
 		}
 	}
-	changes, err := configdiff.Between(public, n.Config)
+	changes, err := configdiff.Between(withInstallFormOf(n.Config, public), n.Config)
 	listed := known.Hostname != "" && known.Hostname == render.StaticHostname(n.Config)
 	for _, c := range changes {
 		isHostname := c.Document.Kind == "HostnameConfig" || slices.Contains(hostnameFields, c.Field())
@@ -99,4 +99,24 @@ func (d *Defaults) MarkUnexplained(n *Node, known Known) error {
 		}
 	}
 	return err
+}
+
+// withInstallFormOf moves the installer of a public config to the field that another config uses. The
+// installer would otherwise count as secret, and an encrypted patch would pin its version.
+func withInstallFormOf(other, public config.Provider) config.Provider {
+	installer := render.ImagesOf(public).Installer
+	if installer == "" || other.Has(installKind) == public.Has(installKind) {
+		return public
+	}
+	from, to := installKind, "machine.install.image"
+	if other.Has(installKind) {
+		from, to = "machine.install", installKind+".installer.image"
+	}
+	removal, image := configdiff.At(from), configdiff.At(to)
+	removal.Remove = true
+	image.Value = &yaml.Node{Kind: yaml.ScalarNode, Value: installer}
+	if moved, err := applyWithin(public, []configdiff.Change{removal, image}, []string{from, to}); err == nil {
+		return moved
+	}
+	return public
 }

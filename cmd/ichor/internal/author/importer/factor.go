@@ -19,8 +19,8 @@ var topics = []struct {
 }{
 	{"dns", regexp.MustCompile(`^Resolver|^StaticHost|nameservers|earchDomain|hostDNS|extraHostEntries`)},
 	{"firewall", regexp.MustCompile(`^Network(Rule|DefaultAction)`)},
-	{"network", regexp.MustCompile(`^(machine\.(network|certSANs)|Hostname|Link|Dummy|Bond|Bridge|VLAN|VRF|DHCP|Wireguard|Ethernet|BGP|Routing|\w+VIP)`)},
-	{"storage", regexp.MustCompile(`^(machine\.(disks|install|systemDisk)|\w*Volume|UnattendedInstall)`)},
+	{"network", regexp.MustCompile(`^(machine\.(network|certSANs)|Hostname|Link|Dummy|Bond|Bridge|VLAN|MacVLAN|VXLAN|NetworkLink|VRF|DHCP|Wireguard|Ethernet|BGP|Routing|\w+VIP)`)},
+	{"storage", regexp.MustCompile(`^(machine\.(disks|install|systemDisk)|\w*Volume|StoragePool|UnattendedInstall)`)},
 	{"node", regexp.MustCompile(`^(machine\.node|KubeNode)`)},
 	{"kubelet", regexp.MustCompile(`^(machine\.kubelet|Kubelet)`)},
 	{"kernel", regexp.MustCompile(`^(machine\.(kernel|sys|udev)|Kernel|Sys|Udev)`)},
@@ -28,7 +28,7 @@ var topics = []struct {
 	{"files", regexp.MustCompile(`^(machine\.files|EtcFile)`)},
 	{"extensions", regexp.MustCompile(`^Extension`)},
 	{"manifests", regexp.MustCompile(`Manifest`)},
-	{"etcd", regexp.MustCompile(`^cluster\.etcd`)},
+	{"etcd", regexp.MustCompile(`^(cluster\.etcd|Etcd)`)},
 	{"kubernetes", regexp.MustCompile(`^(cluster|Kube)`)},
 }
 
@@ -42,7 +42,7 @@ func topic(c change) string {
 }
 
 var controlPlaneOnly = regexp.MustCompile(`^cluster\.(apiServer|controllerManager|scheduler|proxy|etcd|coreDNS|allowSch|adminKube)|` +
-	`^Kube(API|Admission|Au|Controller|Scheduler|Proxy|CoreDNS|Flannel)|Manifest|TalosAPIAccess|VIPConfig`)
+	`^Etcd|^Kube(API|Admission|Au|Controller|Scheduler|Proxy|CoreDNS|Flannel)|Manifest|TalosAPIAccess|VIPConfig`)
 
 // scope places a change, given how many machines of each role have it. If the cluster is too small
 // to tell, it chooses the scope that is safe for machines that are added later.

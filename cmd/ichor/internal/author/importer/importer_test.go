@@ -51,6 +51,10 @@ func newCluster(t *testing.T, generatedFor, version string) (fakeCluster, *Sourc
 	}
 	bundle, err := secrets.NewBundle(secrets.NewClock(), keys)
 	require.NoError(t, err)
+	return newClusterWith(t, bundle, contract, version)
+}
+
+func newClusterWith(t *testing.T, bundle *secrets.Bundle, contract *config.VersionContract, version string) (fakeCluster, *Source) {
 	input, err := generate.NewInput("lab", "https://10.0.0.10:6443", "1.35.2", generate.WithSecretsBundle(bundle), generate.WithVersionContract(contract),
 		generate.WithInstallDisk("/dev/sda"), generate.WithInstallImage(schema.FactoryInstaller+"/"+schema.EmptySchematic+":"+version))
 	require.NoError(t, err)
@@ -63,12 +67,17 @@ func newCluster(t *testing.T, generatedFor, version string) (fakeCluster, *Sourc
 			UUID: fmt.Sprint("4c4c4544-0039-3310-8052-b4c04f4a325", i), Installation: render.Installation{Known: true}}
 		c[cp].Discovery = append(c[cp].Discovery, talos.DiscoveredMember{Name: name, Addresses: []string{"192.0.2.1", address}})
 	}
+	return c, c.source(t)
+}
+
+// source takes the contract and the secrets from the control plane's current config.
+func (c fakeCluster) source(t *testing.T) *Source {
 	text, err := c[cp].Active.EncodeBytes()
 	require.NoError(t, err)
 	source := &Source{Contract: render.ContractOf(text), Unclassified: true}
 	source.Bundle, err = render.ImportBundle(text)
 	require.NoError(t, err)
-	return c, source
+	return source
 }
 
 func mustBuild(t *testing.T, source *Source) *Fleet {
@@ -125,7 +134,10 @@ func TestBuild_KeepsDocumentOrder(t *testing.T) {
 func TestBuild_UntestedTalos(t *testing.T) {
 	c, source := newCluster(t, talosrelease.Newest, talosrelease.Untested+".0")
 	require.NoError(t, source.discover(t.Context(), c, cp, nil, false))
-	fleet := mustBuild(t, source)
+	_, err := Build(t.Context(), source, Options{Now: time.Now()})
+	require.ErrorContains(t, err, "add --observe")
+	fleet, err := Build(t.Context(), source, Options{Now: time.Now(), Observe: true})
+	require.NoError(t, err)
 	require.Contains(t, string(fleet.files["cluster.yaml"]), "allow-untested: "+talosrelease.Untested)
 	require.Contains(t, strings.Join(fleet.Notes, "\n"), "not tested")
 }

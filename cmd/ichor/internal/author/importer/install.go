@@ -13,6 +13,7 @@ import (
 	"ichor.maesh.dev/schema/schematic"
 	"ichor.maesh.dev/talos/machineconfig/installation"
 	"ichor.maesh.dev/talos/machineconfig/installation/imagename"
+	"ichor.maesh.dev/talos/machineconfig/moves"
 	"ichor.maesh.dev/talos/machineconfig/talosrelease"
 	"ichor.maesh.dev/talos/render"
 )
@@ -99,12 +100,13 @@ func withDiskSelector(changes []configdiff.Change, target configdiff.Tree) []con
 }
 
 // renderUnfinished renders a machine that still lacks its generated patches. Render drops an install
-// document without a disk, and a patch that restored all of it would pin the installer. So a
-// placeholder stands in for the disk selector that a generated patch will set.
+// document without a disk, and the patches must change or delete that document. So a placeholder
+// stands in for the disk that a generated patch will set.
 func (b *builder) renderUnfinished(m *machine, options render.Options) (*render.Rendered, error) {
 	object := withoutTaints(m.object)
 	rendered, err := render.Render(&b.cluster, object, b.Bundle, options)
-	if err != nil || m.Config.UnattendedInstallConfig() == nil || render.ImagesOf(rendered.Config).Installer != "" {
+	hasDocument := m.Config.UnattendedInstallConfig() != nil || talosrelease.AtLeast(b.cluster.Spec.Contract, moves.Contract)
+	if err != nil || !hasDocument || render.ImagesOf(rendered.Config).Installer != "" {
 		return rendered, err
 	}
 	object.Spec.Patches = append(slices.Clip(object.Spec.Patches), schema.Patch{Inline: map[string]any{

@@ -122,7 +122,7 @@ func (t *patchText) removeDeclared(users []*machine) (removed []string) {
 // it. An image stays only if all users need it: it would pin the version of the others.
 func needed(field configdiff.Change, users []*machine) bool {
 	count := xslices.Count(users, func(m *machine) bool {
-		return slices.ContainsFunc(m.changes, func(c change) bool { return c.Overlaps(field) })
+		return !slices.Contains(m.carried, field.Field()) && slices.ContainsFunc(m.changes, func(c change) bool { return c.Overlaps(field) })
 	})
 	if strings.HasSuffix(field.Field(), ".image") {
 		return count == len(users)

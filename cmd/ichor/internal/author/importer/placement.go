@@ -268,7 +268,10 @@ func (p *placement) unexplained(m *machine, rendered *render.Rendered) (changes 
 		return nil, err
 	}
 	to, err := m.tree(m.Config)
-	for _, c := range withDiskSelector(configdiff.Diff(from, to), to) {
+	if err != nil {
+		return nil, err
+	}
+	for _, c := range m.diff(from, to) {
 		next := change{Change: c, key: c.Key(), secret: p.isSecret(m, c)}
 		// A shared patch would come before the files whose effect it must correct.
 		next.own = len(p.touching(p.narrowPatches(m), c)) > 0
@@ -278,7 +281,7 @@ func (p *placement) unexplained(m *machine, rendered *render.Rendered) (changes 
 		changes = append(changes, next)
 	}
 	bindOrdered(changes)
-	return changes, err
+	return changes, nil
 }
 
 func (p *placement) undo() {

@@ -91,7 +91,7 @@ var (
 	// freeForm matches the fields whose content Talos does not interpret.
 	freeForm = regexp.MustCompile(`^(machine\.(files|pods|kubelet\.credentialProviderConfig|registries\.config)|` +
 		`cluster\.(inlineManifests|extraManifestHeaders)|ExtensionService|Environment|EtcFile|CRICustomization|Container|SideroLink|` +
-		`Kube(InlineManifest|ExternalManifest|StaticPod|CredentialProvider))|\.env\b`)
+		`InlineDataVolume|VirtualMachineConfig|Kube(InlineManifest|ExternalManifest|StaticPod|CredentialProvider))|\.env\b`)
 )
 
 // isSecret reports whether a change must be encrypted.

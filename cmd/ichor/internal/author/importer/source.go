@@ -110,6 +110,11 @@ func (n *Node) differences(other config.Provider) (string, error) {
 		return "", err
 	}
 	to, err := n.tree(other)
-	fields := xslices.Map(configdiff.Diff(from, to), configdiff.Change.Field)
+	fields := xslices.Map(configdiff.Diff(from, to), func(c configdiff.Change) string {
+		if c.Document.Kind == "InlineDataVolumeConfig" {
+			return c.Document.Kind // The names of its files can be secret.
+		}
+		return c.Field()
+	})
 	return cmp.Or(strings.Join(slices.Compact(fields), ", "), "its encoding"), err
 }

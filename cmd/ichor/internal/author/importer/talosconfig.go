@@ -16,6 +16,7 @@ import (
 	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/yaml/yamllimit"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/talos/machineconfig/configparse"
 	"ichor.maesh.dev/talos/render"
 )
 
@@ -42,7 +43,7 @@ func ReadCluster(ctx context.Context, options ClusterOptions) (*Source, error) {
 	}
 	text, seed, err := readControlPlane(ctx, addresses, credentials)
 	if err != nil {
-		return nil, failure.New(err, "use a talosconfig with the os:admin role and the address of a control plane")
+		return nil, err
 	}
 	source := &Source{Contract: render.ContractOf(text), Unclassified: true}
 	if source.Bundle, err = render.ImportBundle(text); err != nil {
@@ -89,6 +90,9 @@ func readControlPlane(ctx context.Context, addresses []string, credentials *tls.
 	cause := errors.New("all addresses belong to workers")
 	for _, address := range addresses {
 		active, err := client.ReadConfig(ctx, talos.Target{Name: "node", Endpoint: address}, credentials)
+		if _, unreadable := errors.AsType[*configparse.Error](err); unreadable {
+			return nil, "", fmt.Errorf("%s: %w", address, err)
+		}
 		if err != nil {
 			cause = err
 		} else if active != nil && active.RawV1Alpha1() != nil && active.Machine().Type().IsControlPlane() {
@@ -96,5 +100,6 @@ func readControlPlane(ctx context.Context, addresses []string, credentials *tls.
 			return text, address, err
 		}
 	}
-	return nil, "", fmt.Errorf("cannot read the config of a control plane: %w", cause)
+	return nil, "", failure.New(fmt.Errorf("cannot read the config of a control plane: %w", cause),
+		"use a talosconfig with the os:admin role and the address of a control plane")
 }

@@ -23,8 +23,23 @@ var images = []struct {
 	{render.ControllerManager, []string{"cluster.controllerManager.image", "KubeControllerManagerConfig.image"}},
 	{render.Scheduler, []string{"cluster.scheduler.image", "KubeSchedulerConfig.image"}},
 	{render.Proxy, []string{"cluster.proxy.image", "KubeProxyConfig.image"}},
-	{render.Etcd, []string{"cluster.etcd.image"}},
+	{render.Etcd, []string{"cluster.etcd.image", "EtcdMemberConfig.image"}},
 	{render.CoreDNS, []string{"cluster.coreDNS.image", "KubeCoreDNSConfig.image"}},
+}
+
+// carriedFields returns the fields of the images that need no patch, although the machine has their
+// component in another form than the contract generates.
+func (b *builder) carriedFields(m *machine) (fields []string) {
+	carried := render.CarriedImages(m.Config, b.cluster.Spec.Contract)
+	declared := render.ImagesOf(m.base)
+	for _, image := range images {
+		for _, field := range image.fields {
+			if name := m.target.Text(field); name != "" && name == declared.Of(image.component) && slices.Contains(carried, image.component) {
+				fields = append(fields, field)
+			}
+		}
+	}
+	return fields
 }
 
 // notePins records and reports what must keep a machine from following cluster.yaml: a version of

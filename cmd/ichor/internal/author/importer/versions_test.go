@@ -1,6 +1,7 @@
 package importer
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -14,15 +15,65 @@ func TestBuild_NotesPinnedImages(t *testing.T) {
 	for _, c := range []struct{ contract, patch, field string }{
 		{"v1.13", "machine: {kubelet: {image: example.com/kubelet:v1.35.2}}", "machine.kubelet.image"},
 		{"v1.14", "{apiVersion: v1alpha1, kind: KubeSchedulerConfig, image: example.com/scheduler:v1.35.2}", "KubeSchedulerConfig.image"},
-		// The contract does not generate this document, so a patch has all of it.
-		{"v1.13", "machine: {install: {$patch: delete}}\n---\n{apiVersion: v1alpha1, kind: UnattendedInstallConfig, " +
-			"installer: {image: example.com/installer:v1.14.1}, provisioning: {diskSelector: {match: disk.size > 1u}}}", "UnattendedInstallConfig.installer.image"},
 	} {
 		cluster, source := newCluster(t, c.contract, "v1.14.1")
 		cluster.patch(t, c.patch, cp)
 		require.NoError(t, source.discover(t.Context(), cluster, cp, nil, false))
 		require.Contains(t, mustBuild(t, source).Notes, "a patch sets "+c.field+", so it does not follow the versions in cluster.yaml")
 	}
+}
+
+// Each case replaces what the contract generates with the other form, and has the declared version.
+func TestBuild_LeavesImagesOfTheOtherFormToIchor(t *testing.T) {
+	without := func(kinds ...string) (patch string) {
+		for _, kind := range kinds {
+			patch += "apiVersion: v1alpha1\nkind: " + kind + "\n$patch: delete\n---\n"
+		}
+		return patch
+	}
+	const volumes = "extraVolumes: [{hostPath: /var/a, mountPath: /a}]"
+	const installer = "image: 'example.com/installer:v1.15.0'"
+	for name, c := range map[string]struct{ contract, patch string }{
+		"install":          {"v1.14", without(installKind) + "machine: {install: {" + installer + ", disk: /dev/sda, extraKernelArgs: [net.ifnames=0]}}"},
+		"disk in a patch":  {"v1.15", without(installKind) + "machine: {install: {" + installer + ", disk: sda}}"},
+		"install document": {"v1.13", "machine: {install: {$patch: delete}}\n---\n{apiVersion: v1alpha1, kind: UnattendedInstallConfig, installer: {" + installer + "}, provisioning: {diskSelector: {match: disk.size > 1u}}}"},
+		"kubelet": {"v1.14", without("KubeletConfig") + "machine: {kubelet: {image: 'ghcr.io/siderolabs/kubelet:v1.35.2', extraArgs: {v: '2'}, " +
+			"extraMounts: [{source: /var/a, destination: /var/a, type: bind}]}}"},
+		"API server": {"v1.15", without("KubeAPIServerConfig", "KubeAuthenticationConfig") + "cluster: {apiServer: {image: 'registry.k8s.io/kube-apiserver:v1.35.2', " + volumes + "}}"},
+		"controller manager": {"v1.14", without("KubeControllerManagerConfig") +
+			"cluster: {controllerManager: {image: 'registry.k8s.io/kube-controller-manager:v1.35.2', " + volumes + "}}"},
+		"only an image": {"v1.14", without("KubeSchedulerConfig") + "cluster: {scheduler: {image: 'registry.k8s.io/kube-scheduler:v1.35.2'}}"},
+		"proxy":         {"v1.14", without("KubeProxyConfig") + "cluster: {proxy: {image: 'registry.k8s.io/kube-proxy:v1.35.2', extraArgs: {v: '2'}}}"},
+	} {
+		for _, kept := range []bool{false, true} {
+			cluster, source := newCluster(t, c.contract, "v1.15.0")
+			cluster.patch(t, c.patch, cp)
+			require.NoError(t, source.discover(t.Context(), cluster, cp, []string{cp}, true))
+			if kept {
+				source.Nodes[0].Layers = []Applied{{Layer: &Layer{Name: "own", Scope: Machines}, Text: []byte(c.patch)}}
+			}
+			// Build compares the configs, and renders them again with other versions.
+			fleet, err := Build(t.Context(), source, Options{Now: time.Now()})
+			require.NoError(t, err, name)
+			require.NotRegexp(t, "does not follow|generated patches replace", strings.Join(fleet.Notes, "\n"), name)
+			for _, file := range patchNames(fleet) {
+				require.NotRegexp(t, `v1\.35\.2|v1\.15\.0`, string(fleet.files[file]), name)
+			}
+		}
+	}
+}
+
+func TestBuild_PrivateConfigPinsNoStockInstaller(t *testing.T) {
+	c, source := newCluster(t, "v1.14", "v1.14.5")
+	c.patch(t, "apiVersion: v1alpha1\nkind: UnattendedInstallConfig\n$patch: delete\n---\nmachine: {install: {disk: /dev/sda, extraKernelArgs: [a=b], "+
+		"image: '"+schema.FactoryInstaller+"/"+strings.Repeat("ab", 32)+":v1.14.5'}}", cp)
+	source.Nodes = []*Node{{Hostname: "n0", Endpoint: cp, Config: c[cp].Active, TalosVersion: "v1.14.5"}}
+	defaults, err := source.Defaults()
+	require.NoError(t, err)
+	require.NoError(t, defaults.MarkUnexplained(source.Nodes[0], Known{}))
+	fleet := mustBuild(t, source)
+	require.NotContains(t, strings.Join(fleet.Notes, "\n"), "does not follow")
+	require.Contains(t, string(fleet.files["cluster.yaml"]), strings.Repeat("ab", 32))
 }
 
 // A patch that repeats this image renders the same config today, but not after an upgrade.

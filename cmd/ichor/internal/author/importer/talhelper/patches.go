@@ -10,6 +10,7 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/author/configdiff"
 	"ichor.maesh.dev/cmd/ichor/internal/author/importer"
+	"ichor.maesh.dev/talos/machineconfig/configparse"
 )
 
 // patches applies patches in talhelper's order: role, node, and global patches last.
@@ -135,6 +136,10 @@ func (n *node) apply(f file, roots []*yaml.Node) {
 		f.text = n.encode(f.at(root.Line), root)
 		patched, err := apply(n.Config, f.text)
 		if err != nil {
+			if explained := configparse.Explain(err); explained.UnknownKind {
+				n.failf(f.at(root.Line), "%v", explained)
+				return
+			}
 			n.failf(f.at(root.Line), "cannot apply the patch to %s: %s", n.Hostname, n.cause(f, err))
 			return
 		}

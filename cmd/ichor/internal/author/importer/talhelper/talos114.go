@@ -14,6 +14,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config"
 	coreconfig "github.com/siderolabs/talos/pkg/machinery/config/config"
 	"github.com/siderolabs/talos/pkg/machinery/config/container"
+	"github.com/siderolabs/talos/pkg/machinery/config/types/etcd"
 	"github.com/siderolabs/talos/pkg/machinery/config/types/v1alpha1"
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 	"go.yaml.in/yaml/v4"
@@ -63,6 +64,9 @@ func (n *node) splitCNI(f field, cni *v1alpha1.CNIConfig) {
 // checkConflicts refuses a setting that is both in the v1alpha1 document and in its own.
 func (n *node) checkConflicts() {
 	for _, document := range n.Config.Documents() {
+		if document.Kind() == etcd.EtcdMemberConfig {
+			continue // The import moves its settings to cluster.etcd.
+		}
 		if validator, ok := document.(container.V1Alpha1ConflictValidator); ok {
 			if err := validator.V1Alpha1ConflictValidate(n.Config.RawV1Alpha1()); err != nil {
 				n.failf(n.at, "the patches mix the formats of Talos %s and %s: %s: %v; move the setting to that document, or use 'ichor import cluster'",

@@ -31,9 +31,25 @@ patches:
 	talconfig += "- 'machine: {install: {legacyBIOSSupport: true}, kubelet: {extraMounts: [{destination: /var/a, type: bind, source: /var/a}]}}'"
 	plain, _, err = run(t, inMemory(t, map[string]string{"talconfig.yaml": talconfig}))
 	require.NoError(t, err)
-	for _, want := range []string{"destination: /var/a", "legacyBIOSSupport: true", "machine.kubelet.extraMounts has no equivalent", "a patch sets machine.install.image"} {
+	for _, want := range []string{"destination: /var/a", "legacyBIOSSupport: true", "machine.kubelet.extraMounts has no equivalent"} {
 		require.Contains(t, plain, want)
 	}
+	require.NotContains(t, plain, "does not follow the versions")
+}
+
+func TestImport_Talos115Documents(t *testing.T) {
+	talconfig := strings.Replace(minimal, "v1.13.6", "v1.15.0", 1) + `patches:
+- '{apiVersion: v1alpha1, kind: DiskSMARTConfig, interval: 2h}'
+- '{apiVersion: v1alpha1, kind: EtcdMemberConfig, advertisedSubnets: [10.0.0.0/24]}'
+`
+	plain, _, err := run(t, inMemory(t, map[string]string{"talconfig.yaml": talconfig}))
+	require.NoError(t, err)
+	for _, want := range []string{"talosVersion: v1.15.0", "kind: DiskSMARTConfig", "etcd:\n    advertisedSubnets:"} {
+		require.Contains(t, plain, want)
+	}
+
+	_, _, err = run(t, inMemory(t, map[string]string{"talconfig.yaml": talconfig + "- '{apiVersion: v1alpha1, kind: FutureConfig}'"}))
+	require.ErrorContains(t, err, "unknown kind FutureConfig; this Ichor reads configs up to Talos")
 }
 
 func TestImport_Talos114WithOlderPatches(t *testing.T) {
