@@ -39,7 +39,7 @@ func TestMain(m *testing.M) {
 // generateQuickBundle gives the newest contracts an ECDSA service account key. An RSA key takes
 // seconds, and the tests create about a hundred clusters. Package talos tests the RSA key.
 func generateQuickBundle(contract string) (*secretbundle.Bundle, error) {
-	if contract == "v1.13" || contract == "v1.14" {
+	if contract == "v1.13" || contract == "v1.14" || contract == "v1.15" {
 		contract = validate.StandInContract
 	}
 	return secretbundle.Generate(contract)

@@ -29,7 +29,7 @@ func newLab(t *testing.T, network string, initFlags ...string) laptop {
 	t.Parallel()
 	l := newLaptop(newWorld(t, network+".1", 1, 1))
 	l.run(0, `mkdir ~/.ssh; ssh-keygen -q -t ed25519 -N '' -f ~/.ssh/id_ed25519
-ichor init fleet --cluster prod --control-plane cp-1=`+network+`.1 --worker w-1=`+network+`.2 --approve --backup-to nas --save-config --commit `+strings.Join(initFlags, " ")+`
+ichor init fleet --cluster prod --control-plane cp-1=`+network+`.1 --worker w-1=`+network+`.2 --talos-version v1.13.6 --approve --backup-to nas --save-config --commit `+strings.Join(initFlags, " ")+`
 cd fleet; ichor apply --yes`)
 	return l
 }

@@ -44,6 +44,9 @@ func find(version string) release {
 	return release{}
 }
 
+// LatestOf returns the newest known patch of a supported version's release.
+func LatestOf(version string) string { return find(version).latest }
+
 // DefaultKubernetes returns the Kubernetes version of a new cluster.
 func DefaultKubernetes(version string) string {
 	return cmp.Or(find(version).kubernetes, find(Newest).kubernetes)

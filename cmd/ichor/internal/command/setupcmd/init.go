@@ -134,7 +134,9 @@ func runInit(ctx context.Context, a *cli.App, f *initFlags, dir string) error {
 		if machines, err = initMachines(ctx, a, f); err != nil {
 			return nil, err
 		}
-		chooseVersions(a, f, machines)
+		if err := chooseVersions(a, f, machines); err != nil {
+			return nil, err
+		}
 		f.shareInstall(machines)
 		return initFiles(a, f, keys, machines)
 	})

@@ -10,21 +10,15 @@ import (
 	"strings"
 
 	"github.com/spf13/pflag"
-	"golang.org/x/mod/semver"
 
 	"ichor.maesh.dev/cmd/ichor/internal/author/scaffold"
 	"ichor.maesh.dev/cmd/ichor/internal/command/cli"
-	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
-	"ichor.maesh.dev/talos/machineconfig/talosrelease"
 )
-
-// DefaultTalosVersion is the version of a new cluster.
-var DefaultTalosVersion = talosrelease.Latest
 
 // preset is a starting point for cluster.yaml. No cluster refers to it afterwards.
 type preset struct {
@@ -70,61 +64,6 @@ func (f *initFlags) applyPreset() error {
 		f.schedulable = p.schedulable
 	}
 	return nil
-}
-
-// checkTalosVersion refuses a Talos release that is too old to have a default Kubernetes version.
-func (f *initFlags) checkTalosVersion() error {
-	version := "v" + strings.TrimPrefix(f.talosVersion, "v")
-	if f.kubernetesVersion != "" || !semver.IsValid(version) || talosrelease.AtLeast(version, talosrelease.Oldest) {
-		return nil
-	}
-	return failure.New(fmt.Errorf("--talos-version %s is too old: Ichor supports Talos %s and later", version, talosrelease.Oldest),
-		"use a version such as "+DefaultTalosVersion)
-}
-
-// chooseVersions follows the boot images, and gives Kubernetes the default of the Talos release.
-func chooseVersions(a *cli.App, f *initFlags, machines []initMachine) {
-	if f.talosVersion == "" {
-		f.talosVersion = DefaultTalosVersion
-		if m := machineToFollow(machines); m != nil {
-			f.talosVersion = m.booted
-			if m.booted != DefaultTalosVersion {
-				fmt.Fprintf(a.Err, "Using Talos %s, which %s booted. For %s, boot every machine from that version.\n", a.Clean(m.booted), a.Clean(m.name), DefaultTalosVersion)
-			}
-		}
-	}
-	if f.untested() != "" {
-		fmt.Fprintf(a.Err, "warning: this Ichor was not tested with Talos %s; the annotation %s accepts that risk\n", f.untested(), schema.AnnotationAllowUntested)
-	}
-	f.kubernetesVersion = cmp.Or(f.kubernetesVersion, talosrelease.DefaultKubernetes("v"+strings.TrimPrefix(f.talosVersion, "v")))
-}
-
-// machineToFollow returns the machine whose Talos the cluster starts with, or nil for the default. It has the oldest
-// minor version, which would refuse a newer config, and the newest patch of that, so that no install is a downgrade.
-func machineToFollow(machines []initMachine) *initMachine {
-	usable := xslices.Filter(machines, func(m initMachine) bool {
-		return talosrelease.AtLeast(m.booted, talosrelease.Oldest) && talosrelease.AtLeast(talosrelease.Untested, semver.MajorMinor(m.booted))
-	})
-	if len(usable) == 0 {
-		return nil
-	}
-	m := slices.MinFunc(usable, func(a, b initMachine) int {
-		return cmp.Or(semver.Compare(semver.MajorMinor(a.booted), semver.MajorMinor(b.booted)), semver.Compare(b.booted, a.booted))
-	})
-	// A machine that booted from its disk runs no installer, so a newer default would start with an upgrade.
-	installs := !slices.ContainsFunc(usable, func(m initMachine) bool { return m.seen.Preinstalled == fact.Yes })
-	if installs && semver.MajorMinor(m.booted) == talosrelease.Newest && semver.Compare(m.booted, DefaultTalosVersion) <= 0 {
-		return nil
-	}
-	return &m
-}
-
-// untested returns the Talos release that the new cluster needs an annotation for, or "".
-func (f *initFlags) untested() string {
-	if semver.MajorMinor("v"+strings.TrimPrefix(f.talosVersion, "v")) != talosrelease.Untested {
-		return ""
-	}
-	return talosrelease.Untested
 }
 
 // shareInstall declares on the cluster what all machines have booted. An image in a machine's file

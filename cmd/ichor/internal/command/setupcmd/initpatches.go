@@ -65,7 +65,7 @@ func (p initPatches) decideLoadBalancers() bool {
 
 // upkeep returns a preset's settings without those that the patches set.
 func (p initPatches) upkeep(preset scaffold.Upkeep) scaffold.Upkeep {
-	if p.last(schema.RoleControlPlane, "cluster etcd extraArgs quota-backend-bytes") != nil {
+	if p.last(schema.RoleControlPlane, "cluster etcd extraArgs quota-backend-bytes", "EtcdMemberConfig extraArgs quota-backend-bytes") != nil {
 		preset.EtcdQuota = 0
 	}
 	return preset
