@@ -14,6 +14,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"ichor.maesh.dev/internal/file/userfile"
+	"ichor.maesh.dev/internal/yaml/stableyaml"
 	"ichor.maesh.dev/internal/yaml/yamllimit"
 )
 
@@ -142,5 +143,6 @@ func normalize(data []byte) ([]byte, error) {
 	default:
 		return nil, errors.New("customization.bootloader must be none, dual-boot, sd-boot or grub")
 	}
-	return yaml.Marshal(doc)
+	encoded, err := yaml.Marshal(doc)
+	return stableyaml.NormalizeSingle(encoded), err
 }
