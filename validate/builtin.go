@@ -102,7 +102,7 @@ var rulesInWords = []struct{ name, text string }{
 	{ruleRemoval, "# No patch sets a flag, feature gate or admission plugin that the Kubernetes version has removed.\n# This is " +
 		"not a CEL rule: it checks the rendered configs.\n" +
 		"# It reads extraArgs, and featureGates of the kubelet and kube-proxy, and also reports a locked gate with the other value. It knows\n" +
-		"# Kubernetes 1.29 to 1.37, and warns for other versions. It does not find misspelled names, or those of a later version.\n"},
+		"# Kubernetes 1.29 to 1.38, and warns for other versions. It does not find misspelled names, or those of a later version.\n"},
 	{ruleReservedFlag, "# No extraArgs has a flag that the machine's Talos version sets itself.\n# This is not a CEL rule: it checks the rendered configs.\n" +
 		"# It covers etcd, the kubelet, kube-proxy and the control plane's pods. Talos stores such a config, but does not start the component.\n"},
 	{ruleComponentSettings, "# containerd's settings are valid TOML, and the kubelet's have known names and types.\n" +

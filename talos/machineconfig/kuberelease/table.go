@@ -134,4 +134,19 @@ var releases = []release{
 			proxy: `boot-id-file machine-id-file`,
 		},
 	},
+	{
+		name: "v1.38",
+		gates: `AggregatedDiscoveryRemoveBetaType AllowOverwriteTerminationGracePeriodSeconds CRDValidationRatcheting
+			CustomResourceFieldSelectors DisableAllocatorDualWrite DynamicResourceAllocation ExecProbeTimeout
+			InPlacePodVerticalScaling JobManagedBy KubeletTracing MatchLabelKeysInPodAffinity MultiCIDRServiceAllocator
+			NFTablesProxyMode NodeSwap PodGroupPreemptionPolicy PodSchedulingReadiness PreferSameTrafficDistribution
+			RecoverVolumeExpansionFailure RecursiveReadOnlyMounts RelaxedEnvironmentVariableValidation
+			SeparateTaintEvictionController ServiceAccountTokenJTI ServiceAccountTokenNodeBinding
+			ServiceAccountTokenNodeBindingValidation ServiceAccountTokenPodNodeInfo SupplementalGroupsPolicy SystemdWatchdog
+			WinDSR WinOverlay WindowsHostNetwork`,
+		lockedOn: `AuthorizePodWebsocketUpgradeCreatePermission DRADeviceBindingConditions DRADeviceTaintRules DRADeviceTaints
+			DRAPartitionableDevices ExtendWebSocketsToKubelet HPAGeneration InPlacePodLevelResourcesVerticalScaling
+			PodCertificateRequest PodLevelResources PodLevelResourcesFixDefaulting PodLevelResourcesFixKubeletQOSClass
+			PortForwardWebsockets StrictIPCIDRValidation TranslateStreamCloseWebsocketRequests WatchList WatchListClient`,
+	},
 }
