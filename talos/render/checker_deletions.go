@@ -52,7 +52,7 @@ func (r *renderer) idleDeletionWarnings() (found []*Error) {
 			remedy += fmt.Sprintf(", or run 'ichor migrate %s' to make it take effect", r.cluster.Metadata.Name)
 		}
 		found = append(found, &Error{Position: d.Position,
-			Message: fmt.Sprintf("at contract %s, deleting %s %s; %s", moves.Contract, d.Field, effect, remedy)})
+			Message: fmt.Sprintf("at contract %s, deleting %s %s; %s", r.cluster.Spec.ContractVersion(), d.Field, effect, remedy)})
 	}
 	return found
 }
@@ -103,7 +103,7 @@ func (r *renderer) idleDeletionsIn(patch *loadedPatch, root *yaml.Node, earlier 
 	seen := map[string]bool{}
 	for _, m := range deletable {
 		path, key, _ := m.In(root)
-		if key == nil {
+		if key == nil || !m.MadeBy(r.cluster.Spec.ContractVersion()) {
 			continue
 		}
 		field := strings.TrimSuffix(strings.Join(path, "."), ".$patch")
@@ -159,7 +159,7 @@ func isConvertible(m moves.Move, field string) bool {
 		return true
 	}
 	required := []string{"cluster.controlPlane.endpoint", "machine.network.hostname", "machine.kubelet.credentialProviderConfig"}
-	if strings.HasSuffix(field, ".image") || slices.Contains(required, field) {
+	if strings.HasSuffix(field, ".image") && field != "cluster.etcd.image" || slices.Contains(required, field) {
 		return false
 	}
 	return field == strings.TrimSuffix(m.From, ".$patch")

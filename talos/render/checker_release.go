@@ -74,8 +74,12 @@ func (r *renderer) explainFiles(provider config.Provider, warning string) string
 	if kinds == nil || len(machinefiles.Repeated(provider)) > 0 {
 		return ""
 	}
+	contract := r.cluster.Spec.ContractVersion()
+	if !talosrelease.AtLeast(contract, moves.Contract) {
+		contract = moves.Contract
+	}
 	return fmt.Sprintf(".machine.files is deprecated; use %s instead, which 'ichor migrate %s --contract %s' writes",
-		plural.Join(kinds, "and"), r.cluster.Metadata.Name, moves.Contract)
+		plural.Join(kinds, "and"), r.cluster.Metadata.Name, contract)
 }
 
 // entryPosition returns the position of an entry of machine.files, or else of a document.

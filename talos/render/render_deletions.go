@@ -116,11 +116,11 @@ func (r *renderer) whyIneffective(provider config.Provider, deletion coreconfig.
 // keeps in the v1alpha1 document.
 func (r *renderer) documentsInOldForm() (ids []string) {
 	contract := r.cluster.Spec.ContractVersion()
-	if talosrelease.AtLeast(contract, moves.Contract) {
+	if talosrelease.AtLeast(contract, moves.Latest) {
 		return nil
 	}
 	current := r.controlPlaneDocuments(contract)
-	for id, document := range r.controlPlaneDocuments(moves.Contract) {
+	for id, document := range r.controlPlaneDocuments(moves.Latest) {
 		if current[id] == nil && hasOldForm(document.Kind()) {
 			ids = append(ids, id)
 		}

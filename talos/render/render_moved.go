@@ -35,7 +35,7 @@ func (r *renderer) firstMoved(patches []*loadedPatch, matters func(moves.Move) b
 	for _, patch := range patches {
 		for _, document := range patch.nodes {
 			for _, m := range moves.Table {
-				if path, key, _ := m.In(content(document)); key != nil && matters(m) {
+				if path, key, _ := m.In(content(document)); key != nil && m.MadeBy(r.cluster.Spec.ContractVersion()) && matters(m) {
 					place := "moved to " + strings.TrimSuffix(m.To, ".$patch")
 					if m.How == moves.False {
 						place = "must be false instead of deleted"

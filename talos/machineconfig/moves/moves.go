@@ -1,4 +1,4 @@
-// Package moves lists the settings that contract v1.14 takes out of the v1alpha1 document.
+// Package moves lists the settings that contracts v1.14 and v1.15 take out of the v1alpha1 document.
 //
 // It has only those whose old form conflicts with a document that the contract generates. Others,
 // such as machine.sysctls and machine.network.interfaces, work in either form.
@@ -11,10 +11,14 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"ichor.maesh.dev/internal/yaml/yamlnode"
+	"ichor.maesh.dev/talos/machineconfig/talosrelease"
 )
 
 // Contract is the first contract that generates the new documents.
 const Contract = "v1.14"
+
+// Latest is the last contract that moves a setting.
+const Latest = "v1.15"
 
 // Move is a field of the v1alpha1 document and its new place.
 type Move struct {
@@ -108,6 +112,15 @@ var Table = []Move{
 	{"cluster.coreDNS.disabled", "KubeCoreDNSConfig.enabled", Negate},
 	{"cluster.coreDNS.image", "KubeCoreDNSConfig.image", Copy},
 	{"cluster.discovery.$patch", "DiscoveryServiceConfig/default.$patch", Copy},
+	{"cluster.etcd.image", "EtcdMemberConfig.image", Copy},
+	{"cluster.etcd.extraArgs", "EtcdMemberConfig.extraArgs", Copy},
+	{"cluster.etcd.advertisedSubnets", "EtcdMemberConfig.advertisedSubnets", Copy},
+	{"cluster.etcd.listenSubnets", "EtcdMemberConfig.listenSubnets", Copy},
+}
+
+// MadeBy reports whether a contract has the field in its new place.
+func (m Move) MadeBy(contract string) bool {
+	return talosrelease.AtLeast(contract, Contract) && talosrelease.AtLeast(contract, talosrelease.OfKind(m.Kind()))
 }
 
 // Section is a part of the v1alpha1 document with fields that do not move. A config that has such a
@@ -140,7 +153,8 @@ func (m Move) Kind() string {
 
 // FlagStays reports whether KubeAPIServerConfig refuses a flag.
 func FlagStays(name string) bool {
-	prefixes := []string{"anonymous-auth", "oidc-", "authentication-config", "authorization-config", "authorization-mode", "authorization-webhook-"}
+	prefixes := []string{"anonymous-auth", "oidc-", "authentication-config", "authentication-token-webhook-",
+		"authorization-config", "authorization-mode", "authorization-webhook-"}
 	return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
 }
 

@@ -10,8 +10,10 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config"
 	"go.yaml.in/yaml/v4"
 
+	"ichor.maesh.dev/internal/yaml/yamlnode"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos/machineconfig/meaning"
+	"ichor.maesh.dev/talos/machineconfig/moves"
 	"ichor.maesh.dev/talos/machineconfig/talosrelease"
 )
 
@@ -22,6 +24,10 @@ var newDefaults = []struct {
 	controlPlane bool
 	document     string
 }{
+	{"v1.15", false, "# No SMART monitoring of disks.\nkind: DiskSMARTConfig\n$patch: delete"},
+	{"v1.15", false, "# Talos reserves the same memory without this document.\nkind: WorkloadResourceConfig\n$patch: delete"},
+	{"v1.15", false, "machine:\n  features:\n    trustdCheckExtKeyUsage: false # Workers accept trustd's certificates of any Talos version."},
+	{"v1.15", false, "# KubePrism checks only the port of an API server. Checking /readyz needs anonymous access to it.\nkind: KubePrismConfig\nreadinessCheck: false"},
 	{"v1.14", false, "# No workload isolation. Enabling it reboots the machine, and breaks in-tree iSCSI volumes.\nkind: SecurityProfileConfig\n$patch: delete"},
 	{"v1.14", false, "# No secure mount options for /var.\nkind: VolumeConfig\nname: EPHEMERAL\n$patch: delete"},
 	{"v1.14", false, "# No periodic trimming of file systems.\nkind: FilesystemTrimConfig\n$patch: delete"},
@@ -39,7 +45,7 @@ var newDefaults = []struct {
 
 // defaultsPatch returns the patch that turns off the defaults that the cluster's contract does not have.
 // It also sets the node masks, which the new contract validates on every machine.
-func defaultsPatch(spec schema.ClusterSpec, masks map[string]string) (*patch, error) {
+func defaultsPatch(spec schema.ClusterSpec, to string, masks map[string]string) (*patch, error) {
 	contract := spec.ContractVersion()
 	endpoint, err := url.Parse(spec.Endpoint)
 	if err != nil {
@@ -47,7 +53,7 @@ func defaultsPatch(spec schema.ClusterSpec, masks map[string]string) (*patch, er
 	}
 	p := &patch{split: true, changed: true}
 	for _, row := range newDefaults {
-		if talosrelease.AtLeast(contract, row.since) {
+		if talosrelease.AtLeast(contract, row.since) || !talosrelease.AtLeast(to, row.since) {
 			continue
 		}
 		var parsed yaml.Node
@@ -56,10 +62,18 @@ func defaultsPatch(spec schema.ClusterSpec, masks map[string]string) (*patch, er
 		}
 		from := parsed.Content[0]
 		root := p.root(documentID(&parsed), row.controlPlane)
+		if isDeletion(from) && yamlnode.Text(from, "name") == "" {
+			// It replaces what a later contract has added to the document.
+			root.Content = root.Content[:4]
+			root.Content[0].HeadComment = ""
+		}
 		for pair := range slices.Chunk(from.Content, 2) {
 			set(root, pair[0], pair[1])
 		}
 		above(root, from.Content[0].HeadComment)
+	}
+	if talosrelease.AtLeast(contract, moves.Contract) {
+		masks = nil // The contract already has these fields.
 	}
 	for _, field := range slices.Sorted(maps.Keys(masks)) {
 		size := scalar(masks[field])
@@ -67,7 +81,9 @@ func defaultsPatch(spec schema.ClusterSpec, masks map[string]string) (*patch, er
 		p.put(field, scalar(""), size)
 	}
 	for _, documents := range [][]*yaml.Node{p.documents, p.controlPlane} {
-		documents[0].HeadComment = "# Keeps the behavior of contract " + contract + ". Remove a setting to get the new default."
+		if len(documents) > 0 {
+			documents[0].HeadComment = "# Keeps the behavior of contract " + contract + ". Remove a setting to get the new default."
+		}
 	}
 	return p, nil
 }

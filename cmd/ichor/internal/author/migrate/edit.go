@@ -18,7 +18,6 @@ import (
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/internal/yaml/yamlnode"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/talos/machineconfig/moves"
 	"ichor.maesh.dev/talos/render"
 	"ichor.maesh.dev/talos/secretbundle"
 )
@@ -133,7 +132,7 @@ func (e *editor) edit() error {
 	if err := e.convertLists(); err != nil {
 		return err
 	}
-	if e.From != moves.Contract {
+	if e.From != e.To {
 		if err := e.raiseContract(file, spec); err != nil {
 			return err
 		}
@@ -149,15 +148,18 @@ func (e *editor) edit() error {
 }
 
 func (e *editor) raiseContract(file *source, spec *yaml.Node) error {
-	set(spec, scalar("contract"), scalar(moves.Contract))
-	defaults, err := defaultsPatch(e.cluster.Spec, nodeMasks(e.before))
+	set(spec, scalar("contract"), scalar(e.To))
+	defaults, err := defaultsPatch(e.cluster.Spec, e.To, nodeMasks(e.before))
 	if err != nil {
 		return err
 	}
 	// The patches come first, so that the user's own still decide.
 	ref := "patches/contract-" + e.From + ".yaml"
 	e.Defaults = path.Join(path.Dir(file.name), ref)
-	items := []*yaml.Node{mapping(scalar("file"), scalar(ref)), mapping(scalar("file"), scalar(controlPlaneFile(ref)), scalar("when"), scalar(onControlPlanes))}
+	items := []*yaml.Node{mapping(scalar("file"), scalar(ref))}
+	if len(defaults.controlPlane) > 0 {
+		items = append(items, mapping(scalar("file"), scalar(controlPlaneFile(ref)), scalar("when"), scalar(onControlPlanes)))
+	}
 	patches := ensure(spec, "patches")
 	set(patches, scalar("all"), &yaml.Node{Kind: yaml.SequenceNode})
 	all := yamlnode.Child(patches, "all")

@@ -56,8 +56,13 @@ func (f files) load(t *testing.T) *schema.Fleet {
 // migrate applies the plan to the files, unless it is refused.
 func (f files) migrate(t *testing.T) (*Plan, error) {
 	t.Helper()
+	return f.migrateTo(t, "v1.14")
+}
+
+func (f files) migrateTo(t *testing.T, contract string) (*Plan, error) {
+	t.Helper()
 	fleet := f.load(t)
-	plan, err := Prepare(fleet, fleet.Cluster("prod"), key.Identities)
+	plan, err := Prepare(fleet, fleet.Cluster("prod"), contract, key.Identities)
 	if err != nil {
 		return nil, err
 	}

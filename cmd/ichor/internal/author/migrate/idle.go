@@ -12,7 +12,7 @@ import (
 // that cannot be converted.
 func (e *editor) noteIdleDeletions() error {
 	e.idle = map[string][]render.IdleDeletion{}
-	if e.From != moves.Contract {
+	if e.From != e.To {
 		return nil
 	}
 	for _, m := range e.fleet.MachinesOf(e.cluster.Metadata.Name) {
@@ -23,7 +23,7 @@ func (e *editor) noteIdleDeletions() error {
 		machine := m.Metadata.Name
 		for _, d := range layers.IdleDeletions() {
 			if !d.Convertible {
-				return refuseDeletion(d)
+				return e.refuseDeletion(d)
 			}
 			e.idle[machine] = append(e.idle[machine], d)
 			note(&e.Differences, atDeletion(d, "the deletion in "+d.Field+" takes effect from now on").Error(), machine)
@@ -39,7 +39,7 @@ func (e *editor) checkDeletionsConverted() error {
 		for _, d := range e.idle[machine.Metadata.Name] {
 			for _, m := range moves.Table {
 				if strings.TrimSuffix(m.From, ".$patch") == d.Field && e.skip(m) {
-					return refuseDeletion(d)
+					return e.refuseDeletion(d)
 				}
 			}
 		}
@@ -51,7 +51,7 @@ func atDeletion(d render.IdleDeletion, message string) error {
 	return &render.Error{Position: d.Position, Message: message}
 }
 
-func refuseDeletion(d render.IdleDeletion) error {
-	return failure.Refuse(atDeletion(d, "cannot convert the deletion of "+d.Field+", which does not reach the documents of contract "+moves.Contract),
+func (e *editor) refuseDeletion(d render.IdleDeletion) error {
+	return failure.Refuse(atDeletion(d, "cannot convert the deletion of "+d.Field+", which does not reach the documents of contract "+e.To),
 		"nothing was changed; "+d.Removal()+", and run the command again")
 }

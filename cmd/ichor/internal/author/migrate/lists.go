@@ -36,11 +36,14 @@ func (e *editor) survey() error {
 
 // skip reports whether a field keeps its old form.
 func (e *editor) skip(m moves.Move) bool {
-	if e.onlyFiles {
+	if e.onlyFiles || !m.MadeBy(e.To) {
 		return true
 	}
+	if e.From != e.To {
+		return m.MadeBy(e.From) // The patches are valid, so what has the old form now can keep it.
+	}
 	// At the new contract, deleting a document is a valid way to use its old section.
-	return e.From == moves.Contract && slices.ContainsFunc(moves.Sections, func(s moves.Section) bool {
+	return slices.ContainsFunc(moves.Sections, func(s moves.Section) bool {
 		return e.deleted[s.Kinds[0]] && e.deleted[m.Kind()] && strings.HasPrefix(m.From, s.Path+".")
 	})
 }

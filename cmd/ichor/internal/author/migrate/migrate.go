@@ -1,4 +1,4 @@
-// Package migrate converts a cluster's patches to the documents of contract v1.14, and verifies that
+// Package migrate converts a cluster's patches to the documents of a newer contract, and verifies that
 // each machine's config keeps its meaning.
 package migrate
 
@@ -17,15 +17,14 @@ import (
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos/bundles"
-	"ichor.maesh.dev/talos/machineconfig/moves"
 	"ichor.maesh.dev/talos/machineconfig/talosrelease"
 	"ichor.maesh.dev/talos/secretbundle"
 )
 
 // Plan is a verified migration that is not yet written.
 type Plan struct {
-	// From is the cluster's current contract.
-	From string
+	// From is the cluster's current contract, and To the one after the migration.
+	From, To string
 	// Files is empty if there is nothing to convert.
 	Files []File
 	// Defaults is the patch that turns off the new defaults, or "" if the contract stays.
@@ -50,13 +49,14 @@ type File struct {
 	Data, Old []byte
 }
 
-// Prepare plans the migration of a cluster to [moves.Contract]. It writes nothing.
-func Prepare(fleet *schema.Fleet, cluster *schema.TalosCluster, identities *sealed.Identities) (*Plan, error) {
+// Prepare plans the migration of a cluster to a contract from v1.14 on, which may be
+// its current one. It writes nothing.
+func Prepare(fleet *schema.Fleet, cluster *schema.TalosCluster, contract string, identities *sealed.Identities) (*Plan, error) {
 	// An unreadable object may be a machine of this cluster, or share one of its patches.
 	if len(fleet.Broken) > 0 {
 		return nil, failure.Refuse(errors.New("the fleet has objects that cannot be read"), "run 'ichor validate' and fix them")
 	}
-	if err := checkVersions(fleet, cluster); err != nil {
+	if err := checkVersions(fleet, cluster, contract); err != nil {
 		return nil, err
 	}
 	bundle, err := bundles.Open(fleet, cluster, identities)
@@ -64,7 +64,7 @@ func Prepare(fleet *schema.Fleet, cluster *schema.TalosCluster, identities *seal
 		return nil, err
 	}
 	e := &editor{fleet: fleet, cluster: cluster, identities: identities, bundle: bundle}
-	if err := e.prepare(); err != nil {
+	if err := e.prepare(contract); err != nil {
 		return nil, err
 	}
 	if len(e.Files) == 0 && e.invalid != nil {
@@ -74,25 +74,25 @@ func Prepare(fleet *schema.Fleet, cluster *schema.TalosCluster, identities *seal
 }
 
 // PrepareNew plans the conversion of the unencrypted patches of a new cluster that has
-// [moves.Contract]. If there is nothing to convert, it does not report an invalid config.
+// contract v1.14 or a later one. If there is nothing to convert, it does not report an invalid config.
 func PrepareNew(fleet *schema.Fleet, cluster *schema.TalosCluster, bundle *secretbundle.Bundle) (*Plan, error) {
 	e := &editor{fleet: fleet, cluster: cluster, bundle: bundle}
-	if err := e.prepare(); err != nil {
+	if err := e.prepare(cluster.Spec.ContractVersion()); err != nil {
 		return nil, err
 	}
 	return e.Plan, nil
 }
 
-func (e *editor) prepare() error {
+func (e *editor) prepare(contract string) error {
 	e.sources = map[string]*source{}
 	e.converted = map[string]*patch{}
 	e.before, e.invalid = e.renderAll(e.fleet)
-	e.Plan = &Plan{From: e.cluster.Spec.ContractVersion(), Repaired: e.invalid != nil}
+	e.Plan = &Plan{From: e.cluster.Spec.ContractVersion(), To: contract, Repaired: e.invalid != nil}
 	if err := e.noteIdleDeletions(); err != nil {
 		return err
 	}
-	e.onlyFiles = !e.Repaired && e.From == moves.Contract && len(e.idle) == 0
-	if e.Repaired && e.From != moves.Contract {
+	e.onlyFiles = !e.Repaired && e.From == e.To && len(e.idle) == 0
+	if e.Repaired && e.From != e.To {
 		return failure.Refuse(e.invalid, "fix this at the current contract first")
 	}
 	if err := e.edit(); err != nil || len(e.Files) == 0 {
@@ -102,14 +102,14 @@ func (e *editor) prepare() error {
 	return e.verify()
 }
 
-func checkVersions(fleet *schema.Fleet, cluster *schema.TalosCluster) error {
+func checkVersions(fleet *schema.Fleet, cluster *schema.TalosCluster, contract string) error {
 	versions := [][2]string{{cluster.Metadata.Name, cluster.Spec.TalosVersion}}
 	for _, m := range fleet.MachinesOf(cluster.Metadata.Name) {
 		versions = append(versions, [2]string{m.Metadata.Name, cluster.Spec.Target(m.Spec).Version})
 	}
 	for _, v := range versions {
-		if !talosrelease.AtLeast(v[1], moves.Contract) {
-			return failure.Refuse(fmt.Errorf("%s has talosVersion %s, but contract %s needs Talos %[3]s", v[0], v[1], moves.Contract),
+		if !talosrelease.AtLeast(v[1], contract) {
+			return failure.Refuse(fmt.Errorf("%s has talosVersion %s, but contract %s needs Talos %[3]s", v[0], v[1], contract),
 				"upgrade Talos at the current contract, and migrate once every machine runs it")
 		}
 	}

@@ -39,6 +39,12 @@ func inOldForm(c config.Provider, s scheduling) (config.Provider, error) {
 		key := yamlnode.Text(root, "issuer", "privateKey")
 		old.put("cluster.serviceAccount.key", scalar(""), quoted(base64.StdEncoding.EncodeToString([]byte(key))))
 	}
+	for _, root := range roots["EtcdCAConfig"] {
+		replaced["EtcdCAConfig"] = true
+		for from, to := range map[string]string{"cert": "cluster.etcd.ca.crt", "key": "cluster.etcd.ca.key"} {
+			old.put(to, scalar(""), quoted(base64.StdEncoding.EncodeToString([]byte(yamlnode.Text(root, "issuingCA", from)))))
+		}
+	}
 	for _, m := range moves.Table {
 		if m.Kind() == "" || strings.HasSuffix(m.From, "$patch") {
 			continue

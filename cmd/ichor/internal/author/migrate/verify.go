@@ -144,7 +144,7 @@ func (e *editor) compare(migrated *schema.Fleet, m *schema.TalosMachine, after c
 		}
 	}
 	_, fields, _ := meaning.NeedsReboot(before, after)
-	if fields = machinefiles.WithoutLive(fields, moves.Contract, before, after); len(fields) > 0 {
+	if fields = machinefiles.WithoutLive(fields, e.To, before, after); len(fields) > 0 {
 		note(&e.Differences, "the machine reboots for "+plural.Join(fields, "and"), machine)
 	}
 	return was.Differences(is), e.checkRepeats(machine, before)

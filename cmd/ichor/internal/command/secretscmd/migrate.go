@@ -2,6 +2,7 @@ package secretscmd
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -10,7 +11,9 @@ import (
 	"ichor.maesh.dev/internal/helper/failure"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/reconcile/setup"
+	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos/machineconfig/moves"
+	"ichor.maesh.dev/talos/machineconfig/talosrelease"
 )
 
 type migrateFlags struct {
@@ -23,20 +26,20 @@ func MigrateCommand(a *cli.App) *cobra.Command {
 	f := &migrateFlags{}
 	cmd := &cobra.Command{
 		Use:   "migrate CLUSTER",
-		Short: "Convert a cluster's patches to the documents of contract v1.14",
-		Long: `Rewrites the patches of a cluster for contract v1.14, sets spec.contract, and adds patches that turn
-off the new defaults. It writes nothing unless each machine's config means the same as before, apart
-from the differences that it lists. It edits files and contacts no machine.
+		Short: "Convert a cluster's patches to the documents of a newer contract",
+		Long: `Rewrites the patches of a cluster for contract v1.14 or v1.15, sets spec.contract, and adds patches
+that turn off the new defaults. It writes nothing unless each machine's config means the same as
+before, apart from the differences that it lists. It edits files and contacts no machine.
 
 If the cluster already has that contract, it converts the patches that use the old form.`,
-		Example: `  ichor migrate prod --contract v1.14 --age-identity key.txt
+		Example: `  ichor migrate prod --contract v1.15 --age-identity key.txt
   ichor migrate prod --age-identity key.txt`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error { return runMigrate(a, f, args[0]) },
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&f.fleet, "fleet", ".", "checkout of the fleet repository")
-	flags.StringVar(&f.contract, "contract", "", "the new contract, which must be v1.14 (default: the cluster's)")
+	flags.StringVar(&f.contract, "contract", "", "the new contract, v1.14 or v1.15 (default: the cluster's)")
 	flags.StringSliceVar(&f.identities, "age-identity", nil, "age identity or SSH key file that decrypts secrets (may be repeated)")
 	flags.BoolVar(&f.dryRun, "dry-run", false, "list the files and differences, but write nothing")
 	return cmd
@@ -47,17 +50,15 @@ func runMigrate(a *cli.App, f *migrateFlags, name string) error {
 	if err != nil {
 		return err
 	}
-	if current := cluster.Spec.ContractVersion(); f.contract == "" && current != moves.Contract {
-		return failure.New(fmt.Errorf("%s has contract %s", name, current), "pass --contract "+moves.Contract+" to raise it")
-	}
-	if f.contract != "" && f.contract != moves.Contract {
-		return failure.New(fmt.Errorf("cannot migrate to contract %q", f.contract), "pass --contract "+moves.Contract)
+	contract, err := targetContract(cluster, f.contract)
+	if err != nil {
+		return err
 	}
 	identities, err := setup.LoadIdentities(f.identities)
 	if err != nil {
 		return err
 	}
-	plan, err := migrate.Prepare(fleet, cluster, identities)
+	plan, err := migrate.Prepare(fleet, cluster, contract, identities)
 	if err != nil {
 		return err
 	}
@@ -72,6 +73,26 @@ func runMigrate(a *cli.App, f *migrateFlags, name string) error {
 	}
 	printMigration(a, plan, f.dryRun)
 	return nil
+}
+
+// targetContract checks the flag, which may be empty.
+func targetContract(cluster *schema.TalosCluster, flag string) (string, error) {
+	name, current := cluster.Metadata.Name, cluster.Spec.ContractVersion()
+	suggested := moves.Latest
+	if !talosrelease.AtLeast(cluster.Spec.TalosVersion, moves.Latest) {
+		suggested = moves.Contract
+	}
+	switch {
+	case flag == "" && talosrelease.AtLeast(current, moves.Contract):
+		return current, nil
+	case flag == "":
+		return "", failure.New(fmt.Errorf("%s has contract %s", name, current), "pass --contract "+suggested+" to raise it")
+	case flag != moves.Contract && flag != moves.Latest:
+		return "", failure.New(fmt.Errorf("cannot migrate to contract %q", flag), "pass --contract "+suggested)
+	case !talosrelease.AtLeast(flag, current):
+		return "", failure.New(fmt.Errorf("%s already has contract %s, and cannot migrate to an older one", name, current), "omit --contract")
+	}
+	return flag, nil
 }
 
 func printMigration(a *cli.App, plan *migrate.Plan, dryRun bool) {
@@ -100,7 +121,8 @@ func printMigration(a *cli.App, plan *migrate.Plan, dryRun bool) {
 		printNotes(a, plan.Kept)
 	}
 	if plan.Defaults != "" {
-		fmt.Fprintln(a.Out, "\nEvery machine must run Talos 1.14 before you merge this. Older versions cannot read the new configs,\nso a machine that has one cannot be downgraded.")
+		fmt.Fprintf(a.Out, "\nEvery machine must run Talos %s before you merge this. Older versions cannot read the new configs,\n"+
+			"so a machine that has one cannot be downgraded.\n", strings.TrimPrefix(plan.To, "v"))
 	}
 	fmt.Fprintln(a.Out, "\n"+next)
 }
