@@ -326,6 +326,7 @@ func (c *configs) gather() Rendering {
 		groups.doubt = noDoubt
 	}
 	checkNodeNames(rendered)
+	checkControlPlaneNeeds(rendered)
 	c.checkFirewalls(&groups)
 	checkSchematicsUsed(withSchematic)
 	result.Findings = slices.Concat(groups.findings(), xslices.Map(deadFields, (*fieldUse).finding), c.unmatchedDeletions())

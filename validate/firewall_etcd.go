@@ -29,6 +29,6 @@ func (c *configs) checkEtcdJoin(groups *findingGroups, cluster *schema.TalosClus
 	for _, n := range controlPlanes {
 		groups.add(c.fleet.Machines[n], ruleEtcdJoin, severity, place(&cluster.Source, "spec.patches"), problem+
 			", and without discovery they learn no other; set the control planes' nodeIP.validSubnets to etcd's subnets, "+
-			"list both networks in cluster.etcd.listenSubnets, or enable the discovery service")
+			"list both networks in etcd's listenSubnets, or enable the discovery service")
 	}
 }

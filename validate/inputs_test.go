@@ -48,6 +48,7 @@ func TestRenderChange_OrdinaryInputs(t *testing.T) {
 	inline := func(patch string) input { return input{worker: "  patches: [{inline: " + patch + "}]\n"} }
 	patch := func(text string) input { return input{patch: text} }
 	talos114 := []string{"v1.13.6", "v1.14.1\n  contract: v1.14"}
+	talos115 := []string{"v1.13.6", "v1.15.0\n  contract: v1.15"}
 	controlPlanes := []string{"    all:", "    controlPlane:"}
 	for name, test := range map[string]struct {
 		input
@@ -74,7 +75,10 @@ func TestRenderChange_OrdinaryInputs(t *testing.T) {
 		"kind of v1.10":           {input{patch: document + "EthernetConfig\nname: eth0", cluster: []string{"v1.13.6", "v1.10.5\n  contract: v1.10"}}, ""},
 		"deleted installer":       {patch("machine: {install: {image: {$patch: delete}}}"), "^patch.yaml:1:11: error: component-image: .*no installer image"},
 		"replaced installer":      {input{patch: document + "UnattendedInstallConfig\n$patch: delete\n---\nmachine: {install: {disk: /dev/sda}}", cluster: talos114}, ""},
-		"reset disk selector":     {input{patch: document + "UnattendedInstallConfig\nreboot: false", cluster: talos114}, "^patch.yaml:1:1: error: config: .*repeat provisioning.diskSelector"},
+		"kept disk selector":      {input{patch: document + "UnattendedInstallConfig\nreboot: false", cluster: talos114}, ""},
+		"private readyz":          {input{patch: document + "KubeAuthenticationConfig\nconfiguration: {anonymous: {enabled: false}}", cluster: append(controlPlanes, talos115...)}, "error: component-settings: .*KubePrism would use no API server"},
+		"trustd too old":          {input{worker: "  talosVersion: v1.15.0\n  patches: [{inline: {machine: {features: {trustdCheckExtKeyUsage: true}}}}]\n", cluster: talos114}, "error: document-version: w-1: .*every control plane"},
+		"contract v1.15":          {input{cluster: talos115}, ""},
 		"file without op":         {patch("machine: {files: [{path: /var/a, content: a}]}"), "error: machine-files"},
 		"worker taint":            {inline("{machine: {nodeTaints: {a: 'b:NoSchedule'}}}"), "error: node-restriction"},
 		"one hostname":            {patch(document + "HostnameConfig\nauto: 'off'\nhostname: node"), "^patch.yaml:4:11: error: unique-hostname: cp-1 and w-1"},

@@ -2,7 +2,6 @@ package validate
 
 import (
 	"fmt"
-	"slices"
 
 	"cel.dev/cel-go/cel"
 	"cel.dev/cel-go/common/types"
@@ -110,9 +109,6 @@ func releaseFunctions(known releases) []cel.EnvOption {
 				release, err := releaseOf(string(s))
 				if err != nil {
 					return types.WrapErr(err)
-				}
-				if release == talosrelease.Untested { // This is the range of talosrelease.CheckKubernetes.
-					return list(slices.Concat(known.kubernetes[talosrelease.Newest][1:], []string{talosrelease.UntestedKubernetes}))
 				}
 				return list(known.kubernetes[release])
 			}))),

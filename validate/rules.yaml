@@ -185,7 +185,7 @@ spec:
       : "%s cannot run Talos %s: this ichor supports %s to %s; use one of those"
         .format([self.metadata.name, self.spec.talosVersion, 'v1.11', talosReleases()[talosReleases().size() - 1]])
 
-  # The Talos version must support the Kubernetes version.
+  # The Talos version must support the Kubernetes version. The range of an untested Talos version is unknown, and not checked.
   - name: kubernetes-version
     scope: cluster
     field: spec.kubernetesVersion
@@ -196,7 +196,7 @@ spec:
         "%s cannot run Kubernetes %s on Talos %s, which supports %s to %s; set spec.kubernetesVersion to one of those%s"
         .format([self.metadata.name, self.spec.kubernetesVersion, self.spec.talosVersion, taken[0], taken[taken.size() - 1],
           semver(self.spec.kubernetesVersion).isGreaterThan(semver(taken[taken.size() - 1] + '.0'))
-          ? (release(self.spec.talosVersion) == untestedRelease() ? ', or use a newer ichor' : ', or upgrade Talos first') : '']))
+          ? ', or upgrade Talos first' : '']))
 
   # The contract must not be newer than the Talos version. An older Talos may reject or ignore newer fields.
   - name: contract-version

@@ -19,7 +19,7 @@ func TestUntestedTalos(t *testing.T) {
 	kubernetes := known.kubernetes[talosrelease.Newest]
 	versions := strings.NewReplacer("OLDER", talosrelease.Offset(talosrelease.Newest, -1), "NEWEST", talosrelease.Newest,
 		"NEXT", talosrelease.Untested, "LATER", talosrelease.Offset(talosrelease.Untested, 1),
-		"DROPPED", kubernetes[0], "ADDED", talosrelease.Offset(kubernetes[len(kubernetes)-1], 1), "UNKNOWN", talosrelease.Offset(kubernetes[len(kubernetes)-1], 2))
+		"OLDEST", kubernetes[0], "ADDED", talosrelease.Offset(kubernetes[len(kubernetes)-1], 1))
 	const warning = "warning talos-untested"
 	for name, test := range map[string]struct{ old, proposed, want string }{
 		"allowed":             {"talos=NEWEST.1", "talos=NEXT.0 allow-untested=NEXT", warning},
@@ -31,9 +31,8 @@ func TestUntestedTalos(t *testing.T) {
 		"two versions ahead":  {"", "talos=LATER.0 allow-untested=LATER", "error talos-version"},
 		"annotated machine":   {"", "talos=NEWEST.1\nmachine prod/w-1 talos=NEXT.0 allow-untested=NEXT", "error talos-version, error misplaced-annotation"},
 		"skipped version":     {"talos=OLDER.1", "talos=NEXT.0 allow-untested=NEXT", "error talos-upgrade, " + warning},
-		"dropped Kubernetes":  {"", "talos=NEXT.0 allow-untested=NEXT kubernetes=DROPPED.0", "error kubernetes-version, " + warning},
+		"oldest Kubernetes":   {"", "talos=NEXT.0 allow-untested=NEXT kubernetes=OLDEST.0", warning},
 		"next Kubernetes":     {"", "talos=NEXT.0 allow-untested=NEXT kubernetes=ADDED.0", warning},
-		"unknown Kubernetes":  {"", "talos=NEXT.0 allow-untested=NEXT kubernetes=UNKNOWN.0", "error kubernetes-version, " + warning},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var old *schema.Fleet
@@ -48,7 +47,7 @@ func TestUntestedTalos(t *testing.T) {
 			require.ElementsMatch(t, strings.FieldsFunc(strings.ReplaceAll(test.want, ", ", ","), func(r rune) bool { return r == ',' }), got)
 		})
 	}
-	for n, release := range kubernetes {
-		require.Equal(t, n > 0, talosrelease.CheckKubernetes(talosrelease.Untested+".0", release+".0") == nil, "the agent agrees on %s", release)
+	for _, release := range kubernetes {
+		require.NoError(t, talosrelease.CheckKubernetes(talosrelease.Untested+".0", release+".0"), "the agent agrees on %s", release)
 	}
 }

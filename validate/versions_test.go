@@ -84,10 +84,10 @@ func TestUpgrades(t *testing.T) {
 // What a finding about versions says is enough to go on.
 func TestVersionsAreNamedWithTheNextOne(t *testing.T) {
 	for _, c := range []struct{ old, proposed, want string }{
-		{"-", "cluster prod talos=v1.15.0",
-			"prod cannot run Talos v1.15.0: this ichor supports v1.11 to v1.14; use a newer ichor, or accept the risk with the annotation ichor.maesh.dev/allow-untested: v1.15"},
 		{"-", "cluster prod talos=v1.16.0",
-			"prod cannot run Talos v1.16.0: this ichor supports v1.11 to v1.14; use a newer ichor, or a v1.14 version"},
+			"prod cannot run Talos v1.16.0: this ichor supports v1.11 to v1.15; use a newer ichor, or accept the risk with the annotation ichor.maesh.dev/allow-untested: v1.16"},
+		{"-", "cluster prod talos=v1.17.0",
+			"prod cannot run Talos v1.17.0: this ichor supports v1.11 to v1.15; use a newer ichor, or a v1.15 version"},
 		{"-", "cluster prod talos=v1.1.0 contract=v1.1",
 			"prod cannot run Talos v1.1.0: this ichor supports v1.11 to v1.14; use one of those"},
 		{"-", "cluster prod kubernetes=v1.37.1",
@@ -128,8 +128,8 @@ func TestReleasesAreThoseOfTheMachinery(t *testing.T) {
 	known, err := knownReleases()
 	require.NoError(t, err)
 	require.Equal(t, "v1.2", known.talos[0])
-	require.Equal(t, "v1.14", known.talos[len(known.talos)-1])
-	require.Len(t, known.talos, 13)
+	require.Equal(t, "v1.15", known.talos[len(known.talos)-1])
+	require.Len(t, known.talos, 14)
 	for minor := range 20 {
 		talos := fmt.Sprintf("v1.%d", minor)
 		target, err := talosVersion(talos + ".3")
@@ -154,7 +154,7 @@ func TestWhatTalosHasAgainstAnUpgrade(t *testing.T) {
 		{"v1.12.4", "v1.13.6", ""},
 		{"v1.10.4", "v1.13.6", "host version 1.10.4 is too old to upgrade to Talos 1.13.6"},
 		{"v1.15.0", "v1.13.6", "host version 1.15.0 is too new to downgrade to Talos 1.13.6"},
-		{"v1.13.0", "v1.15.0", "upgrades to version 1.15.0 are not supported"},
+		{"v1.13.0", "v1.16.0", "upgrades to version 1.16.0 are not supported"},
 	} {
 		got, err := upgradeProblem(c.from, c.to)
 		require.NoError(t, err)

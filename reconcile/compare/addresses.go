@@ -12,7 +12,7 @@ import (
 )
 
 // addressSources start the names of the settings that can give a machine another address or link.
-var addressSources = []string{"machine.network", "Link", "Bond", "Bridge", "Dummy", "Veth", "VLAN", "VRF", "DHCP", "Wireguard",
+var addressSources = []string{"machine.network", "Link", "Bond", "Bridge", "Dummy", "Veth", "VLAN", "MacVLAN", "VXLAN", "VRF", "DHCP", "Wireguard",
 	"KubeSpan", "SideroLink", "Layer2VIP", "HCloudVIP", "ExtensionService"}
 
 func changesAddresses(c meaning.Change) bool {
@@ -24,7 +24,7 @@ func changesTime(c meaning.Change) bool {
 }
 
 func changesEtcdProcess(c meaning.Change) bool {
-	return strings.HasPrefix(c.Setting, "EtcdMemberConfig.extraArgs") || c.Setting == "EtcdMemberConfig.image"
+	return strings.HasPrefix(c.Setting, "cluster.etcd.extraArgs") || c.Setting == "cluster.etcd.image"
 }
 
 // changesPathToRegistry includes the time, because a wrong clock makes certificates invalid.

@@ -102,6 +102,11 @@ func (r *resolver) documents(c config.Config) {
 		case config.NetworkVLANConfig:
 			r.created[link.Name()] = []string{typed.ParentLink()}
 			r.vlans = append(r.vlans, link.Name())
+		case config.NetworkMacVLANConfig:
+			r.created[link.Name()] = []string{typed.Parent()}
+		case config.NetworkVXLANConfig:
+			r.created[link.Name()] = []string{typed.Parent()}
+			r.vlans = append(r.vlans, link.Name())
 		case config.NetworkVethConfig:
 			r.created[link.Name()], r.created[typed.Peer().Name()] = nil, nil
 		case interface{ Links() []string }:

@@ -59,6 +59,10 @@ type Settings struct {
 	// Ingress is the firewall, and FirewallAt the position of its last document in a patch.
 	Ingress    ingress.Host
 	FirewallAt schema.Position
+	// ProbesReadyz is set if KubePrism asks for /readyz, and RefusesReadyz if the machine's API server needs credentials for it.
+	ProbesReadyz, RefusesReadyz bool
+	// ChecksTrustd is set if a worker accepts only the trustd certificates of Talos 1.15 and later.
+	ChecksTrustd bool
 
 	flags  []talosrelease.Flag
 	hidden encryptedValues
@@ -104,7 +108,12 @@ func (r *renderer) settings(rendered *Rendered) *Settings {
 	if server := provider.K8sAPIServerConfig(); server != nil && r.machine.Spec.Role == schema.RoleControlPlane {
 		s.APIPort, s.VirtualIPs = server.APIPort(), addressing.VirtualIPs(provider)
 		s.WrongSizes = wrongSizes(provider)
+		s.RefusesReadyz = refusesReadyz(provider)
 	}
+	if prism := provider.K8sKubePrismConfig(); prism != nil {
+		s.ProbesReadyz = prism.ReadinessCheckEnabled()
+	}
+	s.ChecksTrustd = r.machine.Spec.Role == schema.RoleWorker && provider.Machine().Features().TrustdCheckExtKeyUsageEnabled()
 	s.SelectsNodeIP = selectsNodeIP(provider)
 	if network := provider.K8sNetworkConfig(); network != nil {
 		for _, subnet := range network.PodCIDRs() {

@@ -132,7 +132,7 @@ func TestDiff_HidesActiveValuesOfTypedDocuments(t *testing.T) {
 
 func TestCleartextSearch_FindsBundleDocuments(t *testing.T) {
 	var kinds []string
-	for _, document := range renderMachine(t, clusterOn114("v1.14"), testMachine("cp-1"), Options{}).Config.Documents() {
+	for _, document := range renderMachine(t, clusterOn115("v1.15"), testMachine("cp-1"), Options{}).Config.Documents() {
 		text, err := yaml.Marshal(document)
 		require.NoError(t, err)
 		if len(cleartext.Search(text)) > 0 {

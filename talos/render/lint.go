@@ -115,8 +115,8 @@ func (r *renderer) lint(ref patchRef) (found Lint) {
 			continue
 		}
 		kind := kindOf(root)
-		// checkKinds rejects the kinds of v1.14, which no older fleet can have.
-		if needs := talosrelease.Introduced(kind); needs != "v1.14" && !talosrelease.AtLeast(r.target().Version, needs) {
+		// checkKinds rejects the kinds of v1.14 and later, which no older fleet can have.
+		if needs := talosrelease.Introduced(kind); !talosrelease.AtLeast(needs, "v1.14") && !talosrelease.AtLeast(r.target().Version, needs) {
 			report(&found.Kinds, root, fmt.Sprintf("%s needs Talos %s or later; upgrade first, or remove the document", kind, needs))
 		}
 		found.Retyped = append(found.Retyped, retyped(ref.source, ref.field+".inline", func(keys []string) bool {

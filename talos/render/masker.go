@@ -133,7 +133,11 @@ func (m *masker) walk(node, shadow *yaml.Node, keys []string, from origin) {
 		besideSecret := from != plainFiles && sealed.MayHaveCutSecret(node, true)
 		for n := 0; n+1 < len(node.Content); n += 2 {
 			key := node.Content[n].Value
-			m.key(node.Content[n], node.Content[n+1], keys, from, besideSecret)
+			if isRedacted(shadow.Content[n].Value) { // The paths of a secret volume are secret too.
+				m.hideSecret(node.Content[n], from)
+			} else {
+				m.key(node.Content[n], node.Content[n+1], keys, from, besideSecret)
+			}
 			if len(keys) == 0 && (key == "apiVersion" || key == "kind") {
 				continue
 			}

@@ -10,6 +10,7 @@ import (
 
 	siderox509 "github.com/siderolabs/crypto/x509"
 	"github.com/siderolabs/talos/pkg/machinery/config"
+	etcdconfig "github.com/siderolabs/talos/pkg/machinery/config/types/etcd"
 	k8sconfig "github.com/siderolabs/talos/pkg/machinery/config/types/k8s"
 	"github.com/siderolabs/talos/pkg/machinery/config/types/v1alpha1"
 	"go.yaml.in/yaml/v4"
@@ -72,6 +73,8 @@ func ownedDocumentProblem(patch *loadedPatch, root *yaml.Node) error {
 				return patch.problem(spotOf(key), fmt.Errorf(refusal, "the key of "+kind, "the secrets bundle"))
 			}
 		}
+	case kind == etcdconfig.EtcdMemberConfig && isDeletion(root):
+		return patch.problem(spotOf(root), errors.New("a patch may not delete EtcdMemberConfig, because Talos would stop etcd"))
 	case kind == k8sconfig.KubeNodeConfig:
 		if key, _ := locate(root, []string{"annotations", AnnotationState}); key != nil {
 			return patch.problem(spotOf(key), fmt.Errorf(refusal, "the annotation "+AnnotationState, "the agent"))

@@ -24,6 +24,8 @@ var clashes = []struct{ complaint, kind, field, message string }{
 	{"extraKernelArgs and install.grubUseUKICmdline", "", "machine.install.extraKernelArgs",
 		"the machine takes its kernel arguments from its image; move machine.install.extraKernelArgs to " +
 			"customization.extraKernelArgs of a schematic, and " + schematic.Declare},
+	{"etcd config is already set", "EtcdMemberConfig", "kind",
+		"the config has etcd's settings in cluster.etcd; set them there, or first raise the contract to v1.15 with 'ichor migrate'"},
 	{"static hostname is already set", "", "machine.network.hostname",
 		"static hostname is already set in v1alpha1 config, beside a HostnameConfig; remove machine.network.hostname, and " + useSpecHostname},
 	{"stable hostname is already set", "", "machine.features.stableHostname",

@@ -368,7 +368,7 @@ func TestAConfigThatTalosWouldRefuseIsRefused(t *testing.T) {
 		"a bad label":       {func(_ *schema.TalosCluster, m *schema.TalosMachine) { m.Spec.Labels = map[string]string{"-": "x"} }, "label"},
 		"an unknown CNI":    {func(c *schema.TalosCluster, _ *schema.TalosMachine) { c.Spec.Network.CNI = "cilium" }, `unknown cni "cilium"`},
 		"an endpoint":       {func(c *schema.TalosCluster, _ *schema.TalosMachine) { c.Spec.Endpoint = "10.0.0.10" }, "is not a Kubernetes API URL"},
-		"a newer contract":  {func(c *schema.TalosCluster, _ *schema.TalosMachine) { c.Spec.Contract = "v1.99" }, "the newest supported contract is v1.14"},
+		"a newer contract":  {func(c *schema.TalosCluster, _ *schema.TalosMachine) { c.Spec.Contract = "v1.99" }, "the newest supported contract is v1.15"},
 		"a role":            {func(_ *schema.TalosCluster, m *schema.TalosMachine) { m.Spec.Role = "etcd" }, `unknown role "etcd"`},
 		"a second hostname": {func(_ *schema.TalosCluster, m *schema.TalosMachine) {
 			m.Spec.Hostname = "cp-1"

@@ -23,6 +23,7 @@ func (r *renderer) validate(provider config.Provider, mode validation.RuntimeMod
 	if err != nil {
 		problems = sentences(err)
 	}
+	problems, warnings = withoutLaterRules(r.target().Version, problems, warnings)
 	if !talosrelease.AtLeast(r.target().Version, "v1.14") {
 		problems = slices.DeleteFunc(problems, func(problem string) bool {
 			return strings.HasPrefix(problem, "etcd encryption config is required")
@@ -32,11 +33,7 @@ func (r *renderer) validate(provider config.Provider, mode validation.RuntimeMod
 	}
 	main := (&draft{provider.Documents()}).main()
 	if mode.RequiresInstall() && main.MachineConfig.MachineInstall == nil && provider.UnattendedInstallConfig() == nil {
-		problem := "an install disk is required; set spec.install.disk"
-		if slices.ContainsFunc(r.applied, patchesInstallDocument) {
-			problem += ", and repeat provisioning.diskSelector in each patch of UnattendedInstallConfig, because Talos resets it"
-		}
-		problems = append(problems, problem)
+		problems = append(problems, "an install disk is required; set spec.install.disk")
 	}
 	if len(problems) > 0 {
 		return nil, errors.New(strings.Join(problems, "\n"))
@@ -50,10 +47,10 @@ func patchesInstallDocument(patch *loadedPatch) bool {
 	})
 }
 
-// checkKinds refuses the documents of Talos 1.14 in a patch for an older version.
+// checkKinds refuses the documents of Talos 1.14 and later in a patch for an older version.
 func (r *renderer) checkKinds(loaded config.Provider, patch *loadedPatch) error {
 	for _, document := range loaded.Documents() {
-		if needs := talosrelease.OfKind(document.Kind()); needs == "v1.14" && !talosrelease.AtLeast(r.target().Version, needs) {
+		if needs := talosrelease.OfKind(document.Kind()); talosrelease.AtLeast(needs, "v1.14") && !talosrelease.AtLeast(r.target().Version, needs) {
 			return patch.problem(patch.documentSpot(canonical.DocumentID(document)),
 				fmt.Errorf("%s needs Talos %s or later, but talosVersion is %s", document.Kind(), needs, r.target().Version))
 		}

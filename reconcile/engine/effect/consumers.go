@@ -27,7 +27,7 @@ func trustedRoots(c config.Provider) values {
 func ethernetSettings(c config.Provider) values {
 	found := values{}
 	for _, link := range c.EthernetConfigs() {
-		for _, group := range []any{link.Rings(), link.Channels()} {
+		for _, group := range []any{link.Rings(), link.Channels(), link.FlowControl()} {
 			for setting, value := range reflect.ValueOf(group).Fields() {
 				if !value.IsZero() {
 					found[fmt.Sprintf("%s %T %s", link.Name(), group, setting.Name)] = true
@@ -60,4 +60,20 @@ func addsExtensionConfig(active, desired config.Provider, talosVersion string) b
 		waits := talosrelease.AwaitedService(talosVersion, "siderolabs/"+service.Name()) != ""
 		return !waits && !slices.ContainsFunc(active.ExtensionServiceConfigs(), sameName)
 	})
+}
+
+// cpuPartition returns the CPUs of each cgroup. Talos assigns them once, during the boot.
+func cpuPartition(c config.Provider) values {
+	partition := c.CPUPartitionConfig()
+	if partition == nil {
+		return nil
+	}
+	found := values{}
+	for root, cpus := range partition.Roots() {
+		found[string(root)] = cpus
+	}
+	for _, slice := range partition.Slices() {
+		found["slice "+slice.Name()] = []any{slice.CPUs(), slice.Exclusive()}
+	}
+	return found
 }

@@ -77,6 +77,7 @@ var fields = []field{
 	{name: "SecurityProfileConfig", when: AtReboot, read: workloadIsolation},
 	{name: "machine.kernel.modules", when: AtReboot, addIsLive: true, read: kernelModules},
 	{name: "volumes.encryption", when: AtReboot, addIsLive: true, removeIsLive: true, read: encryptionKeys},
+	{name: "CPUPartitionConfig", when: AtReboot, read: cpuPartition},
 	// containerd reads credentials only when it starts. Talos 1.14 restarts it.
 	{name: "registries.auth", when: AtReboot, liveFrom: "v1.14", read: registryCredentials},
 	// Talos rewrites the CA bundle, but restarts neither containerd nor the API server, which read it once.

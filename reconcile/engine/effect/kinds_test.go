@@ -38,12 +38,16 @@ var (
 		{"KubeFlannelCNIConfig", "backendType: vxlan", "backendType: host-gw", "cluster.network.cni"},
 		{"TrustedRootsConfig", "name: a\n" + certificates("AAAA"), "name: a\n" + certificates("BBBB"), "TrustedRootsConfig"},
 		{"EthernetConfig", "name: eth0\nrings: {rx: 1, tx: 1}", "name: eth0\nrings: {rx: 1}", "EthernetConfig"},
+		{"EthernetConfig", "name: eth0\nflowControl: {rx: true, tx: true}", "name: eth0\nflowControl: {rx: true}", "EthernetConfig"},
+		{"CPUPartitionConfig", "kubepods: {cpus: 1-3}", "kubepods: {cpus: 2-3}", "CPUPartitionConfig"},
+		{"EtcdMemberConfig", "extraArgs: {a: b}", "extraArgs: {a: c}", "cluster.etcd"},
 		{"UdevRulesConfig", "rules: [a]", "rules: []", "UdevRulesConfig"},
 		{"ExtensionServiceConfig", "name: a", "name: b", "ExtensionServiceConfig"},
 		{"LinkConfig", "name: eth0\nmtu: 9000", "name: eth0", "links.mtu"},
 		{"ExistingVolumeConfig", "name: a\ndiscovery: {volumeSelector: {match: volume.name == 'a'}}",
 			"name: a\ndiscovery: {volumeSelector: {match: volume.name == 'b'}}", "volumes.source"},
 		{"ExternalVolumeConfig", "name: a\nmount: {virtiofs: {tag: a}}", "name: a\nmount: {virtiofs: {tag: b}}", "volumes.source"},
+		{"ExternalVolumeConfig", "name: a\nmount: {nfs: {server: a, path: /a, version: '4'}}", "name: a\nmount: {nfs: {server: b, path: /a, version: '4'}}", "volumes.source"},
 		{"LVMLogicalVolumeConfig", "name: a\ntype: linear", "name: a\ntype: raid1", "volumes.layout"},
 		{"LVMLogicalVolumeConfig", "name: a\nprovisioning: {maxSize: 2GiB}", "name: a\nprovisioning: {maxSize: 1GiB}", "LVMLogicalVolumeConfig.maxSize"},
 		{"RAIDArrayConfig", "name: a\nmetadata: '1.0'", "name: a\nmetadata: '1.2'", "volumes.layout"},
@@ -67,6 +71,10 @@ var (
 		"SideroLinkConfig", "StaticHostConfig", "SysctlConfig", "SysfsConfig", "TCPProbeConfig",
 		"TimeSyncConfig", "VLANConfig", "VRFConfig", "VethConfig", "WatchdogTimerConfig", "WireguardConfig",
 		"ZswapConfig",
+		"CPUScalingConfig", "ContentLibraryConfig", "DiskSMARTConfig", "EtcdCAConfig", "InlineDataVolumeConfig",
+		"KubeAuthenticationWebhookConfig", "MacVLANConfig", "NetworkLinkIngressConfig", "SeccompProfileConfig",
+		"StaticEndpointsConfig", "StoragePoolConfig", "VXLANConfig", "VirtualMachineConfig", "VirtualMachineProfileConfig",
+		"WorkloadResourceConfig",
 	}
 )
 
@@ -107,6 +115,7 @@ func TestEveryDocumentKindIsClassified(t *testing.T) {
 	for _, c := range delayedKinds {
 		classified = append(classified, c.kind)
 	}
+	slices.Sort(classified)
 	require.ElementsMatch(t, all, slices.Compact(classified), "classify each new kind, and add it to talosrelease")
 }
 

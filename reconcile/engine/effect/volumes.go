@@ -73,6 +73,10 @@ func volumeSources(c config.Provider) values {
 		if share, isShare := v.Mount().Virtiofs().Get(); isShare {
 			found[constants.ExternalVolumePrefix+v.Name()] = share.Source()
 		}
+		if export, isExport := v.Mount().NFS().Get(); isExport {
+			parameters, _ := export.Parameters() // Validation reports the error.
+			found[constants.ExternalVolumePrefix+v.Name()] = []any{export.Source(), parameters}
+		}
 	}
 	return found
 }

@@ -103,18 +103,19 @@ func configToStage(d *steps.Decision, m *schema.TalosMachine, signed bool) (dige
 	return "", objection
 }
 
-// refusedFlags names the flags of a machine's config that only the given Talos version refuses.
-func refusedFlags(seen core.Seen, version string) []string {
+// refusedSettings names the flags and other settings of a machine's config that only the given Talos version refuses.
+func refusedSettings(seen core.Seen, version string) []string {
 	if minor(version) == minor(seen.TalosVersion) {
 		return nil
 	}
-	return talosrelease.NewlyRefused(talosrelease.Flags(seen.Active), seen.TalosVersion, version)
+	flags := talosrelease.NewlyRefused(talosrelease.Flags(seen.Active), seen.TalosVersion, version)
+	return append(flags, render.NewlyInvalid(seen.Active, seen.TalosVersion, version)...)
 }
 
 // flagObjection refuses to boot a version with a config in which it would not start a component.
 func flagObjection(d *steps.Decision, m *schema.TalosMachine, seen core.Seen) core.Verdict {
 	to := seen.Config.Installer.Version
-	refused := refusedFlags(seen, to)
+	refused := refusedSettings(seen, to)
 	if len(refused) == 0 {
 		return core.Verdict{}
 	}

@@ -61,7 +61,7 @@ func resumeInstalled(d *steps.Decision) steps.Result {
 		n := &clusterstate.NodeUpgrade{Machine: name, Image: entry.Image, Version: entry.Version, Schematic: entry.Schematic,
 			Phase: clusterstate.UpgradeInstalled, Since: d.In.Timestamp(), BootID: memory.InstalledOn, Installs: 1, Config: memory.StagedDigest}
 		if n.Config != "" {
-			n.NeedsConfig = render.Installer{Schematic: n.Schematic}.SameSchematic(seen.Installation) != fact.Yes || len(refusedFlags(seen, n.Version)) > 0
+			n.NeedsConfig = render.Installer{Schematic: n.Schematic}.SameSchematic(seen.Installation) != fact.Yes || len(refusedSettings(seen, n.Version)) > 0
 		}
 		setNode(d.Next, name, n)
 		enterStage(d.Next.Upgrade, clusterstate.StageTalos, 1)

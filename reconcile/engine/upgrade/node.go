@@ -53,7 +53,7 @@ func newNode(d *steps.Decision, m *schema.TalosMachine, pulled string, signed bo
 	}
 	n.Config, _ = configToStage(d, m, signed)
 	if n.Config != "" {
-		n.NeedsConfig = core.ChangesContents(d.Next.Machines[n.Machine], seen) || len(refusedFlags(seen, n.Version)) > 0
+		n.NeedsConfig = core.ChangesContents(d.Next.Machines[n.Machine], seen) || len(refusedSettings(seen, n.Version)) > 0
 		if core.RunsReady(seen) {
 			n.ConfigFrom = seen.Config.Active
 			n.SettingsFrom = seen.Config.ActiveSettings

@@ -94,7 +94,10 @@ func (c *compiler) program(source string) (*program, error) {
 }
 
 func firstIssue(issues *cel.Issues) error {
-	message := strings.Replace(issues.Errors()[0].Message, " (in container '')", "; the variables are values, machine and cluster", 1)
+	message := issues.Errors()[0].Message
+	if strings.HasPrefix(message, "undeclared reference") {
+		message += "; the variables are values, machine and cluster"
+	}
 	return errors.New(printable.Truncate(printable.Text(message), 300))
 }
 

@@ -8,6 +8,7 @@ import (
 	talosnet "github.com/siderolabs/net"
 	"github.com/siderolabs/talos/pkg/machinery/config"
 	configs "github.com/siderolabs/talos/pkg/machinery/config/config"
+	"github.com/siderolabs/talos/pkg/machinery/nethelpers"
 
 	"ichor.maesh.dev/internal/helper/xslices"
 )
@@ -36,7 +37,9 @@ func (s *Settings) addLink(link configs.NetworkCommonLinkConfig, leases bool) {
 		routes = append(routes, route.Destination().ValueOr(unknown4.Within))
 	}
 	for _, address := range link.Addresses() {
-		s.addStatic(link.Name(), address.Address(), routes, leases)
+		if address.Scope() == nethelpers.ScopeGlobal { // Talos gives a service no other address.
+			s.addStatic(link.Name(), address.Address(), routes, leases)
+		}
 	}
 }
 

@@ -28,6 +28,8 @@ type Host struct {
 	rules  []rule
 	// ruleNames are the names of its NetworkRuleConfig documents.
 	ruleNames []string
+	// destinations identifies the links that accept only some destination addresses, or is empty.
+	destinations string
 	// key is equal for hosts with the same firewall.
 	key string
 
@@ -78,6 +80,11 @@ func HostOf(c config.Provider) Host {
 			h.ruleNames = append(h.ruleNames, named.Name())
 		}
 	}
+	for _, link := range c.NetworkLinkIngressConfigs() {
+		if addresses := link.DestinationAddresses(); addresses != nil { // The default is every address of the machine.
+			h.destinations += fmt.Sprintln(link.Name(), addresses)
+		}
+	}
 	firewall := c.NetworkRules()
 	h.blocks = firewall.DefaultAction() == nethelpers.DefaultActionBlock
 	for _, r := range firewall.Rules() {
@@ -108,7 +115,7 @@ func (h *Host) readControlPlane(c config.Provider) {
 		h.apiPort = uint16(server.APIPort())
 	}
 	h.podsUseTalosAPI = c.K8sTalosAPIAccessConfig() != nil
-	h.joinsOtherwise = h.discovery || publishesOtherAddresses(c)
+	h.joinsOtherwise = h.discovery || c.StaticEndpointsConfig() != nil || publishesOtherAddresses(c)
 	if flannel := c.K8sFlannelCNIConfig(); flannel != nil && flannel.BackendType() == "vxlan" {
 		h.overlay = overlay{flannel.BackendPort().ValueOr(linuxVXLANPort), addressing.FlannelWith(flannel.ExtraArgs())}
 	}

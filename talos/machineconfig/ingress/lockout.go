@@ -12,7 +12,11 @@ import (
 
 // MayLockOut reports whether a change could close the Talos API to Ichor. The address that a machine
 // sees for Ichor is not known, so that is any change of the port's rules, unless it opens the port to everyone.
+// A new list of a link's destinations counts too, because the link that Ichor uses is not known either.
 func MayLockOut(before, after Host) bool {
+	if after.destinations != "" && after.destinations != before.destinations {
+		return true
+	}
 	return before.talosAPIRules() != after.talosAPIRules() && !after.opensTalosAPI()
 }
 

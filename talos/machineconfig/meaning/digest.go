@@ -23,7 +23,7 @@ func (s Settings) Digest() string {
 		}
 		value := s[name].text
 		switch name {
-		case "UnattendedInstallConfig.installer.image", "EtcdMemberConfig.image", "KubeCoreDNSConfig.image":
+		case "UnattendedInstallConfig.installer.image", "cluster.etcd.image", "KubeCoreDNSConfig.image":
 			// A Talos upgrade can also move these to another repository.
 			continue
 		case "KubeletConfig.image", "KubeAPIServerConfig.image", "KubeControllerManagerConfig.image",
@@ -36,6 +36,6 @@ func (s Settings) Digest() string {
 }
 
 func rotates(name string) bool {
-	prefixes := []string{"KubeAPIServerCAConfig.", "machine.security.issuingCA", "machine.security.acceptedCAs"}
+	prefixes := []string{"KubeAPIServerCAConfig.", "cluster.etcd.acceptedCAs", "machine.security.issuingCA", "machine.security.acceptedCAs"}
 	return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
 }

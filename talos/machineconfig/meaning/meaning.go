@@ -2,7 +2,8 @@
 //
 // Talos accepts many settings in two forms: a field of the v1alpha1 document, or a typed document.
 // This package reads them as Talos does, through the machinery's accessors, and names each after
-// the typed document.
+// the typed document. cluster.etcd and machine.seccompProfiles keep their old names, because stored
+// digests include them.
 package meaning
 
 import (
@@ -80,8 +81,8 @@ type Change struct {
 func (c Change) ConfiguresKubernetes() bool {
 	kind, field, _ := strings.Cut(c.Setting, ".")
 	kind, _, _ = strings.Cut(kind, "/")
-	return field != "image" && slices.Contains([]string{"KubeAPIServerConfig", "KubeAdmissionControlConfig", "KubeAuthenticationConfig", "KubeAuthorizerConfig",
-		"KubeControllerManagerConfig", "KubeSchedulerConfig", "KubeProxyConfig", "KubeletConfig"}, kind)
+	return field != "image" && slices.Contains([]string{"KubeAPIServerConfig", "KubeAdmissionControlConfig", "KubeAuthenticationConfig",
+		"KubeAuthenticationWebhookConfig", "KubeAuthorizerConfig", "KubeControllerManagerConfig", "KubeSchedulerConfig", "KubeProxyConfig", "KubeletConfig"}, kind)
 }
 
 // inherentChange is a setting that contract v1.14 changes on a control plane, and that no patch can keep.

@@ -13,6 +13,8 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/types/v1alpha1"
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 	"go.yaml.in/yaml/v4"
+
+	"ichor.maesh.dev/talos/machineconfig/talosrelease"
 )
 
 // section is a kind of document whose settings come from a method of config.Config.
@@ -31,8 +33,6 @@ var sections = []section{
 	{"CRICustomizationConfig", "CRICustomizationConfigs", false},
 	{"DiscoveryIdentityConfig", "DiscoveryIdentityConfig", false},
 	{"DiscoveryServiceConfig", "DiscoveryServiceConfigs", false},
-	{"EtcdCAConfig", "EtcdCAConfig", true},
-	{"EtcdMemberConfig", "EtcdMemberConfig", true},
 	{"HostnameConfig", "NetworkHostnameConfig", false},
 	{"ImageCacheConfig", "ImageCacheConfig", false},
 	{"KernelModuleConfig", "KernelModuleConfigs", false},
@@ -65,7 +65,6 @@ var sections = []section{
 	{"RegistryTLSConfig", "RegistryTLSConfigs", false},
 	{"ResolverConfig", "NetworkResolverConfig", false},
 	{"ResolverConfig.hostDNS", "NetworkHostDNSConfig", false},
-	{"SeccompProfileConfig", "SeccompProfiles", false},
 	{"SecurityProfileConfig", "SecurityProfileConfig", false},
 	{"StaticHostConfig", "NetworkStaticHostConfig", false},
 	{"SwapVolumeConfig", "SwapVolumeConfigs", false},
@@ -109,15 +108,17 @@ func Of(c config.Provider) Settings {
 		}
 	}
 	if controlPlane {
+		s.addEtcd(c)
 		s.addAuthorizerOrder(c)
 		s.addSecretsEncryption(c)
 	}
+	set(s, "machine.seccompProfiles", c.SeccompProfiles())
 	s.addInstall(c)
 	s.addSystemVolume(c, constants.StatePartitionLabel)
 	s.addSystemVolume(c, constants.EphemeralPartitionLabel)
 	for _, document := range c.Documents() {
 		switch kind := document.Kind(); kind {
-		case v1alpha1.Version, "UnattendedInstallConfig", "KubeEtcdEncryptionConfig":
+		case v1alpha1.Version, "UnattendedInstallConfig", "KubeEtcdEncryptionConfig", "EtcdCAConfig", "EtcdMemberConfig", "SeccompProfileConfig":
 		case "VolumeConfig":
 			s.addSystemVolume(c, document.(coreconfig.NamedDocument).Name())
 		default:
@@ -159,6 +160,14 @@ func (s Settings) addSystemVolume(c config.Provider, name string) {
 		set(s, "VolumeConfig/"+name+".encryption", c.Machine().SystemDiskEncryption().Get(name))
 	}
 	delete(s, "VolumeConfig/"+name+".name")
+}
+
+func (s Settings) addEtcd(c config.Provider) {
+	set(s, "cluster.etcd", talosrelease.EtcdMember(c))
+	if ca := c.EtcdCAConfig(); ca != nil {
+		set(s, "cluster.etcd.ca", ca.IssuingCA())
+		set(s, "cluster.etcd.acceptedCAs", ca.AcceptedCAs())
+	}
 }
 
 func (s Settings) addInstall(c config.Provider) {

@@ -11,5 +11,9 @@ func EtcdMember(c config.Config) config.EtcdMemberConfig {
 	if member := c.EtcdMemberConfig(); member != nil {
 		return member
 	}
+	// The machinery ignores a section that lacks the CA.
+	if cluster, ok := c.Cluster().(*v1alpha1.ClusterConfig); ok && cluster.EtcdConfig != nil { //nolint:staticcheck // It is the old form.
+		return cluster.EtcdConfig //nolint:staticcheck // It is the old form.
+	}
 	return &v1alpha1.EtcdConfig{} //nolint:staticcheck // It only supplies the defaults.
 }

@@ -28,3 +28,32 @@ func TestOfUpgrade_NamesNTS(t *testing.T) {
 		require.Equal(t, test.warns, len(found) == 1 && found[0].Name == "nts", name)
 	}
 }
+
+func TestOfUpgrade_NamesTheDefaultsOf115(t *testing.T) {
+	const main = "{version: v1alpha1, machine: {type: controlplane}, cluster: {}}"
+	const ipvs = "{version: v1alpha1, machine: {type: controlplane}, cluster: {proxy: {mode: ipvs}}}"
+	document := func(text string) string { return "\n---\n{apiVersion: v1alpha1, kind: " + text + "}" }
+	containerd := func(content string) string {
+		return main + document(`CRICustomizationConfig, name: a, content: "`+content+`"`)
+	}
+	multipathd := main + document("ExtensionServiceConfig, name: multipathd, environment: [A=b]")
+	for text, want := range map[string]string{
+		main: "",
+		ipvs: "ipvs",
+		ipvs + document("KernelModuleConfig, name: ip_vs"):           "",
+		main + document("KubeProxyConfig, config: {mode: ipvs}"):     "ipvs",
+		containerd(`[metrics]\n  address = 'a'`):                     "containerd-config",
+		containerd(`[debug]\n  level = 'info'\n  address = 'a'`):     "containerd-config",
+		containerd(`[debug]\n  level = 'info'\n[a]\n address = 'a'`): "",
+		multipathd: "multipath",
+		multipathd + document("EtcFileConfig, name: multipath.conf, contents: a"): "",
+	} {
+		config, err := configloader.NewFromBytes([]byte(text))
+		require.NoError(t, err)
+		got := ""
+		for _, danger := range transition.OfUpgrade("v1.14.9", "v1.15.0", meaning.Of(config), meaning.Of(config)) {
+			got += danger.Name
+		}
+		require.Equal(t, want, got, text)
+	}
+}

@@ -79,6 +79,9 @@ var table = []struct {
 	{defaultDHCP, false, leaves("network.defaultDHCP"),
 		"%s is turned off by the first link document, and the config has no DHCP document, nor the machine's address",
 		"add a DHCPv4Config for the link that has the machine's address"},
+	{"link-ingress", false, filtersFirstLink,
+		"%s drops packets to addresses that are not the machine's, such as those of load balancers and directly routed pods",
+		"list those addresses in destinationAddresses, or try it on one worker first"},
 	{"kubeprism", false, leaves("KubePrismConfig.port"),
 		"%s is changed or turned off, so pods that use it, such as Cilium's, lose the Kubernetes API",
 		"first point them at the cluster's endpoint"},
@@ -119,6 +122,11 @@ func when(condition bool, subject string) []string {
 		return nil
 	}
 	return []string{subject}
+}
+
+func filtersFirstLink(before, after meaning.Settings) []string {
+	const kind = "NetworkLinkIngressConfig"
+	return when(len(documents(before, kind)) == 0 && len(documents(after, kind)) > 0, kind)
 }
 
 func losesAuthorizer(before, after meaning.Settings) []string {

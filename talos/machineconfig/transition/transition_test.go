@@ -75,6 +75,7 @@ func TestFind(t *testing.T) {
 		{typed("KubeNetworkConfig", "nodeCIDRMaskSizeIPv4: 24"), typed("KubeNetworkConfig", "nodeCIDRMaskSizeIPv4: 23"), "node-mask"},
 
 		{"", typed("SecurityProfileConfig", "workloadIsolation: true"), "workload-isolation"},
+		{"", typed("NetworkLinkIngressConfig", "name: eth0"), "link-ingress"},
 		{"", typed("SecurityProfileConfig", "workloadIsolation: false"), ""},
 		{"", typed("VolumeConfig", "name: EPHEMERAL, mount: {secure: true}"), "secure-mount"},
 		{"", typed("VolumeConfig", "name: EPHEMERAL"), "secure-mount"},
