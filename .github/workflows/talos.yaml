@@ -19,7 +19,7 @@ jobs:
       matrix:
         include:
         - name: three control planes
-          talos: v1.14
+          talos: v1.15
           control-planes: 3
           workers: 0
           nodes: 10.5.0.2 10.5.0.3 10.5.0.4
@@ -27,7 +27,7 @@ jobs:
             good-change bad-change-and-revert reboot apply observe talos-upgrade kubernetes-upgrade
             talos-ca-rotation kubernetes-ca-rotation live-restore total-loss
         - name: minor upgrade with a worker
-          talos: v1.13
+          talos: v1.14
           control-planes: 1
           workers: 1
           nodes: 10.5.0.2 10.5.0.3
@@ -37,7 +37,7 @@ jobs:
     timeout-minutes: 240
     env:
       START: ${{ matrix.talos }}
-      NEWEST: v1.14
+      NEWEST: v1.15
       CONTROL_PLANES: ${{ matrix.control-planes }}
       WORKERS: ${{ matrix.workers }}
       NODES: ${{ matrix.nodes }}
@@ -57,13 +57,15 @@ jobs:
         CGO_ENABLED=0 go test -c -ldflags=-w -o bin/acceptance.test ./test/acceptance
     - name: Find the newest patch releases
       # Each cluster upgrades to the newest patch release, and starts at the newest other one of its minor version.
+      # If there is none, it starts at the release before the upgrade.
       env:
         GH_TOKEN: ${{ github.token }}
       run: |
         releases=$(gh release list --repo siderolabs/talos --exclude-drafts --exclude-pre-releases --limit 200 \
           --json tagName --jq '.[].tagName' | sort --version-sort)
         upgrade=$(grep -x "$NEWEST\.[0-9]*" <<< "$releases" | tail -n 1)
-        start=$(grep -x "$START\.[0-9]*" <<< "$releases" | grep -vxF "$upgrade" | tail -n 1)
+        start=$(grep -x "$START\.[0-9]*" <<< "$releases" | grep -vxF "$upgrade" | tail -n 1) ||
+          start=$(grep -xF -B1 "$upgrade" <<< "$releases" | head -n 1)
         printf 'TALOS=%s\nTALOS_UPGRADE=%s\n' "$start" "$upgrade" | tee -a "$GITHUB_ENV"
     - name: Install QEMU and talosctl
       working-directory: ${{ runner.temp }}

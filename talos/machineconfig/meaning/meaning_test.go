@@ -105,10 +105,22 @@ func TestCompare_Contracts(t *testing.T) {
 // A setting that only the v1alpha1 document's accessor returns would otherwise never differ.
 func TestSections_CoverTheOldForm(t *testing.T) {
 	old := reflect.TypeFor[*v1alpha1.Config]()
+	underOldNames := []string{"EtcdCAConfig", "EtcdMemberConfig", "SeccompProfiles"} // The next test covers these.
 	for method := range reflect.TypeFor[coreconfig.Config]().Methods() {
-		if _, has := old.MethodByName(method.Name); has {
+		if _, has := old.MethodByName(method.Name); has && !slices.Contains(underOldNames, method.Name) {
 			require.True(t, slices.ContainsFunc(sections, func(s section) bool { return s.accessor == method.Name }), method.Name)
 		}
+	}
+}
+
+func TestCompare_EtcdAndSeccompInBothForms(t *testing.T) {
+	old := Of(generated(t, 14, machine.TypeControlPlane,
+		"{cluster: {etcd: {extraArgs: {a: b}}}, machine: {seccompProfiles: [{name: a, value: {defaultAction: LOG}}]}}"))
+	moved := Of(generated(t, 15, machine.TypeControlPlane,
+		typed("EtcdMemberConfig", "extraArgs: {a: b}"), typed("SeccompProfileConfig", "name: a, profile: {defaultAction: LOG}")))
+	for _, prefix := range []string{"cluster.etcd.extraArgs.", "cluster.etcd.ca.", "machine.seccompProfiles/"} {
+		require.NotEmpty(t, old.Under(prefix), prefix)
+		require.Equal(t, old.Under(prefix), moved.Under(prefix), prefix)
 	}
 }
 

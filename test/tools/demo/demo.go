@@ -136,7 +136,7 @@ func (d *demo) startNodes(ctx context.Context) error {
 	}
 	var err error
 	d.sim, err = start(d.dir, "talossim", filepath.Join(d.opts.binaries, "talossim"), "up", "--control-planes", "3", "--workers", workers,
-		"--dir", d.path("nodes"), "--first", d.opts.first, "--time-scale", fmt.Sprint(d.opts.timeScale))
+		"--dir", d.path("nodes"), "--first", d.opts.first, "--time-scale", fmt.Sprint(d.opts.timeScale), "--talos-version", d.firstTalos())
 	if err != nil {
 		return err
 	}

@@ -38,7 +38,7 @@ func (d *demo) discover(ctx context.Context) ([]discovered, error) {
 // makeRepository makes a fleet repository as a person would: ichor init, a look at it, a commit, a push.
 func (d *demo) makeRepository(ctx context.Context) error {
 	args := []string{"init", d.path("fleet"), "--cluster", cluster, "--endpoint", "https://" + d.opts.first + ":6443",
-		"--age-identity-out", d.path("age.key"), "--approve", "--talos-version", "v1.13.6", "--control-plane-count", "3",
+		"--age-identity-out", d.path("age.key"), "--approve", "--talos-version", d.firstTalos(), "--control-plane-count", "3",
 		"--backup-to", d.path(backupRoot)}
 	for _, n := range d.nodes {
 		flag := "--control-plane"

@@ -11,7 +11,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 )
 
-const mistypedFlag = "inline: {cluster: {apiServer: {extraArgs: {event-tll: 2h}}}}"
+const mistypedFlag = "inline: {apiVersion: v1alpha1, kind: KubeAPIServerConfig, extraArgs: {event-tll: 2h}}"
 
 // rollBackBadChange pushes a commit that is valid but crashes the API server, and waits for its rollback.
 func (d *demo) rollBackBadChange(ctx context.Context) error {

@@ -8,7 +8,15 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/client"
 )
 
-const talosBefore, talosAfter = "v1.13.6", "v1.14.1"
+const talosBefore, talosAfter = "v1.14.9", "v1.15.0"
+
+// firstTalos returns the version of the new cluster. The tour starts one release behind, so that it can upgrade.
+func (d *demo) firstTalos() string {
+	if d.opts.tour {
+		return talosBefore
+	}
+	return talosAfter
+}
 
 // upgrade merges a version bump, follows the status, and asks each node for its version.
 func (d *demo) upgrade(ctx context.Context) error {

@@ -6,10 +6,10 @@ spec:
   id: 98f060f47913f5ff # derived from secrets.age; ichor secrets generate prints yours
   endpoint: https://10.0.0.10:6443 # the Kubernetes API
   # renovate: datasource=github-releases depName=siderolabs/talos
-  talosVersion: v1.14.5
+  talosVersion: v1.15.0
   # renovate: datasource=docker depName=ghcr.io/siderolabs/kubelet
-  kubernetesVersion: v1.37.0
-  contract: v1.14 # Talos version used to generate configs; upgrades do not change it
+  kubernetesVersion: v1.38.0
+  contract: v1.15 # Talos version used to generate configs; upgrades do not change it
   controlPlane:
     count: 3
     schedulable: false # no workloads on control planes

@@ -8,7 +8,7 @@ spec:
   id: 566e5af9f2901f59 # derived from secrets.age; ichor secrets generate prints yours
   endpoint: https://10.0.0.10:6443 # the virtual IP of patches/vip.yaml
   # renovate: datasource=github-releases depName=siderolabs/talos
-  talosVersion: v1.13.6
+  talosVersion: v1.15.0
   # renovate: datasource=docker depName=ghcr.io/siderolabs/kubelet
   kubernetesVersion: v1.36.2
   contract: v1.13

@@ -6,10 +6,10 @@ spec:
   id: c46ceefc99822b5d # derived from secrets.age; ichor secrets generate prints yours
   endpoint: https://192.168.1.20:6443
   # renovate: datasource=github-releases depName=siderolabs/talos
-  talosVersion: v1.13.6
+  talosVersion: v1.15.0
   # renovate: datasource=docker depName=ghcr.io/siderolabs/kubelet
-  kubernetesVersion: v1.36.2
-  contract: v1.13
+  kubernetesVersion: v1.38.0
+  contract: v1.15
   controlPlane:
     count: 1 # it also runs workloads, because schedulable defaults to true
   secrets:

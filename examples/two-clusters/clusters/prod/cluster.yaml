@@ -6,7 +6,7 @@ spec:
   id: 9e8f1932af0fb0b8 # derived from secrets.age; ichor secrets generate prints yours
   endpoint: https://prod.k8s.example.com:6443
   # renovate: datasource=github-releases depName=siderolabs/talos
-  talosVersion: v1.13.6
+  talosVersion: v1.15.0
   # renovate: datasource=docker depName=ghcr.io/siderolabs/kubelet
   kubernetesVersion: v1.35.4 # staging is upgraded first
   contract: v1.13

@@ -6,7 +6,7 @@ spec:
   id: 0c476d33bda59c65 # derived from secrets.age; ichor secrets generate prints yours
   endpoint: https://staging.k8s.example.com:6443
   # renovate: datasource=github-releases depName=siderolabs/talos
-  talosVersion: v1.13.6
+  talosVersion: v1.15.0
   # renovate: datasource=docker depName=ghcr.io/siderolabs/kubelet
   kubernetesVersion: v1.36.2
   contract: v1.13

@@ -1,9 +1,8 @@
-# A Talos config patch of several documents. The first is merged into the machine config that Talos generates; the others
-# are separate config documents.
-machine:
-  kubelet:
-    extraConfig:
-      maxPods: 250
+# A Talos config patch of several documents. Each is merged into the generated document of its kind and name, or added.
+apiVersion: v1alpha1
+kind: KubeletConfig
+config:
+  maxPods: 250
 ---
 apiVersion: v1alpha1
 kind: ResolverConfig
