@@ -35,6 +35,18 @@ func TestDigest_IgnoresOnlyUpgrades(t *testing.T) {
 	require.Empty(t, Of(nil).Digest())
 }
 
+// The state stores digests, so no update of the machinery may change one. This one was computed with v1.14.1.
+func TestDigest_IsStable(t *testing.T) {
+	loaded, err := configloader.NewFromBytes([]byte(`version: v1alpha1
+machine: {type: controlplane, seccompProfiles: [{name: a, value: {defaultAction: LOG}}]}
+cluster: {etcd: {ca: {crt: YQ==, key: Yg==}, extraArgs: {a: b}, advertisedSubnets: [10.0.0.0/8]}, proxy: {image: a}, apiServer: {image: a}}
+---
+{apiVersion: v1alpha1, kind: UserVolumeConfig, name: data}
+`))
+	require.NoError(t, err)
+	require.Equal(t, "12661d103fed", Of(loaded).Digest())
+}
+
 func BenchmarkDigest(b *testing.B) {
 	provider := generated(b, 14, machine.TypeWorker)
 	for b.Loop() {

@@ -113,6 +113,7 @@ func Of(c config.Provider) Settings {
 		s.addSecretsEncryption(c)
 	}
 	set(s, "machine.seccompProfiles", c.SeccompProfiles())
+	s.dropDefaultMountModes(c)
 	s.addInstall(c)
 	s.addSystemVolume(c, constants.StatePartitionLabel)
 	s.addSystemVolume(c, constants.EphemeralPartitionLabel)
@@ -160,6 +161,15 @@ func (s Settings) addSystemVolume(c config.Provider, name string) {
 		set(s, "VolumeConfig/"+name+".encryption", c.Machine().SystemDiskEncryption().Get(name))
 	}
 	delete(s, "VolumeConfig/"+name+".name")
+}
+
+// dropDefaultMountModes keeps the stored digests of configs from before a user volume had that field.
+func (s Settings) dropDefaultMountModes(c config.Provider) {
+	for _, volume := range c.UserVolumeConfigs() {
+		if name := "UserVolumeConfig/" + volume.Name() + ".mount.mode"; s.Get(name) == "-rwxr-xr-x" {
+			delete(s, name)
+		}
+	}
 }
 
 func (s Settings) addEtcd(c config.Provider) {
