@@ -8,7 +8,8 @@ import (
 	"ichor.maesh.dev/talos/machineconfig/meaning"
 )
 
-const oldEtcd = "cluster:\n  etcd:\n    advertisedSubnets: [10.0.0.0/24]\n    extraArgs:\n      quota-backend-bytes: \"4294967296\"\n"
+const oldEtcd = "cluster:\n  etcd:\n    image: example.com/etcd:v3.7.5\n    listenSubnets: [10.0.0.0/16]\n" +
+	"    advertisedSubnets: [10.0.0.0/24]\n    extraArgs:\n      quota-backend-bytes: \"4294967296\"\n"
 
 func fleetOn115(contract string) files {
 	return newFleet(contract, "  patches: {controlPlane: [{file: etcd.yaml}]}\n").replace("cluster.yaml", "v1.14.1", "v1.15.0").with("etcd.yaml", oldEtcd)
@@ -20,7 +21,7 @@ func TestPrepare_ToContract115(t *testing.T) {
 		f := fleetOn115(from)
 		before, invalid := renderAll(f.load(t))
 		if from == "v1.15" {
-			require.ErrorContains(t, invalid, "cluster.etcd.extraArgs moved to EtcdMemberConfig.extraArgs")
+			require.ErrorContains(t, invalid, "cluster.etcd.image moved to EtcdMemberConfig.image")
 		}
 		_, err := f.migrateTo(t, "v1.15")
 		require.NoError(t, err, from)

@@ -57,7 +57,11 @@ cluster: {apiServer: {extraVolumes: [{hostPath: /var/x, mountPath: /x}]}, proxy:
 	}
 	for _, field := range slices.Compact(fields) {
 		path := strings.Split(field, ".")
-		f := newFleet("v1.14", forControlPlanes).with("p.yaml", "")
+		contract := "v1.14"
+		if strings.HasPrefix(field, "cluster.etcd.") {
+			contract = "v1.15"
+		}
+		f := newFleet(contract, forControlPlanes).replace("cluster.yaml", "v1.14.1", contract+".1").with("p.yaml", "")
 		if len(path) > 2 {
 			f["p.yaml"] = keptSections
 		}
@@ -70,7 +74,7 @@ cluster: {apiServer: {extraVolumes: [{hostPath: /var/x, mountPath: /x}]}, proxy:
 		t.Run(field, func(t *testing.T) {
 			warning := f.findings(t)
 			require.Contains(t, warning, "deleting "+field)
-			_, err := f.migrate(t)
+			_, err := f.migrateTo(t, contract)
 			if !strings.Contains(warning, "to make it take effect") {
 				require.ErrorContains(t, err, "cannot convert the deletion of "+field)
 				return

@@ -257,6 +257,9 @@ func TestLong_Prepare_NeedsEveryRowOfTheTable(t *testing.T) {
 	table := moves.Table
 	t.Cleanup(func() { moves.Table = table })
 	for n, row := range table {
+		if !row.MadeBy("v1.14") {
+			continue // TestPrepare_ToContract115 has each of these.
+		}
 		noticed := slices.ContainsFunc(samples, func(s sample) bool {
 			if !strings.HasPrefix(row.From, s.field) && !strings.HasPrefix(s.field, row.From) || s.field == "machine" && s.at != row.To {
 				return false
