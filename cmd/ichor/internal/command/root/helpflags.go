@@ -50,9 +50,22 @@ func FlagHelp(cmd *cobra.Command, shared *pflag.FlagSet, columns int) string {
 
 func describeFlags(all *pflag.FlagSet) (sections []string) {
 	for title, flags := range GroupedFlags(all) {
-		sections = append(sections, title+"\n"+flags.FlagUsages())
+		sections = append(sections, title+"\n"+flagUsages(flags))
 	}
 	return sections
+}
+
+// flagUsages describes flags as pflag does, but without the [=true|false] that it adds to each switch.
+func flagUsages(flags *pflag.FlagSet) string {
+	shown := pflag.NewFlagSet("shown", pflag.ContinueOnError)
+	flags.VisitAll(func(flag *pflag.Flag) {
+		plain := *flag
+		if flag.Value.Type() == "bool" {
+			plain.Value = struct{ pflag.Value }{flag.Value} // This hides IsBoolFlag.
+		}
+		shown.AddFlag(&plain)
+	})
+	return shown.FlagUsages()
 }
 
 // wrapped returns words as indented lines. Help has a width even in a pipe, where a pager reads it.
