@@ -89,7 +89,7 @@ func TestVersionsAreNamedWithTheNextOne(t *testing.T) {
 		{"-", "cluster prod talos=v1.17.0",
 			"prod cannot run Talos v1.17.0: this ichor supports v1.11 to v1.15; use a newer ichor, or a v1.15 version"},
 		{"-", "cluster prod talos=v1.1.0 contract=v1.1",
-			"prod cannot run Talos v1.1.0: this ichor supports v1.11 to v1.14; use one of those"},
+			"prod cannot run Talos v1.1.0: this ichor supports v1.11 to v1.15; use one of those"},
 		{"-", "cluster prod kubernetes=v1.37.1",
 			"prod cannot run Kubernetes v1.37.1 on Talos v1.13.6, which supports v1.31 to v1.36; set spec.kubernetesVersion to one of those, or upgrade Talos first"},
 		{"-", "cluster prod kubernetes=v1.30.1",

@@ -13,13 +13,15 @@ import (
 	"ichor.maesh.dev/test/support/statetest"
 )
 
-func atLatestTalos(s *scenario) { s.cluster.versions = versions{talosrelease.Latest, "v1.36.2"} }
+var lastButOneKubernetes = talosrelease.Offset(talosrelease.DefaultKubernetes(talosrelease.Latest), -1) + ".0"
+
+func atLatestTalos(s *scenario) { s.cluster.versions = versions{talosrelease.Latest, lastButOneKubernetes} }
 
 // bumpToUntested raises Talos to the untested version, with the annotation that allows it.
 func (s *scenario) bumpToUntested() {
 	const file = "clusters/prod/cluster.yaml"
 	delete(s.fleet.bad, file)
-	s.cluster.versions = versions{talosrelease.Untested + ".0", "v1.36.2"}
+	s.cluster.versions = versions{talosrelease.Untested + ".0", lastButOneKubernetes}
 	s.fleet.bad[file] = strings.Replace(s.fleet.files()[file], "metadata: {",
 		"metadata: {annotations: {ichor.maesh.dev/allow-untested: "+talosrelease.Untested+"}, ", 1)
 	s.push("an untested Talos")
