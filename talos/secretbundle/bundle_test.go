@@ -129,7 +129,7 @@ func TestOldContractsSealWithTheOtherEncryptionSecret(t *testing.T) {
 	require.Equal(t, testBundle().Secrets().Secrets.SecretboxEncryptionSecret, material.EncryptionSecret)
 	require.Equal(t, testBundle().Secrets().Cluster.Secret, material.ClusterSecret)
 	_, err = Generate("v1.99")
-	require.ErrorContains(t, err, "the newest supported contract is v1.14")
+	require.ErrorContains(t, err, "the newest supported contract is v1.15")
 	_, err = Generate("latest")
 	require.ErrorContains(t, err, "not a Talos version")
 }

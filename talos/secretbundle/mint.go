@@ -1,9 +1,11 @@
 package secretbundle
 
 import (
+	"crypto"
 	"crypto/ecdsa"
 	"crypto/ed25519"
 	"crypto/elliptic"
+	"crypto/mldsa"
 	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
@@ -129,12 +131,20 @@ func issue(pair *siderox509.PEMEncodedCertificateAndKey, which string, subject p
 	return leaf, private, err
 }
 
-// newKey makes a key of the authority's kind: Ed25519 as Talos does, ECDSA otherwise.
+// newKey makes a key of the authority's type, so that a client's key is no weaker. An RSA key would take
+// too long, so that CA gets P-256.
 func newKey(authority any) (public, private any, err error) {
-	if _, ok := authority.(ed25519.PrivateKey); ok {
+	var key crypto.Signer
+	switch authority := authority.(type) {
+	case ed25519.PrivateKey:
 		return ed25519.GenerateKey(rand.Reader)
+	case *mldsa.PrivateKey:
+		key, err = mldsa.GenerateKey(authority.PublicKey().Parameters())
+	case *ecdsa.PrivateKey:
+		key, err = ecdsa.GenerateKey(authority.Curve, rand.Reader)
+	default:
+		key, err = ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	}
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	siderox509 "github.com/siderolabs/crypto/x509"
-	"github.com/siderolabs/talos/pkg/machinery/config"
 	"github.com/siderolabs/talos/pkg/machinery/config/generate/secrets"
 )
 
@@ -22,15 +21,24 @@ type Authority string
 const (
 	AuthorityTalos      Authority = "talos"
 	AuthorityKubernetes Authority = "kubernetes"
+	AuthorityEtcd       Authority = "etcd"
 )
+
+var rotatable = []Authority{AuthorityTalos, AuthorityKubernetes, AuthorityEtcd}
 
 // Title returns the authority's name for use in a sentence.
 func (a Authority) Title() string {
-	if a == AuthorityTalos {
+	switch a {
+	case AuthorityTalos:
 		return "Talos"
+	case AuthorityKubernetes:
+		return "Kubernetes"
 	}
-	return "Kubernetes"
+	return string(a)
 }
+
+// Concerns reports whether a machine has the CA. Only control planes have that of etcd.
+func (a Authority) Concerns(controlPlane bool) bool { return controlPlane || a != AuthorityEtcd }
 
 // Key returns the authority's key in [Bundle.CAs].
 func (a Authority) Key() string {
@@ -67,39 +75,52 @@ type transition struct {
 }
 
 func (b *Bundle) ca(a Authority) *siderox509.PEMEncodedCertificateAndKey {
-	if a == AuthorityTalos {
-		return b.secrets.Certs.OS
+	return *fieldOf(b.secrets.Certs, a)
+}
+
+func fieldOf(certs *secrets.Certs, a Authority) **siderox509.PEMEncodedCertificateAndKey {
+	switch a {
+	case AuthorityTalos:
+		return &certs.OS
+	case AuthorityEtcd:
+		return &certs.Etcd
 	}
-	return b.secrets.Certs.K8s
+	return &certs.K8s
 }
 
 // withCA returns a copy of the bundle with one CA replaced.
 func (b *Bundle) withCA(a Authority, ca *siderox509.PEMEncodedCertificateAndKey) *Bundle {
 	copied, certs := *b.secrets, *b.secrets.Certs
-	if copied.Certs = &certs; a == AuthorityTalos {
-		certs.OS = ca
-	} else {
-		certs.K8s = ca
-	}
+	*fieldOf(&certs, a) = ca
+	copied.Certs = &certs
 	return &Bundle{secrets: &copied}
 }
 
 // GenerateNext returns a bundle that differs from b only in a newly generated CA.
 func (b *Bundle) GenerateNext(a Authority, now time.Time) (*Bundle, error) {
-	var ca *siderox509.CertificateAuthority
-	var err error
-	switch a {
-	case AuthorityTalos:
-		ca, err = secrets.NewTalosCA(now, config.TalosVersion1_14)
-	case AuthorityKubernetes:
-		ca, err = secrets.NewKubernetesCA(now, config.TalosVersion1_14)
-	default:
-		return nil, fmt.Errorf("cannot rotate the CA %q; use talos or kubernetes", a)
+	if !slices.Contains(rotatable, a) {
+		return nil, fmt.Errorf("cannot rotate the CA %q; use talos, kubernetes or etcd", a)
 	}
+	ca, err := b.generateCA(a, now)
 	if err != nil {
 		return nil, fmt.Errorf("cannot generate the %s CA: %w", a.Title(), err)
 	}
 	return b.withCA(a, siderox509.NewCertificateAndKeyFromCertificateAuthority(ca)), nil
+}
+
+// generateCA keeps the key type of the current CA. Every machine and client can use that type, and the
+// new CA is no weaker than the old one.
+func (b *Bundle) generateCA(a Authority, now time.Time) (*siderox509.CertificateAuthority, error) {
+	current, err := certificateOf(b.ca(a))
+	if err != nil {
+		return nil, err
+	}
+	options, err := secrets.KeyTypeOptions(current)
+	if err != nil {
+		return nil, err
+	}
+	options = append(options, siderox509.Organization(string(a)), siderox509.NotBefore(now), siderox509.NotAfter(now.Add(secrets.CAValidityTime)))
+	return siderox509.NewSelfSignedCertificateAuthority(options...)
 }
 
 // WithNext returns a bundle for the rotation from b to next, at stage [CAOld]. Its clients reach
@@ -113,7 +134,7 @@ func (b *Bundle) WithNext(next *Bundle) (*Bundle, error) {
 	if len(changed) == 0 {
 		return nil, errors.New("it has no new CA")
 	}
-	for _, a := range []Authority{AuthorityTalos, AuthorityKubernetes} {
+	for _, a := range rotatable {
 		switch {
 		case !slices.Equal(changed, []string{a.Key()}):
 		case bytes.Equal(b.ca(a).Key, next.ca(a).Key):
@@ -124,7 +145,7 @@ func (b *Bundle) WithNext(next *Bundle) (*Bundle, error) {
 			return &Bundle{secrets: b.secrets, transition: &transition{Rotation{a, from[a.Key()], to[a.Key()]}, b, next, CAOld}}, nil
 		}
 	}
-	return nil, fmt.Errorf("it changes these CAs: %s; a rotation changes only the Talos or only the Kubernetes CA", strings.Join(changed, ", "))
+	return nil, fmt.Errorf("it changes these CAs: %s; a rotation changes only one of the Talos, Kubernetes and etcd CAs", strings.Join(changed, ", "))
 }
 
 // Rotation returns the rotation of a bundle from [Bundle.WithNext], and otherwise the zero value.

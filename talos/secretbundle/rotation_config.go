@@ -16,14 +16,21 @@ func CAsOf(provider config.Provider, a Authority) (fingerprints []string) {
 		return nil
 	}
 	var accepted []*siderox509.PEMEncodedCertificate
-	if a == AuthorityTalos {
+	switch a {
+	case AuthorityTalos:
 		security := provider.Machine().Security()
 		if ca := security.IssuingCA(); ca != nil {
 			fingerprints = []string{fingerprintPEM(ca.Crt)}
 		}
 		accepted = security.AcceptedCAs()
-	} else if cas := provider.K8sAPIServerCAConfig(); cas != nil {
-		accepted = cas.AcceptedCAs()
+	case AuthorityKubernetes:
+		if cas := provider.K8sAPIServerCAConfig(); cas != nil {
+			accepted = cas.AcceptedCAs()
+		}
+	case AuthorityEtcd:
+		if cas := provider.EtcdCAConfig(); cas != nil {
+			accepted = cas.AcceptedCAs()
+		}
 	}
 	for _, ca := range accepted {
 		if ca != nil {
