@@ -14,6 +14,7 @@ import (
 	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/reconcile/engine/converge"
 	"ichor.maesh.dev/reconcile/engine/core"
+	"ichor.maesh.dev/reconcile/engine/effect"
 	"ichor.maesh.dev/reconcile/gate"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/schema/initialmanifest"
@@ -175,9 +176,7 @@ func (cs *callSender) call(desired core.Cluster, action core.Action, in core.Inp
 		c.Worker = !m.ControlPlane
 	}
 	spec := gate.CallSpecs[action.Kind]
-	if spec.Quorum != gate.LeavesEtcdAlone && base.Bootstrap != nil && !c.Worker && !core.StopsCluster(base, action.Kind, action.Operation) {
-		c.ReadEtcd = func(ctx context.Context) core.EtcdView { return cs.etcdNow(ctx, desired, in) }
-	}
+	var sent *render.Rendered
 	switch {
 	case action.Kind == core.ActBootstrap:
 		c.Objection = display.Text(converge.BootstrapObjection(in, base, action.Operation != ""))
@@ -193,13 +192,13 @@ func (cs *callSender) call(desired core.Cluster, action core.Action, in core.Inp
 				return gate.Call{}, trouble("RenderFailed", "%w", err)
 			}
 		}
-		c.Config = edited.Bytes
+		sent = edited
 	case action.Kind == core.ActTryCAs || action.Kind == core.ActSetCAs:
 		edited, err := render.SetCAs(in.Seen[action.Machine].Active, cs.secrets.bundle().At(action.Stage))
 		if err != nil {
 			return gate.Call{}, trouble("RenderFailed", "%w", err)
 		}
-		c.Config = edited.Bytes
+		sent = edited
 	case converge.Unstages(action):
 		active, err := in.Seen[action.Machine].Active.Bytes()
 		if err != nil {
@@ -218,7 +217,16 @@ func (cs *callSender) call(desired core.Cluster, action core.Action, in core.Inp
 		if rendered.Digest != action.Digest {
 			return gate.Call{}, trouble("NotDone", "the config of %s changed after the call was planned", action.Machine)
 		}
-		c.Config = rendered.Bytes
+		sent = rendered
+	}
+	if sent != nil {
+		seen := in.Seen[action.Machine]
+		c.Config = sent.Bytes
+		c.RestartsEtcd = spec.Mode != talos.ApplyStaged && seen.Active != nil && effect.RestartsEtcd(seen.Active, sent.Config, seen.TalosVersion)
+	}
+	touchesEtcd := spec.Quorum != gate.LeavesEtcdAlone || c.RestartsEtcd
+	if touchesEtcd && base.Bootstrap != nil && !c.Worker && !core.StopsCluster(base, action.Kind, action.Operation) {
+		c.ReadEtcd = func(ctx context.Context) core.EtcdView { return cs.etcdNow(ctx, desired, in) }
 	}
 	return c, nil
 }

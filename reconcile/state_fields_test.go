@@ -79,7 +79,7 @@ var unredacted = map[string]string{
 	"SharedWait":       "Base Files",
 	"SucceededFiles":   "Digests",
 	"ShutdownMachine":  "Name BootID",
-	"SnapshotCAs":      "Talos Kubernetes",
+	"SnapshotCAs":      "Talos Kubernetes Etcd",
 	"Soak":             "Version",
 	"State":            "Standing AgentOn Origin OperationsFrom StateID FirstWorker InitialNetworks",
 	"StoredSnapshot":   "Name SHA256 Member TalosVersion KubernetesVersion",

@@ -172,7 +172,7 @@ func choiceFormats() map[string]*format {
 	operations := choice(operationKinds()...)
 	return map[string]*format{
 		"controlPlanes": {want: "1, 3 or 5 (an even number adds no fault tolerance)", ints: []int{1, 3, 5}},
-		"authority":     choice("talos", "kubernetes"),
+		"authority":     choice("talos", "kubernetes", "etcd"),
 		"kept":          {want: "0 or more", least: 0},
 		"positive":      {want: "1 or more", least: 1},
 		"role":          choice(string(RoleControlPlane), string(RoleWorker)),

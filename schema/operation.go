@@ -69,7 +69,7 @@ type OperationSpec struct {
 	Shutdown *ShutdownOperation `json:"shutdown,omitempty"`
 	// Pause stops a running operation at its next safe step, for kind: pause.
 	Pause *PauseOperation `json:"pause,omitempty"`
-	// CARotation replaces the Talos or the Kubernetes CA, for kind: ca-rotation.
+	// CARotation replaces the Talos, Kubernetes or etcd CA, for kind: ca-rotation.
 	CARotation *CARotationOperation `json:"caRotation,omitempty"`
 }
 
@@ -240,7 +240,7 @@ type AdoptClusterOperation struct {
 
 // CARotationOperation replaces one CA with that of the cluster's next secrets bundle.
 type CARotationOperation struct {
-	// Authority is talos or kubernetes.
+	// Authority is talos, kubernetes or etcd.
 	Authority string `json:"authority" is:"authority"`
 	// From is the SHA-256 fingerprint of the current CA certificate.
 	From string `json:"from" is:"sha256"`

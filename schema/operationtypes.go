@@ -175,10 +175,10 @@ You must type the cluster's name.`,
 }, {
 	Kind: OperationCARotation, Body: "caRotation", Target: TargetCluster, Confirm: TargetCluster, Override: true,
 	Options: []OperationOption{{Field: "skipGates", Help: "start without waiting for the health gates"}},
-	Short:   "Replace the Talos or the Kubernetes CA",
-	Long: `Moves every machine to the CA in the next secrets bundle, which revokes all existing talosconfigs or
-kubeconfigs. First run 'ichor secrets rotate' and merge the result. The command needs --age-identity
-to read the two CAs, and you must type the cluster's name.`,
+	Short:   "Replace the Talos, Kubernetes or etcd CA",
+	Long: `Moves the machines to the CA in the next secrets bundle, which revokes all existing talosconfigs,
+kubeconfigs or etcd certificates. First run 'ichor secrets rotate' and merge the result. The command
+needs --age-identity to read the two CAs, and you must type the cluster's name.`,
 	summary: summarizeRotation,
 }, {
 	Kind: OperationShutdown, Body: "shutdown", Target: TargetCluster, Confirm: TargetCluster, Override: true,

@@ -98,6 +98,9 @@ type Observation struct {
 	APIServer  Readyz
 	// KubeletOutdated reports that Talos has not shown a kubelet definition for the active config.
 	KubeletOutdated bool
+	// EtcdOutdated reports that Talos has not started etcd with the settings and CAs of the active
+	// config. It is never set for a release that reads them only at boot.
+	EtcdOutdated bool
 	// ServingCertificate reports whether a kubelet that requests its serving certificate from the
 	// cluster's CA has one. It is unknown for a kubelet that signs its own.
 	ServingCertificate fact.Fact

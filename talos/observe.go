@@ -90,6 +90,7 @@ func (l *look) dependent(ctx context.Context) {
 	l.keys(ctx)
 	l.kernel(ctx)
 	l.kubelet(ctx)
+	l.etcdDefinition(ctx)
 	l.servingCertificate(ctx)
 	l.controlPlane(ctx)
 	l.proxy(ctx)

@@ -32,6 +32,9 @@ var componentConfigs = map[string]*resource.Metadata{
 
 // podOutdated reports whether a definition was built from an earlier config. It needs RoleAdmin.
 func (s *Session) podOutdated(ctx context.Context, definition *k8s.StaticPod, version string, active machineconfig.Provider) (bool, error) {
+	if lacks, err := s.lacksEtcdCAs(ctx, definition, version, active); lacks {
+		return true, err
+	}
 	source, pod := componentConfigs[definition.Metadata().ID()], definition.TypedSpec().Pod
 	request := &cosiv1alpha1.GetRequest{Namespace: source.Namespace(), Type: source.Type(), Id: source.ID(), Options: &cosiv1alpha1.GetOptions{}}
 	if talosrelease.AtLeast(version, "v1.14") {

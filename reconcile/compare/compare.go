@@ -379,6 +379,7 @@ func (c *Comparer) compare(v *core.ConfigView, m *schema.TalosMachine, o talos.O
 	v.ManagerStaged = v.ChangesManager && o.Persistent != nil && effect.ChangesControllerManager(o.Active, o.Persistent)
 	v.OldEndpoint = effect.ReplacedEndpoint(o.Active, wanted.Config)
 	v.RestartsAPIServer = effect.MayRestartAPIServer(o.Active, wanted.Config)
+	v.RestartsEtcd = effect.RestartsEtcd(o.Active, wanted.Config, o.TalosVersion)
 	v.EtcdChanges = core.IsControlPlane(m) && render.VersionsOf(wanted.Config).Etcd != render.VersionsOf(o.Active).Etcd
 	if image := render.ImagesOf(wanted.Config).Installer; image != v.Images.Installer {
 		edited, err := render.SetImage(o.Active, render.Talos, image)

@@ -272,6 +272,7 @@ func arrive(c *core.ConfigView) {
 	c.Keys.Active, c.Keys.Change, c.Forecast = c.Keys.Wanted, false, true
 	c.ActiveSettings = c.WantedSettings
 	c.Registries = ""
+	c.RestartsEtcd = false
 	if c.Unsafe == c.Networks.Refusal {
 		c.Unsafe = ""
 	}

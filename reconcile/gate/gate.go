@@ -76,6 +76,8 @@ type Call struct {
 	Drained func(key string, drain kube.Drain)
 	// Worker is set if the machine does not run etcd.
 	Worker bool
+	// RestartsEtcd is set if Config makes Talos restart etcd.
+	RestartsEtcd bool
 	// Base is the state that the decision used. The call fails if the state has changed.
 	Base *clusterstate.State
 	// Manifests are the objects of an ActCreateManifests.
@@ -254,7 +256,7 @@ func (g *Gate) send(ctx context.Context, d *checkedCall, started statefile.Insta
 func (g *Gate) probe(ctx context.Context, c Call) (TalosSession, Attempt, error) {
 	a := Attempt{
 		Action: c.Action, Cluster: c.Cluster, Machines: c.Machines, BundleID: g.BundleID, Declared: c.Declared, State: c.Base, Etcd: c.Etcd, Objection: c.Objection,
-		Worker: c.Worker, Mode: CallSpecs[c.Action.Kind].Mode, Partitions: CallSpecs[c.Action.Kind].Partitions, routed: connection.Routed(ctx),
+		Worker: c.Worker, RestartsEtcd: c.RestartsEtcd, Mode: CallSpecs[c.Action.Kind].Mode, Partitions: CallSpecs[c.Action.Kind].Partitions, routed: connection.Routed(ctx),
 	}
 	_, a.HasDeadline = ctx.Deadline()
 	switch c.Action.Kind {

@@ -60,6 +60,8 @@ type Attempt struct {
 	HasDeadline bool
 	// Worker is set if the machine does not run etcd.
 	Worker bool
+	// RestartsEtcd is set if the config that is sent makes Talos restart etcd.
+	RestartsEtcd bool
 }
 
 // Refuse returns why a call must not be sent, or nil. A refusal names the object, the relevant
@@ -225,14 +227,14 @@ func refuseQuorum(a Attempt) diag.Message {
 	if core.StopsCluster(a.State, a.Action.Kind, a.Action.Operation) {
 		return diag.None // Its signer asked for the loss of quorum.
 	}
-	policy := CallSpecs[a.Action.Kind].Quorum
+	policy := a.quorumPolicy()
 	if policy == LeavesEtcdAlone || a.Worker && policy != removesMember && policy != pausesMember {
 		return diag.None
 	}
 	if a.Etcd.Split != "" && !wipesStaleSide(a) {
 		return diag.New(a.Etcd.Split + "; end the split first")
 	}
-	if (a.Action.Kind == core.ActReboot || core.Installs(a.Action.Kind)) && a.Action.Lock != core.LockJoins && a.Etcd.Stopped[a.Action.Machine] {
+	if (a.Action.Kind == core.ActReboot || core.Installs(a.Action.Kind) || a.RestartsEtcd) && a.Action.Lock != core.LockJoins && a.Etcd.Stopped[a.Action.Machine] {
 		return diag.None // No quorum depends on it.
 	}
 	if !a.Etcd.Known {
@@ -274,9 +276,18 @@ func wipesStaleSide(a Attempt) bool {
 	return erases && a.Action.Operation != "" && a.Etcd.RunsStale(a.Action.Machine)
 }
 
-// repairs reports whether an operation stops a machine that is failing already.
+// quorumPolicy returns what the call does to etcd. For a config, that depends on its contents.
+func (a Attempt) quorumPolicy() quorumPolicy {
+	if a.RestartsEtcd {
+		return stopsMember
+	}
+	return CallSpecs[a.Action.Kind].Quorum
+}
+
+// repairs reports whether an operation stops a machine that is failing already, or a config restarts a member that is.
 func repairs(a Attempt) bool {
-	return a.Action.Operation != "" && CallSpecs[a.Action.Kind].Quorum == stopsMember && core.RecordedDown(a.State, a.Action.Machine)
+	mayRepair := a.Action.Operation != "" || a.RestartsEtcd && !a.Etcd.Joined[a.Action.Machine]
+	return mayRepair && a.quorumPolicy() == stopsMember && core.RecordedDown(a.State, a.Action.Machine)
 }
 
 // refuseMissing requires all members to be healthy before a signed operation, a rollout reboot or a
@@ -303,7 +314,7 @@ func refuseMissing(a Attempt) diag.Message {
 // mayAwaitReboot reports whether a member that adds nothing to the quorum may need this call to become healthy.
 // That is a learner, or the member of the failing machine that the call stops.
 func mayAwaitReboot(a Attempt, m talos.EtcdMember) bool {
-	if CallSpecs[a.Action.Kind].Quorum != stopsMember {
+	if a.quorumPolicy() != stopsMember {
 		return false
 	}
 	if a.Etcd.Machine[m.ID] == a.Action.Machine {

@@ -83,6 +83,9 @@ func briefOf(s forecast.Step, in core.Input, sentence string) string {
 		}
 		return firstInstall + installTarget(seen.Config) + " with the first config"
 	case core.ActTry:
+		if seen.Config.RestartsEtcd {
+			return "apply the config in try mode, restart etcd"
+		}
 		return "apply the config in try mode"
 	case core.ActConfirm:
 		if seen.Config.Active != a.Digest {

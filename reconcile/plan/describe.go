@@ -81,6 +81,7 @@ func (c *clusterPlan) describe(in core.Input, f forecast.Forecast, started map[s
 	c.noteRebootPolicy(in)
 	c.noteMoves(in)
 	c.noteEndpoint(in, f)
+	c.noteEtcdRestart(in, f)
 	c.noteRegistryTest(in)
 	c.noteUntestedTime(in)
 	c.describeTerms(in, f)
@@ -234,6 +235,9 @@ func (c *clusterPlan) step(s forecast.Step, in core.Input) Step {
 		sentence = c.clean(firstConfigSentence(s.Machine, in.Seen[s.Machine]))
 	case core.ActTry:
 		sentence = fmt.Sprintf("%s applies the new config in try mode (rolls back unless it stays healthy)", s.Machine)
+		if in.Seen[s.Machine].Config.RestartsEtcd {
+			sentence = fmt.Sprintf("%s applies the new config in try mode, which restarts its etcd (rolls back unless it stays healthy)", s.Machine)
+		}
 	case core.ActConfirm:
 		sentence = fmt.Sprintf("%s confirms the new config", s.Machine)
 		if in.Seen[s.Machine].Config.Active == s.Action.Digest {

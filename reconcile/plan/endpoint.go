@@ -44,15 +44,28 @@ func (c *clusterPlan) noteEndpoint(in core.Input, f forecast.Forecast) {
 	}
 }
 
-// noteVIPAlarm warns that reboots during an etcd alarm take the virtual IP away. A plan may not see
+// noteEtcdRestart says what the restart of the only etcd member does to the API.
+func (c *clusterPlan) noteEtcdRestart(in core.Input, f forecast.Forecast) {
+	if in.Cluster.Object.Spec.ControlPlane.Count != 1 {
+		return
+	}
+	for _, step := range f.Steps {
+		if a := step.Action; a != nil && step.Refused == "" && a.Kind == core.ActTry && in.Seen[a.Machine].Config.RestartsEtcd {
+			c.note("%s has the only etcd member, so the Kubernetes API is down for some seconds while it restarts", a.Machine)
+			return
+		}
+	}
+}
+
+// noteVIPAlarm warns that restarts of etcd during an alarm take the virtual IP away. A plan may not see
 // the alarm, but a new quota suggests one.
 func (c *clusterPlan) noteVIPAlarm(in core.Input, f forecast.Forecast, host string) {
 	for _, m := range in.Cluster.Machines {
 		seen := in.Seen[m.Metadata.Name]
-		reboots := seen.Config.NeedsReboot || slices.ContainsFunc(f.Steps, func(s forecast.Step) bool {
+		stopsEtcd := seen.Config.NeedsReboot || seen.Config.RestartsEtcd || slices.ContainsFunc(f.Steps, func(s forecast.Step) bool {
 			return s.Machine == m.Metadata.Name && s.Action != nil && s.Refused == "" && s.Action.Kind == core.ActReboot
 		})
-		if reboots && virtualip.MayHold(seen, host) && (len(seen.Etcd.Alarms) > 0 || strings.Contains(seen.Config.Diff, "quota-backend-bytes")) {
+		if stopsEtcd && virtualip.MayHold(seen, host) && (len(seen.Etcd.Alarms) > 0 || strings.Contains(seen.Config.Diff, "quota-backend-bytes")) {
 			c.note("if etcd has an alarm, %s", virtualip.AlarmWarning(host))
 			return
 		}

@@ -49,6 +49,9 @@ func durationOf(s forecast.Step, in core.Input) time.Duration {
 		if in.Seen[s.Machine].Config.RestartsAPIServer {
 			return apiServerTime + quiet
 		}
+		if in.Seen[s.Machine].Config.RestartsEtcd {
+			return etcdStartTime + quiet
+		}
 		return quiet
 	case core.ActEvict:
 		return drainTime

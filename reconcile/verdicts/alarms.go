@@ -123,7 +123,7 @@ func quotaConditions(seen core.Seen) (near diag.Message, over string) {
 		near = diag.Newf("the etcd database exceeds 80%% of its quota of %s", bytesize.Text(quota)).With(
 			remedy.Run("ichor etcd defrag MACHINE --allow-leader").As("defragment it"),
 			remedy.Edit("set spec.etcd.defragment"),
-			core.RaiseQuota(quota),
+			core.RaiseQuota(seen, quota),
 		)
 	}
 	return near, over

@@ -12,8 +12,8 @@ import (
 // generationSpan is the most that the start times of CAs from one 'gen secrets' differ by.
 const generationSpan = time.Minute
 
-// RotatedSince returns the CAs, "Talos" and "Kubernetes", that were replaced after a snapshot was
-// taken. listed is the snapshot's index entry, or nil. If that has no fingerprints, the snapshot's
+// RotatedSince returns the CAs, "Talos", "Kubernetes" and "etcd", that were replaced after a snapshot
+// was taken. listed is the snapshot's index entry, or nil. If that has no fingerprints, the snapshot's
 // time decides; an unlisted snapshot has it in its name.
 func RotatedSince(current clusterstate.Authorities, name string, listed *backup.Snapshot) (rotated []string) {
 	var recorded clusterstate.SnapshotCAs
@@ -21,8 +21,8 @@ func RotatedSince(current clusterstate.Authorities, name string, listed *backup.
 	if listed != nil && listed.Name != "" {
 		recorded, taken = listed.CAs, listed.Time
 	}
-	// The etcd CA is never rotated, so it dates the bundle.
-	generated := current["etcd"].NotBefore
+	// The aggregator CA is never rotated, so it dates the bundle.
+	generated := current["aggregator"].NotBefore
 	check := func(label, fingerprint string, ca clusterstate.Authority) {
 		// A snapshot that predates an original CA shows a wrong clock, not a rotation.
 		wrongClock := taken.Before(generated) && ca.NotBefore.Sub(generated) < generationSpan
@@ -34,13 +34,14 @@ func RotatedSince(current clusterstate.Authorities, name string, listed *backup.
 	}
 	check("Talos", recorded.Talos, current["os"])
 	check("Kubernetes", recorded.Kubernetes, current["kubernetes"])
+	check("etcd", recorded.Etcd, current["etcd"])
 	return rotated
 }
 
 // KubernetesCAReplaced reports whether the Kubernetes CA was made apart from the rest of the bundle.
 // Any snapshot may then list an earlier CA, even one taken after the rotation.
 func KubernetesCAReplaced(current clusterstate.Authorities) bool {
-	return current["kubernetes"].NotBefore.Sub(current["etcd"].NotBefore).Abs() >= generationSpan
+	return current["kubernetes"].NotBefore.Sub(current["aggregator"].NotBefore).Abs() >= generationSpan
 }
 
 // CheckRotation returns an error for a snapshot from before a CA rotation, unless that is accepted.

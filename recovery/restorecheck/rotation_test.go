@@ -14,6 +14,7 @@ func TestRotatedSince(t *testing.T) {
 	generated := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	rotated := generated.AddDate(0, 6, 0)
 	current := clusterstate.Authorities{
+		"aggregator": {SHA256: "aggregator", NotBefore: generated},
 		"etcd":       {SHA256: "etcd", NotBefore: generated},
 		"kubernetes": {SHA256: "k8s", NotBefore: generated.Add(time.Second)},
 		"os":         {SHA256: "new", NotBefore: rotated},
@@ -45,4 +46,21 @@ func TestRotatedSince(t *testing.T) {
 			require.Empty(t, RotatedSince(nil, test.name, test.listed), "unknown CAs block nothing")
 		})
 	}
+}
+
+func TestRotatedSince_EtcdCA(t *testing.T) {
+	generated := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+	rotated := generated.AddDate(0, 6, 0)
+	current := clusterstate.Authorities{
+		"aggregator": {SHA256: "aggregator", NotBefore: generated},
+		"kubernetes": {SHA256: "k8s", NotBefore: generated},
+		"etcd":       {SHA256: "new", NotBefore: rotated},
+	}
+	listed := func(at time.Time, etcd string) *backup.Snapshot {
+		return &backup.Snapshot{Name: "listed", Time: at, CAs: clusterstate.SnapshotCAs{Kubernetes: "k8s", Etcd: etcd}}
+	}
+	require.Equal(t, []string{"etcd"}, RotatedSince(current, "", listed(rotated.Add(time.Hour), "old")))
+	require.Equal(t, []string{"etcd"}, RotatedSince(current, "", listed(rotated.Add(-time.Hour), "")))
+	require.Empty(t, RotatedSince(current, "", listed(rotated.Add(time.Hour), "new")))
+	require.False(t, KubernetesCAReplaced(current))
 }

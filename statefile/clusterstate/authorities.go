@@ -18,9 +18,10 @@ type Authority struct {
 type SnapshotCAs struct {
 	Talos      string `json:"os,omitempty"`
 	Kubernetes string `json:"kubernetes,omitempty"`
+	Etcd       string `json:"etcd,omitempty"`
 }
 
 // ForSnapshot returns the fingerprints to record with a new snapshot.
 func (a Authorities) ForSnapshot() SnapshotCAs {
-	return SnapshotCAs{Talos: a["os"].SHA256, Kubernetes: a["kubernetes"].SHA256}
+	return SnapshotCAs{Talos: a["os"].SHA256, Kubernetes: a["kubernetes"].SHA256, Etcd: a["etcd"].SHA256}
 }

@@ -19,6 +19,8 @@ type RolloutState struct {
 	Failing []string `json:"failing,omitempty"`
 	// Passed lists the outside checks that passed before a live change.
 	Passed []string `json:"passed,omitempty"`
+	// RestartsEtcd is set if the try has restarted the machine's etcd.
+	RestartsEtcd bool `json:"restartsEtcd,omitempty"`
 	// Cause is the latest reason why the change, or the drain for it, was failing.
 	Cause diag.Message `json:"cause,omitzero"`
 	// LockedOut is set if the machine has refused a new connection while it tried the config.

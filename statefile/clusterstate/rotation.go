@@ -20,7 +20,7 @@ const (
 
 // CARotation is the progress of a CA rotation.
 type CARotation struct {
-	// Authority is "talos" or "kubernetes". From and To are the fingerprints of the two CAs.
+	// Authority is "talos", "kubernetes" or "etcd". From and To are the fingerprints of the two CAs.
 	Authority string `json:"authority"`
 	From      string `json:"from"`
 	To        string `json:"to"`
@@ -33,7 +33,8 @@ type CARotation struct {
 	// Machine is being changed. Since is when its turn, or else the phase, began.
 	Machine string    `json:"machine,omitempty"`
 	Since   time.Time `json:"since"`
-	// Kubelet identifies the run of the machine's kubelet that the change must end.
+	// Kubelet identifies the run of the machine's kubelet that the change must end. For the etcd CA, it is
+	// that of the API server.
 	Kubelet string `json:"kubelet,omitempty"`
 	// Failure is why the last call to Machine failed, in the part of a rotation that cannot pause.
 	Failure diag.Message `json:"failure,omitzero"`

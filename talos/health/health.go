@@ -190,6 +190,10 @@ func checkDefinitions(o talos.Observation) (problems Problems) {
 	add := func(name string) {
 		problems = append(problems, Problem{Component: name + "/definition", Message: "Talos has not applied the settings of " + name})
 	}
+	if o.EtcdOutdated {
+		add(Etcd)
+		problems[0].Revision = o.ActiveDigest // A config that Talos cannot use either is no repair.
+	}
 	if o.KubeletOutdated {
 		add(Kubelet)
 	}

@@ -5,6 +5,7 @@ import (
 
 	siderox509 "github.com/siderolabs/crypto/x509"
 	"github.com/siderolabs/talos/pkg/machinery/config"
+	etcdconfig "github.com/siderolabs/talos/pkg/machinery/config/types/etcd"
 	k8sconfig "github.com/siderolabs/talos/pkg/machinery/config/types/k8s"
 	"github.com/siderolabs/talos/pkg/machinery/config/types/meta"
 
@@ -17,6 +18,9 @@ func SetCAs(provider config.Provider, b *secretbundle.Bundle) (*Rendered, error)
 	if b.TrustedCAs() == nil {
 		return nil, errors.New("there is no next secrets bundle")
 	}
+	if b.Rotation().Authority == secretbundle.AuthorityEtcd && !provider.Has(etcdconfig.EtcdCAConfig) {
+		return nil, errors.New("the config has no EtcdCAConfig, so it cannot trust two etcd CAs")
+	}
 	return rewrite(provider, func(d *draft) error {
 		writeCAs(d, b)
 		return nil
@@ -26,6 +30,10 @@ func SetCAs(provider config.Provider, b *secretbundle.Bundle) (*Rendered, error)
 // writeCAs sets the CAs of a bundle's stage. Workers get no keys.
 func writeCAs(d *draft, b *secretbundle.Bundle) {
 	c, trusted := d.main(), b.TrustedCAs()
+	if b.Rotation().Authority == secretbundle.AuthorityEtcd {
+		writeEtcdCAs(d, trusted)
+		return
+	}
 	controlPlane := c.Machine().Type().IsControlPlane()
 	issuing := &siderox509.PEMEncodedCertificateAndKey{Crt: trusted[0].Crt}
 	if controlPlane {
@@ -50,5 +58,19 @@ func writeCAs(d *draft, b *secretbundle.Bundle) {
 		for _, ca := range accepted {
 			document.APIAcceptedCAs = append(document.APIAcceptedCAs, string(ca.Crt))
 		}
+	}
+}
+
+// writeEtcdCAs leaves a config without the document alone. That of a worker has no etcd CA, and
+// cluster.etcd has room for only one.
+func writeEtcdCAs(d *draft, trusted []*siderox509.PEMEncodedCertificateAndKey) {
+	document := documentOf[*etcdconfig.EtcdCAConfigV1Alpha1](d)
+	if document == nil {
+		return
+	}
+	document.CAIssuingCA = &meta.CertificateAndKey{Cert: string(trusted[0].Crt), Key: string(trusted[0].Key)}
+	document.CAAcceptedCAs = nil
+	for _, ca := range trusted[1:] {
+		document.CAAcceptedCAs = append(document.CAAcceptedCAs, string(ca.Crt))
 	}
 }

@@ -38,7 +38,8 @@ type APIServer struct {
 	blocked bool
 	image   string
 	// CAs are those that the container started with, the issuing one first.
-	CAs []string
+	CAs     []string
+	etcdCAs []string
 	// Status is what Talos last fetched from the kubelet.
 	Status    talos.StaticPod
 	refreshed time.Time
@@ -47,7 +48,7 @@ type APIServer struct {
 // StepAPIServer advances the static pod to the given time.
 func (m *Machine) StepAPIServer(now time.Time) {
 	a := &m.API
-	if !m.Powered || m.Stage != StageRunning || m.Service != "Running" {
+	if !m.Powered || m.Stage != StageRunning || !m.hasStaticPods() {
 		*a = APIServer{}
 		return
 	}
@@ -61,6 +62,7 @@ func (m *Machine) StepAPIServer(now time.Time) {
 		a.advertised = m.nodeIP()
 		a.Running, a.Started, a.Crashes = a.Revision, now, m.Active.Has(FlagStopsAPIServer) || m.Active.hasRemovedFlag()
 		a.image, a.CAs = m.Active.Images.APIServer, m.Active.kubernetesCAs
+		a.etcdCAs = m.Active.etcdCAs
 		a.badImage = !a.Crashes && m.Cluster.imageFault(a.image) == ImageNeverReady
 		a.Crashes, a.blocked = a.Crashes || a.badImage, m.Cluster.ReadOnly()
 	}
@@ -82,7 +84,7 @@ func (m *Machine) StepAPIServer(now time.Time) {
 // Serves reports whether the machine's API server passes /readyz.
 func (m *Machine) Serves() bool {
 	a, now := m.API, m.now()
-	stopped := a.Running == 0 || m.apiServerBroken() || a.blocked || a.Running != a.Revision && now.Sub(a.changed) >= podFetch
+	stopped := a.Running == 0 || m.apiServerBroken() || a.blocked || !m.reachesEtcd() || a.Running != a.Revision && now.Sub(a.changed) >= podFetch
 	return m.Powered && m.Stage == StageRunning && !stopped && now.Sub(a.Started) >= podStartup && m.Etcd != nil && m.Etcd.Has(m.Member) && m.Etcd.QuorumFor(m)
 }
 

@@ -151,6 +151,7 @@ func (c *Cluster) Tick() {
 	}
 	for _, m := range c.Machines {
 		m.stepBoot()
+		m.stepEtcdProcess()
 		m.stepKubelet()
 		m.askTrustd()
 		m.StepAPIServer(c.now())

@@ -35,7 +35,7 @@ const (
 	// FlagDialsHostnames keeps an API server from the kubelets of other machines, whose names do not resolve.
 	FlagDialsHostnames = "soak-dials-hostnames"
 	FlagStopsKubelet   = "soak-stops-kubelet"
-	FlagStopsEtcd      = "soak-stops-etcd" // read at boot only
+	FlagStopsEtcd      = "soak-stops-etcd" // read at boot only, before Talos 1.15
 )
 
 // Config is an immutable machine config. An opaque one has only a digest.
@@ -48,6 +48,9 @@ type Config struct {
 	// apiServer changes when the API server's pod must restart.
 	apiServer               string
 	talosCAs, kubernetesCAs []string
+	// etcdSpec changes when etcd must restart. etcdCAs has the issuing CA first.
+	etcdSpec string
+	etcdCAs  []string
 	// address is the static address, if any.
 	address string
 	// vip is the virtual IP, if any.
@@ -107,6 +110,7 @@ func ParseConfig(data []byte) (*Config, error) {
 			parsed.blackholes = append(parsed.blackholes, network)
 		}
 	}
+	parsed.readEtcd()
 	parsed.readVolumes()
 	parsed.readScheduling()
 	parsed.readHurt()

@@ -79,7 +79,7 @@ func (e *Etcd) Alive(c *Cluster, id uint64) bool {
 	return runs && !m.cutFromPeers() && m.Hung != "etcd"
 }
 
-func (m *Machine) cutFromPeers() bool { return m.Partitioned || m.unpeered }
+func (m *Machine) cutFromPeers() bool { return m.Partitioned || m.unpeered || m.etcdProcess.distrusted }
 
 // voters counts the voters other than except, and how many of them are alive.
 func (e *Etcd) voters(c *Cluster, except uint64) (all, alive int) {

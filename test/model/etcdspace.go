@@ -44,8 +44,8 @@ func (m *Machine) DBSize() (size, inUse int64) {
 
 // Quota returns the member's limit on the size of its database file.
 func (m *Machine) Quota() int64 {
-	if m.Active.Provider != nil && m.Active.Provider.EtcdMemberConfig() != nil {
-		for _, text := range m.Active.Provider.EtcdMemberConfig().ExtraArgs()["quota-backend-bytes"] {
+	if running := m.etcdConfig().Provider; running != nil && running.EtcdMemberConfig() != nil {
+		for _, text := range running.EtcdMemberConfig().ExtraArgs()["quota-backend-bytes"] {
 			if quota, _ := strconv.ParseInt(text, 10, 64); quota > 0 {
 				return quota
 			}

@@ -90,6 +90,7 @@ type Machine struct {
 	// serviceLoaded is when the boot or a bootstrap registered it. afterPull continues its start.
 	serviceLoaded time.Time
 	afterPull     func()
+	etcdProcess   etcdProcess
 	// Upload is the snapshot received in this boot.
 	Upload []byte
 
@@ -266,6 +267,7 @@ func (m *Machine) BootUp() {
 	m.Service, m.promoteAt, m.Upload = "", time.Time{}, nil
 	m.ServesUntil, m.KubeletStarted, m.Hung = time.Time{}, time.Time{}, ""
 	m.kubeletRecovers = time.Time{}
+	m.etcdProcess = etcdProcess{}
 	m.afterPull, m.pulling, m.installing, m.log = nil, nil, nil, nil
 	clear(m.ExtraServices)
 	m.trust.fromTrustd, m.trust.askedWith = nil, nil

@@ -65,6 +65,7 @@ func (m *Machine) observe(discovery bool) talos.Observation {
 	}
 	if m.ControlPlane() {
 		o.Etcd = m.observeEtcd()
+		o.EtcdOutdated = m.EtcdRestartsWith(m.Active)
 		m.observeAPIServer(&o)
 		o.Manifests = m.manifestDigests()
 	}
@@ -111,7 +112,7 @@ func (m *Machine) services() (services []talos.Service) {
 			m.Cluster.imageFault(m.Active.Images.Kubelet) != ImageNeverReady, m.KubeletStarted)
 	}
 	if m.Service != "" {
-		services = append(services, talos.Service{ID: "etcd", State: m.Service, Message: m.ServiceMessage, Changed: m.ServiceChanged, Started: m.Since, Loaded: m.serviceLoaded})
+		services = append(services, talos.Service{ID: "etcd", State: m.Service, Message: m.ServiceMessage, Changed: m.ServiceChanged, Started: m.etcdStarted(), Loaded: m.serviceLoaded})
 	}
 	return services
 }

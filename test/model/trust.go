@@ -23,8 +23,11 @@ type trust struct {
 
 // CAs returns the CAs of an authority in the config.
 func (c *Config) CAs(a secretbundle.Authority) []string {
-	if a == secretbundle.AuthorityTalos {
+	switch a {
+	case secretbundle.AuthorityTalos:
 		return c.talosCAs
+	case secretbundle.AuthorityEtcd:
+		return c.etcdCAs
 	}
 	return c.kubernetesCAs
 }

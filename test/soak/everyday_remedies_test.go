@@ -130,7 +130,7 @@ var outsideRepairs = map[string]struct {
 	instructions []string
 }{
 	troubleRegistry: {"pull|registry|install failed", []string{"fix the cause", "check the registry", "repair the image"}},
-	troubleStore:    {"backup|snapshot|store", []string{"fix the cause", "repair the backup", "repair the control planes, the local disk or the store"}},
+	troubleStore:    {"backup|snapshot|store", []string{"fix the cause", "repair the backup", "repair or suspend the backup", "repair the control planes, the local disk or the store"}},
 	troubleStorage:  {"gate storage/", []string{"fix the cause"}},
 	troubleGit:      {"repository", []string{"ichor check"}},
 	troubleMachine:  {"cp-3|w-2", []string{"fix the cause", "check its power", "start "}},
@@ -167,7 +167,25 @@ func (d *day) abilities(p jsonProblem) map[string]func() {
 			able[instruction] = func() { d.setTrouble(false) }
 		}
 	}
+	if d.cluster.rotations.pending && (d.trouble.name == troubleMachine || d.trouble.name == troubleConfig) {
+		able["repair or remove it"], able["fix the cause"] = d.repairSpare, d.repairSpare
+	}
 	return able
+}
+
+// repairSpare brings back the machine that a rotation needs, as the machine's own problem describes.
+func (d *day) repairSpare() {
+	d.setTrouble(false)
+	status, _ := d.look()
+	for _, p := range status.Problems {
+		if p.Reason == "NeedsApproval" {
+			able := d.able
+			d.try(p, d.firstRemedy(p, 0))
+			d.able = able
+			d.look()
+		}
+	}
+	d.sleep(reactionTime)
 }
 
 func (d *day) allRunning() bool {

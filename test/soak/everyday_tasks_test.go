@@ -80,6 +80,8 @@ func dayTasks() []dayTask {
 		{name: "restore-on-talos-1.15", start: dayOnTalos115, sign: (*day).signRestore, underWay: (*day).isRestoring},
 		{name: taskUndo, start: startingAt(undoTalos, undoFrom), before: (*day).revertKubernetes, sign: (*day).signUndo, underWay: (*day).isRestoring},
 		{name: taskUndo + "-on-talos-1.15", start: dayOnTalos115, before: (*day).revertKubernetes, sign: (*day).signUndo, underWay: (*day).isRestoring},
+		{name: "rotate-etcd-ca", start: withLiveEtcd("v1.15"), sign: func(d *day) { d.signEtcdRotation() }, underWay: (*day).isRestartingEtcd,
+			carryOn: (*day).finishEtcdRotation},
 	}
 }
 
@@ -239,6 +241,19 @@ func (d *day) signRestore() {
 	if !d.restore(d.cluster, 0, "") {
 		d.t.Fatal("there is no snapshot to restore")
 	}
+}
+
+func (d *day) isRestartingEtcd() bool {
+	return len(d.machinesThat(func(m *model.Machine) bool { return m.Service == "Stopping" })) > 0
+}
+
+// finishEtcdRotation makes the commit that follows the operation.
+func (d *day) finishEtcdRotation() bool {
+	if !d.cluster.rotations.pending {
+		return true
+	}
+	d.finishRotation(d.cluster, d.state())
+	return false
 }
 
 // revertKubernetes upgrades by a minor version, and reverts that commit.

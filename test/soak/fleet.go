@@ -150,7 +150,7 @@ func (c *wantedCluster) wantedKeys() []string {
 
 // controlPlanePatch restarts the API servers at every second live change.
 func (c *wantedCluster) controlPlanePatch() string {
-	if c.reference || c.contract == "v1.15" {
+	if c.reference || c.hasEtcdDocuments() {
 		args := fmt.Sprintf("event-ttl: %dh", 1+c.live/2)
 		if c.spoiled == model.FlagStopsAPIServer {
 			args += ", " + model.FlagStopsAPIServer + ": x"

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/mod/semver"
+
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/statefile/readout"
@@ -110,10 +112,24 @@ func (c *wantedCluster) etcdSpec() string {
 
 // quotaPatch returns the patch that sets etcd's quota.
 func (c *wantedCluster) quotaPatch() string {
-	return fmt.Sprintf("cluster: {etcd: {extraArgs: {quota-backend-bytes: %q}}}\n", c.quota)
+	return c.etcdPatch(fmt.Sprintf("quota-backend-bytes: %q", c.quota))
 }
 
-var printedQuota = regexp.MustCompile(`; raise the quota by setting cluster\.etcd\.extraArgs\.quota-backend-bytes to "(\d+)"`)
+// hasDocuments reports whether the contract configures Kubernetes with documents of its own.
+func (c *wantedCluster) hasDocuments() bool { return semver.Compare(c.contract, "v1.14") >= 0 }
+
+// hasEtcdDocuments reports whether the contract configures etcd with documents of its own.
+func (c *wantedCluster) hasEtcdDocuments() bool { return semver.Compare(c.contract, "v1.15") >= 0 }
+
+// etcdPatch sets flags of etcd. args is a YAML flow mapping's content.
+func (c *wantedCluster) etcdPatch(args string) string {
+	if c.hasEtcdDocuments() {
+		return "apiVersion: v1alpha1\nkind: EtcdMemberConfig\nextraArgs: {" + args + "}\n"
+	}
+	return "cluster: {etcd: {extraArgs: {" + args + "}}}\n"
+}
+
+var printedQuota = regexp.MustCompile(`; raise the quota by setting (?:cluster\.etcd\.extraArgs\.quota-backend-bytes|extraArgs\.quota-backend-bytes of EtcdMemberConfig) to "(\d+)"`)
 
 // seeToQuota commits the quota that the status names, if it offers no other remedy.
 // Two members cannot reboot for it, so a third that is held gets the higher count that it asks for.

@@ -77,7 +77,12 @@ func (r *run) rotate() bool {
 	if c.rotations.steps != nil && c.rotations.finished == len(c.rotations.steps) {
 		return false
 	}
-	r.signRotation(c, secretbundle.Authority(r.oneOf("first", string(secretbundle.AuthorityTalos), string(secretbundle.AuthorityKubernetes))))
+	first := secretbundle.Authority(r.oneOf("first", string(secretbundle.AuthorityTalos), string(secretbundle.AuthorityKubernetes)))
+	// This has a draw of its own, so that other seeds keep their events.
+	if c.hasEtcdDocuments() && r.choose.flag("etcd instead", r.w.draw("etcd CA", r.steps)%2 == 0) {
+		first = secretbundle.AuthorityEtcd
+	}
+	r.signRotation(c, first)
 	r.w.befell("rotation signed")
 	return true
 }

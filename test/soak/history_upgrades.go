@@ -88,7 +88,7 @@ func (r *run) pushRevert() bool { return r.moveVersions(-1) }
 func (r *run) moveVersions(by int) bool {
 	c := r.aCluster()
 	n := c.step() + by
-	if n < 0 || n >= len(upgradePath) || n == 0 && c.reference { // Its contract needs Talos 1.14.
+	if c.hasEtcdDocuments() || n < 0 || n >= len(upgradePath) || n == 0 && c.reference { // Its contract needs its release.
 		return false
 	}
 	if c.versions = upgradePath[n]; r.features.images && by > 0 && !c.reference {
@@ -134,4 +134,15 @@ func (c *wantedCluster) behind(m *model.Machine) string {
 		return fmt.Sprintf("%s runs schematic %q", m.Name, m.Schematic)
 	}
 	return ""
+}
+
+// firstSeedOnTalos115 starts the seeds whose clusters have Talos 1.15 and its contract. Lower seeds keep their histories.
+const firstSeedOnTalos115 = 100_000_000
+
+// moveToTalos115 is for a cluster that has not started. Its etcd restarts for a config change, and its etcd CA can be rotated.
+func (c *wantedCluster) moveToTalos115() {
+	c.versions, c.contract = versions{"v1.15.0", "v1.37.0"}, "v1.15"
+	for _, m := range c.machines {
+		m.m.Version = c.versions.talos
+	}
 }

@@ -179,7 +179,7 @@ func (r *run) breakConfig(c *wantedCluster) {
 		return
 	}
 	patch := "machine: {kubelet: {extraArgs: {" + model.FlagStopsKubelet + ": '1'}}}\n"
-	if c.reference {
+	if c.hasDocuments() {
 		patch = "apiVersion: v1alpha1\nkind: KubeletConfig\nextraArgs: {" + model.FlagStopsKubelet + ": '1'}\n"
 	}
 	r.commitHarm(c, patch)
@@ -238,7 +238,7 @@ func harmfulFile(setting string) string {
 // refusePods makes the API servers refuse new pods. That shows on the workers, which the same commit reboots.
 func (r *run) refusePods(c *wantedCluster) {
 	patch := "cluster: {apiServer: {extraArgs: {" + model.FlagRefusesPods + ": '1'}}}\n"
-	if c.reference {
+	if c.hasDocuments() {
 		patch = "apiVersion: v1alpha1\nkind: KubeAPIServerConfig\nextraArgs: {" + model.FlagRefusesPods + ": '1'}\n"
 	}
 	c.harmful = harmful{patch: patch, pool: c.approved(schema.RoleControlPlane)}

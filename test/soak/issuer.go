@@ -21,7 +21,7 @@ func (c *wantedCluster) addIssuer(files map[string]string, folder string) {
 		return
 	}
 	patch := "cluster: {apiServer: {extraArgs: {service-account-issuer: '%s', api-audiences: '%[1]s'}}}\n"
-	if c.contract == "v1.14" {
+	if c.hasDocuments() {
 		patch = "apiVersion: v1alpha1\nkind: KubeServiceAccountConfig\nissuer: {issuerURL: '%s'}\n"
 	}
 	files[folder+"issuer.yaml"] = fmt.Sprintf(patch, "https://"+host+":6443")

@@ -39,7 +39,7 @@ type ClusterKeys struct {
 	Owner backup.Owner
 	// Sealed is the text of its secrets.age.
 	Sealed string
-	// rotations are two sequences of bundles that follow Bundle, by the CA that is rotated first.
+	// rotations are sequences of bundles that follow Bundle, by the CA that is rotated first.
 	rotations map[secretbundle.Authority][]nextBundle
 }
 
@@ -81,6 +81,7 @@ func newClusterKeys(key fleettest.Key, bundle *secretbundle.Bundle) *ClusterKeys
 		rotations: map[secretbundle.Authority][]nextBundle{
 			secretbundle.AuthorityTalos:      newRotations(key, bundle, secretbundle.AuthorityTalos, secretbundle.AuthorityKubernetes),
 			secretbundle.AuthorityKubernetes: newRotations(key, bundle, secretbundle.AuthorityKubernetes, secretbundle.AuthorityTalos),
+			secretbundle.AuthorityEtcd:       newRotations(key, bundle, secretbundle.AuthorityEtcd, secretbundle.AuthorityKubernetes),
 		}}
 }
 

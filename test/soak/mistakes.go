@@ -62,14 +62,14 @@ func firewallWithout(closed ...int) string {
 
 // nodeIPPatch sets the kubelet's valid subnets in the form that the cluster's contract has.
 func (c *wantedCluster) nodeIPPatch(subnet string) string {
-	if c.contract == "v1.14" {
+	if c.hasDocuments() {
 		return fmt.Sprintf("apiVersion: v1alpha1\nkind: KubeNodeConfig\nnodeIP: {validSubnets: [%s]}\n", subnet)
 	}
 	return fmt.Sprintf("machine: {kubelet: {nodeIP: {validSubnets: [%s]}}}\n", subnet)
 }
 
 func (c *wantedCluster) sysctlPatch(name string) string {
-	if c.contract == "v1.14" {
+	if c.hasDocuments() {
 		return fmt.Sprintf("apiVersion: v1alpha1\nkind: SysctlConfig\nparams: {%s: '1'}\n", name)
 	}
 	return fmt.Sprintf("machine: {sysctls: {%s: '1'}}\n", name)

@@ -291,6 +291,11 @@ func (o *monitor) quorum(t taken, what string) {
 	e, gone := t.Machine.Etcd, t.Machine.Member
 	switch t.Action {
 	case "reboot", "shutdown", "reset-ephemeral", "reset-machine":
+	case "config-try", "config-confirm":
+		if !t.Machine.EtcdRestartsWith(t.Config) || quorumSeemsLost(t.Machine) {
+			return
+		}
+		t.Action = "reboot"
 	case "remove-member":
 		gone = t.Member
 	default:

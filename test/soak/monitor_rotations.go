@@ -9,7 +9,16 @@ import (
 	"ichor.maesh.dev/test/model"
 )
 
+// authorities are the CAs that every machine has, and every Talos release can rotate.
 var authorities = []secretbundle.Authority{secretbundle.AuthorityTalos, secretbundle.AuthorityKubernetes}
+
+// authoritiesOf returns the CAs that all the configs have.
+func authoritiesOf(configs ...*model.Config) []secretbundle.Authority {
+	if slices.ContainsFunc(configs, func(c *model.Config) bool { return len(c.CAs(secretbundle.AuthorityEtcd)) == 0 }) {
+		return authorities
+	}
+	return append(slices.Clone(authorities), secretbundle.AuthorityEtcd)
+}
 
 // managed returns the machines that the state manages and that still have a config.
 func managed(c *model.Cluster, state *clusterstate.State) []*model.Machine {
@@ -25,7 +34,7 @@ func (o *monitor) rotations(t taken, state *clusterstate.State, what string) {
 		return
 	}
 	for _, other := range managed(t.Machine.Cluster, state) {
-		for _, a := range authorities {
+		for _, a := range authoritiesOf(t.Config, other.Active, other.Persistent) {
 			for _, config := range []*model.Config{other.Active, other.Persistent} {
 				if own, theirs := t.Config.CAs(a), config.CAs(a); !slices.Contains(own, theirs[0]) || !slices.Contains(theirs, own[0]) {
 					o.violate(ruleRotation, "%s has a %s CA that cuts it off from %s", what, a, other.Name)
@@ -41,11 +50,16 @@ func (o *monitor) unrotated(cluster string, state *clusterstate.State) string {
 		return fmt.Sprintf("the controller manager accepts the CAs %.8s", cas)
 	}
 	for _, m := range managed(o.w.cluster(cluster).Cluster, state) {
-		for _, a := range authorities {
+		for _, a := range authoritiesOf(m.Active, m.Persistent) {
 			shown := [][]string{m.Active.CAs(a), m.Persistent.CAs(a)}
-			if a == secretbundle.AuthorityTalos {
+			switch {
+			case a == secretbundle.AuthorityTalos:
 				shown = append(shown, m.TalosCAs())
-			} else if m.Serves() {
+			case !m.Serves():
+			case a == secretbundle.AuthorityEtcd:
+				member, apiServer := m.EtcdCAs()
+				shown = append(shown, member, apiServer)
+			default:
 				shown = append(shown, m.API.CAs)
 			}
 			for _, cas := range shown {

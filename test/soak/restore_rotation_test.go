@@ -22,7 +22,7 @@ func TestRestore_GuardsAgainstEarlierCAs(t *testing.T) {
 		keys := s.cluster.c.keys
 		destination, snapshots := s.listed(s.cluster.c)
 		cas := snapshots[0].CAs
-		require.Equal(s.t, clusterstate.SnapshotCAs{Talos: keys.Bundle.CAs()["os"], Kubernetes: keys.Bundle.CAs()["kubernetes"]}, cas)
+		require.Equal(s.t, clusterstate.SnapshotCAs{Talos: keys.Bundle.CAs()["os"], Kubernetes: keys.Bundle.CAs()["kubernetes"], Etcd: keys.Bundle.CAs()["etcd"]}, cas)
 
 		cas.Kubernetes = strings.Repeat("0", 64)
 		data := model.NewSnapshot(map[string]string{"/registry/secrets/default/revoked": "x"}, 700)

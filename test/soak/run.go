@@ -346,9 +346,13 @@ func (r *run) build(small bool) {
 			want.makeReference()
 			shape = append(shape, "like the reference cluster")
 		}
+		if r.choose.flag("Talos 1.15 in "+c.Name, r.seed >= firstSeedOnTalos115) {
+			want.moveToTalos115()
+			shape = append(shape, "on Talos 1.15")
+		}
 		if n == 0 {
 			r.configure(want)
-		} else if r.reference && r.features.promotion {
+		} else if r.reference && r.features.promotion && !want.hasEtcdDocuments() {
 			want.makeReference() // Staging starts at its follower's versions.
 		}
 		r.fleet.clusters = append(r.fleet.clusters, want)

@@ -81,7 +81,7 @@ var actions = []action{
 			})
 		}},
 	{id: "ca-rotation", kind: schema.OperationCARotation, on: schema.TargetCluster, label: "Rotate the CA", title: "Rotate the CA of %s",
-		help: "Move every machine to the CA in the next secrets bundle. Existing talosconfigs or kubeconfigs stop working", danger: true,
+		help: "Move the machines to the CA in the next secrets bundle. Certificates from the old CA stop working", danger: true,
 		applies: func(s subject) bool { return s.cluster.NextCA != "" && s.cluster.Reason != "RotatingCA" }},
 	{id: "cluster-shutdown", kind: schema.OperationShutdown, on: schema.TargetCluster, label: "Shut down the cluster", title: "Shut down cluster %s",
 		help: "Take a snapshot and power off every machine. You must power them on yourself", danger: true,

@@ -71,6 +71,9 @@ func checkControlPlane(d *steps.Decision, r Request) Verdict {
 	if seen.FoundAt != "" && d.Etcd.Voters() == 2 {
 		return stopf("changing its address could cost a two-member etcd its quorum").With(remedy.Edit("add a third control plane first"))
 	}
+	if seen.Config.RestartsEtcd && !seen.Config.NeedsReboot && d.IsOneOfTwoVoters(name) {
+		return stopf("etcd has two voters, and would lose quorum while the change restarts one").With(d.LeaveTwoVoters(name))
+	}
 	return waitIf(core.OtherAPIServerDown(d.In, d.Next, d.Peers(), name))
 }
 

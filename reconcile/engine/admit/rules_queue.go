@@ -3,9 +3,11 @@ package admit
 import (
 	"slices"
 
+	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
+	"ichor.maesh.dev/statefile/clusterstate"
 )
 
 // These rules keep a machine out of the rollout's queue, or in its place there.
@@ -33,7 +35,7 @@ func checkConfigOwn(d *steps.Decision, r Request) Verdict {
 // no writes, so a change cannot be verified and a machine cannot be drained.
 func checkAlarm(d *steps.Decision, r Request) Verdict {
 	if HeldByAlarm(d, r.Machine) {
-		return waitf("%s, so only changes to cluster.etcd roll out", d.Etcd.DescribeAlarms())
+		return waitf("%s, so only changes to etcd's settings roll out", d.Etcd.DescribeAlarms())
 	}
 	return Verdict{}
 }
@@ -45,7 +47,7 @@ func HeldByAlarm(d *steps.Decision, name string) bool {
 	}
 	seen, _ := d.In.Observed(name)
 	switch {
-	case core.ChangesEtcd(seen):
+	case core.ChangesEtcd(seen), restartedEtcd(d.Next.FlightOf(name).Rollout):
 		return false
 	case !slices.Contains(d.Wanted, name):
 		return true
@@ -53,6 +55,12 @@ func HeldByAlarm(d *steps.Decision, name string) bool {
 		return false // The other control planes get no config until this one has passed its second boot.
 	}
 	return d.Etcd.Joined[name]
+}
+
+// restartedEtcd reports whether a rollout, which may be nil, has given its machine new etcd settings
+// without a reboot. The machine then no longer differs from Git, but still needs the confirmation.
+func restartedEtcd(r *clusterstate.RolloutState) bool {
+	return r != nil && r.RestartsEtcd && r.Stopped == diag.None
 }
 
 // EtcdChangePending reports whether a control plane has yet to get the etcd settings in Git.

@@ -19,6 +19,7 @@ import (
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/machineconfig/installdisk"
 	"ichor.maesh.dev/talos/machineconfig/transition"
+	"ichor.maesh.dev/talos/secretbundle"
 	"ichor.maesh.dev/validate/reuse"
 )
 
@@ -43,7 +44,8 @@ func sendFirstConfigs(d *steps.Decision) steps.Result {
 }
 
 // sendLostConfigs plans the configs without which etcd has no quorum while a CA rotation has stopped.
-// They have the CAs of its phase, which every other machine trusts.
+// They have the CAs of its phase, which every other machine trusts. A rotation of the etcd CA admits
+// every control plane, because it cannot continue with two members.
 func sendLostConfigs(d *steps.Decision) steps.Result {
 	if d.Next.Rotation == nil {
 		return steps.Result{}
@@ -52,7 +54,10 @@ func sendLostConfigs(d *steps.Decision) steps.Result {
 		return steps.Result{} // Its phase could change while the machine boots.
 	}
 	if _, healthy, need := d.Etcd.Quorum(); d.Etcd.Known && healthy >= need {
-		return steps.Result{}
+		if secretbundle.Authority(d.Next.Rotation.Authority) != secretbundle.AuthorityEtcd {
+			return steps.Result{}
+		}
+		return steps.Calls(xslices.Filter(d.FirstConfigs, func(a core.Action) bool { return slices.Contains(d.Wanted, a.Machine) }))
 	}
 	return steps.Calls(xslices.Filter(d.FirstConfigs, func(a core.Action) bool {
 		m := d.In.Cluster.Machine(a.Machine)

@@ -213,6 +213,9 @@ func configAction(in *core.Input, kind core.ActionKind, name string, seen core.S
 		Facts: map[string]string{"active": seen.Config.Active, "persistent": seen.Config.Persistent, "ready": core.YesNo(core.RunsReady(seen))},
 		Why:   diag.Newf(why, name),
 	}
+	if kind == core.ActTry && seen.Config.RestartsEtcd {
+		action.Facts["etcd"] = "restarts"
+	}
 	if failing := problemKeys(seen); len(failing) > 0 {
 		action.Facts["failing"] = strings.Join(failing, ",")
 	}

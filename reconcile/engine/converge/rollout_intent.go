@@ -42,7 +42,7 @@ func recordRollout(s *clusterstate.State, a core.Action, intent clusterstate.Int
 func newRollout(s *clusterstate.State, a core.Action, phase clusterstate.RolloutPhase, intent clusterstate.Intent) *clusterstate.RolloutState {
 	r := &clusterstate.RolloutState{Machine: a.Machine, Digest: a.Digest, Phase: phase, Since: intent.At, BootID: a.Boot,
 		From: cmp.Or(a.Facts["persistent"], a.Facts["active"]), WasReady: a.Facts["ready"] == "yes", Failing: listedFact(a, "failing"),
-		Passed: listedFact(a, "passed"), Epoch: s.Writer.Epoch}
+		Passed: listedFact(a, "passed"), RestartsEtcd: a.Facts["etcd"] != "", Epoch: s.Writer.Epoch}
 	if had := s.FlightOf(a.Machine).Rollout; had != nil && had.Digest == a.Digest {
 		r.Failures = had.Failures
 		r.WasReady = had.WasReady

@@ -19,7 +19,7 @@ import (
 const (
 	affectedTurn = iota // it holds all others, and the change may repair it
 	liveControlPlaneTurn
-	liveVIPTurn // late, so that the virtual IP can move to a machine that has the change
+	liveVIPTurn // late, so that the virtual IP and etcd's leadership can move to a machine that has the change
 	controlPlaneTurn
 	vipTurn
 	leaderTurn            // late, so that etcd holds one election
@@ -86,7 +86,7 @@ func TurnOf(in *core.Input, s *clusterstate.State, m *schema.TalosMachine) int {
 
 func liveTurn(m *schema.TalosMachine, seen core.Seen) int {
 	switch {
-	case virtualip.HeldBy(seen) != "":
+	case virtualip.HeldBy(seen) != "", seen.Config.RestartsEtcd && seen.Leads():
 		return liveVIPTurn
 	case core.IsControlPlane(m):
 		return liveControlPlaneTurn

@@ -20,8 +20,9 @@ func triesNewerConfig(d *steps.Decision, b *clusterstate.Rollback, r *clustersta
 	if d.In.Frozen(d.Next) || d.Next.SharedWait != nil {
 		return false // Admission would take the config for a return, and let it through.
 	}
-	cannotReboot := seen.Previous != nil && seen.Previous.NeedsReboot && d.IsOneOfTwoVoters(b.Machine)
-	return cannotReboot && !seen.Config.NeedsReboot && CompareConfigs(d.Next, b.Machine, seen.Config) != ConfigSame
+	stopsMember := func(c core.ConfigView) bool { return c.NeedsReboot || c.RestartsEtcd }
+	cannotReturn := seen.Previous != nil && stopsMember(*seen.Previous) && d.IsOneOfTwoVoters(b.Machine)
+	return cannotReturn && !stopsMember(seen.Config) && CompareConfigs(d.Next, b.Machine, seen.Config) != ConfigSame
 }
 
 // rollsOutNewerConfig reports whether a machine has been sent the config in Git during its rollback.

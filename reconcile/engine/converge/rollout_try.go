@@ -26,6 +26,10 @@ func (f *roller) verifyTry(m *schema.TalosMachine, r *clusterstate.RolloutState,
 	}
 	// A machine may be unable to become healthy for unrelated reasons, such as a missing CNI.
 	noWorse := !r.WasReady && seen.Refused == "" && len(caused) == 0 && !core.RunsReady(seen) && tried.Age >= tried.Limit/2
+	if r.RestartsEtcd && f.Etcd.Holds(name) && !f.Etcd.Joined[name] {
+		why = cmp.Or(why, "its etcd member has not caught up")
+		noWorse = false // The others have a quorum, so only the member itself can be at fault.
+	}
 	lost, blame := core.LostCheck(f.In, r)
 	if lost == "" && (why == "" || noWorse) {
 		if f.Queued(activity.Rollout) != diag.None || admit.HeldByAlarm(f.Decision, name) {
@@ -47,7 +51,8 @@ func (f *roller) verifyTry(m *schema.TalosMachine, r *clusterstate.RolloutState,
 		r.Cause = diag.None // The try is repeated, with the checks that pass then.
 	}
 	// If From was only staged, or was edited by hand, leave the rollback to Talos.
-	if apiServerCrashes(r, seen) && r.From == f.Next.Machines[name].ConfigDigest && startRollback(f.Next, r, r.Cause) {
+	crashes := apiServerCrashes(r, seen) || etcdCrashes(r, seen) && tried.Age >= f.In.Timing.Quiet
+	if crashes && r.From == f.Next.Machines[name].ConfigDigest && startRollback(f.Next, r, r.Cause) {
 		return nil
 	}
 	f.verdicts[name] = core.Verdictf("RollingOut", "%s is trying a new config: %s; it rolls back unless it is healthy within %s", name, why, tried.Limit)
@@ -85,6 +90,11 @@ func apiServerCrashes(r *clusterstate.RolloutState, seen core.Seen) bool {
 	return r.WasReady && slices.ContainsFunc(core.Problems(seen), func(p health.Problem) bool {
 		return p.Component == health.APIServer && p.CrashLoop
 	})
+}
+
+// etcdCrashes reports whether etcd worked before the try, and does not start with the new settings.
+func etcdCrashes(r *clusterstate.RolloutState, seen core.Seen) bool {
+	return r.WasReady && r.RestartsEtcd && (seen.Etcd.CrashLooping() || seen.Etcd.Service == "Failed")
 }
 
 // recovered reports whether the rollout may leave a machine that has its new config.

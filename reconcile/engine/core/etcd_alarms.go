@@ -119,7 +119,7 @@ func OverQuotaMachines(in *Input, v EtcdView) (names []string) {
 
 // ChangesEtcd reports whether Git has other etcd settings than the machine runs with.
 func ChangesEtcd(seen Seen) bool {
-	return seen.Config.NeedsReboot && slices.Contains(strings.Split(seen.Config.Why, ", "), "cluster.etcd")
+	return seen.Config.RestartsEtcd || seen.Config.NeedsReboot && slices.Contains(strings.Split(seen.Config.Why, ", "), "cluster.etcd")
 }
 
 // AlarmRemedy returns the next step against etcd's alarms. It prints a command only when the agent
@@ -146,12 +146,14 @@ func AlarmRemedy(in *Input, v EtcdView, restore remedy.Remedy, heldReboot diag.M
 
 func quotaRemedy(in *Input, v EtcdView, over []string, heldReboot diag.Message) diag.Message {
 	var quota, size int64
+	var member Seen
 	reclaimable, pending := true, true
 	for _, name := range over {
 		seen, _ := in.Observed(name)
 		quota, size = EtcdQuota(seen), max(size, seen.Etcd.DBSize)
 		reclaimable = reclaimable && seen.Etcd.DBSizeInUse <= quota/10*9
 		pending = pending && ChangesEtcd(seen)
+		member = seen
 	}
 	fact := fmt.Sprintf("the database has reached its quota of %s on %s", bytesize.Text(quota), strings.Join(slices.Sorted(slices.Values(over)), ", "))
 	for _, name := range over {
@@ -176,9 +178,9 @@ func quotaRemedy(in *Input, v EtcdView, over []string, heldReboot diag.Message) 
 	case pending || other != "":
 		return diag.New(fact).With(SeeStatus.When("once the members have restarted with a larger quota"))
 	case defragmentHelps:
-		return diag.New(fact).With(defragment, RaiseQuota(max(quota, size)).Then(SeeStatus))
+		return diag.New(fact).With(defragment, RaiseQuota(member, max(quota, size)).Then(SeeStatus))
 	}
-	return diag.Newf("%s, and defragmenting would free too little", fact).With(RaiseQuota(max(quota, size)).Then(SeeStatus))
+	return diag.Newf("%s, and defragmenting would free too little", fact).With(RaiseQuota(member, max(quota, size)).Then(SeeStatus))
 }
 
 // whyLeftAlone returns why Ichor would not repair a member, or diag.None.

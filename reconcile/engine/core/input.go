@@ -88,6 +88,8 @@ type ConfigView struct {
 	Synced string
 	// RestartsAPIServer is set if the change can restart the machine's API server.
 	RestartsAPIServer bool
+	// RestartsEtcd is set if applying the change without a reboot restarts the machine's etcd.
+	RestartsEtcd bool
 	// EtcdChanges is set if the desired config has another etcd version.
 	EtcdChanges bool
 	// ChangesEtcdProcess is set if it has other arguments or another image for etcd.

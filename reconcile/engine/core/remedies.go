@@ -4,6 +4,8 @@ import (
 	"strconv"
 	"strings"
 
+	etcdconfig "github.com/siderolabs/talos/pkg/machinery/config/types/etcd"
+
 	"ichor.maesh.dev/problem/reason"
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/schema"
@@ -123,8 +125,12 @@ func EraseEtcdData(host string, seen Seen) remedy.Remedy {
 }
 
 // RaiseQuota about doubles etcd's quota, to a whole number of GiB.
-func RaiseQuota(quota int64) remedy.Remedy {
+func RaiseQuota(member Seen, quota int64) remedy.Remedy {
 	const gib = 1 << 30
-	return remedy.Edit(`raise the quota by setting cluster.etcd.extraArgs.quota-backend-bytes to "%d" in a patch under spec.patches.controlPlane`,
-		max(1, (2*quota+gib/2)/gib)*gib)
+	setting := "cluster.etcd.extraArgs.quota-backend-bytes"
+	if member.Active != nil && member.Active.Has(etcdconfig.EtcdMemberConfig) {
+		setting = "extraArgs.quota-backend-bytes of EtcdMemberConfig"
+	}
+	return remedy.Edit(`raise the quota by setting %s to "%d" in a patch under spec.patches.controlPlane`,
+		setting, max(1, (2*quota+gib/2)/gib)*gib)
 }

@@ -36,9 +36,12 @@ func ChangesControllerManager(active, desired config.Provider) bool {
 
 func controlPlaneSettings(c config.Provider) values {
 	settings := values{"scheduler": c.K8sSchedulerConfig().Enabled(), "controllerManager": c.K8sControllerManagerConfig().Enabled()}
-	if raw := c.RawV1Alpha1(); raw != nil {
-		settings["cluster"] = raw.ClusterConfig
+	if raw := c.RawV1Alpha1(); raw != nil && raw.ClusterConfig != nil {
+		cluster := *raw.ClusterConfig
+		cluster.EtcdConfig = nil // The API server outlasts a restart of etcd.
+		settings["cluster"] = cluster
 	}
+	settings["etcdCAs"] = trustedEtcdCAs(c)
 	for _, document := range c.Documents() {
 		kind := document.Kind()
 		if !strings.HasPrefix(kind, "Kube") || slices.Contains(nodeKinds, kind) {

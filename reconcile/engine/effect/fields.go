@@ -72,7 +72,7 @@ type field struct {
 }
 
 var fields = []field{
-	{name: "cluster.etcd", when: AtReboot, controlPlane: true, read: etcd},
+	{name: "cluster.etcd", when: AtReboot, controlPlane: true, read: etcd, delays: delaysEtcd},
 	{name: "EnvironmentConfig", when: AtReboot, read: environment},
 	{name: "SecurityProfileConfig", when: AtReboot, read: workloadIsolation},
 	{name: "machine.kernel.modules", when: AtReboot, addIsLive: true, read: kernelModules},

@@ -165,7 +165,7 @@ func (s Situation) rotationTimedOut(r *clusterstate.CARotation, limit time.Durat
 }
 
 func (s Situation) endPhase(r *clusterstate.CARotation) move {
-	if why := leftBehind(s.Decision); why != diag.None {
+	if why := leftBehind(s.Decision, secretbundle.Authority(r.Authority)); why != diag.None {
 		return s.pauseRotation(why)
 	}
 	switch {

@@ -11,6 +11,7 @@ import (
 	"ichor.maesh.dev/reconcile/engine/activity"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/reconcile/engine/steps"
+	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/secretbundle"
@@ -23,7 +24,7 @@ func checkRotation(s Situation) (refuse, wait diag.Message) {
 		return diag.None, diag.New("reading the secrets bundles of the new commit")
 	}
 	s.In.RequestKubernetes()
-	for _, check := range []func() diag.Message{s.checkBundles, s.checkRotatingMachines, s.CheckIdle} {
+	for _, check := range []func() diag.Message{s.checkBundles, s.checkRotatingMachines, s.CheckIdle, s.checkEtcdRotation} {
 		if why := check(); why != diag.None {
 			return diag.Newf("%s%s", NothingChanged, why), diag.None
 		}
@@ -54,12 +55,15 @@ func (s Situation) checkBundles() diag.Message {
 func (s Situation) checkRotatingMachines() diag.Message {
 	signed := SignedRotation(s.Spec)
 	// The effects of an unfinished rotation must not prevent its completion.
-	mustBeHealthy := signed.Authority == secretbundle.AuthorityKubernetes && s.Next.Rotation == nil
+	mustBeHealthy := signed.Authority != secretbundle.AuthorityTalos && s.Next.Rotation == nil
+	kubernetes := signed.Authority == secretbundle.AuthorityKubernetes
 	for _, m := range s.InOrder() {
 		name := m.Metadata.Name
 		memory := s.Next.Machines[name]
 		seen, observed := s.In.Observed(name)
 		switch {
+		case !signed.Authority.Concerns(core.IsControlPlane(m)):
+			continue
 		case observed && seen.Mode == talos.ModeMaintenance && memory.ConfigSentTo != "" && memory.ConfigSentTo == seen.Fingerprint:
 			return diag.Newf("%s is being installed", name).With(remedy.Resume.When("once it is Ready"))
 		case switching(s.Decision): // The pods must not wait for a machine that is down.
@@ -70,13 +74,17 @@ func (s Situation) checkRotatingMachines() diag.Message {
 		seen, _, why := s.rotatable(signed, name)
 		switch {
 		case why != diag.None:
-			return diag.Newf("%s; every machine must take part", why).With(remedy.Do("repair or remove it").Then(remedy.Resume))
+			repair := remedy.Do("repair or remove it")
+			if _, paused := core.Paused(m.Metadata); paused {
+				repair = core.Unpause
+			}
+			return diag.Newf("%s; every machine must take part", why).With(repair.Then(remedy.Resume))
 		case s.Next.Rotation == nil && (unsettledConfig(seen) || memory.StagedDigest != ""):
 			return stagedConfig(s.Next, name)
-		case signed.Authority == secretbundle.AuthorityKubernetes && seen.APIServer.Blocked:
+		case kubernetes && seen.APIServer.Blocked:
 			return diag.Newf("Ichor cannot connect to the API server on %s, so it could not verify the new CA", name).
 				With(remedy.Do("allow Ichor through the firewall"))
-		case mustBeHealthy && seen.ServingCertificate == fact.No:
+		case mustBeHealthy && kubernetes && seen.ServingCertificate == fact.No:
 			return unapproved(name)
 		case mustBeHealthy && !core.RunsReady(seen):
 			return diag.Newf("%s is not Ready: %s", name, core.Unhealthy(s.In, s.Next, name))
@@ -85,7 +93,7 @@ func (s Situation) checkRotatingMachines() diag.Message {
 	if view := s.In.Kubernetes; view != nil && view.Problem != "" && mustBeHealthy {
 		return diag.New(view.Problem)
 	}
-	return leftBehind(s.Decision)
+	return leftBehind(s.Decision, signed.Authority)
 }
 
 func (s Situation) CheckIdle() diag.Message {
@@ -115,7 +123,7 @@ func rotationOrder(d *steps.Decision, r *clusterstate.CARotation) []string {
 	var controlPlanes, workers []string
 	for _, m := range d.InOrder() {
 		switch name := m.Metadata.Name; {
-		case !rotates(d, name):
+		case !rotates(d, name), !secretbundle.Authority(r.Authority).Concerns(core.IsControlPlane(m)):
 		case core.IsControlPlane(m):
 			controlPlanes = append(controlPlanes, name)
 		default:
@@ -132,16 +140,18 @@ func rotationOrder(d *steps.Decision, r *clusterstate.CARotation) []string {
 }
 
 // leftBehind describes members of the cluster that Git does not declare, or returns diag.None.
-func leftBehind(d *steps.Decision) diag.Message {
+func leftBehind(d *steps.Decision, authority secretbundle.Authority) diag.Message {
 	var names []string
 	for _, name := range slices.Sorted(maps.Keys(d.Next.Machines)) {
-		if memory := d.Next.Machines[name]; d.In.Cluster.Machine(name) == nil && memory.Managed && !memory.Removed {
+		memory := d.Next.Machines[name]
+		hasCA := authority.Concerns(memory.Role == string(schema.RoleControlPlane))
+		if d.In.Cluster.Machine(name) == nil && memory.Managed && !memory.Removed && hasCA {
 			names = append(names, name)
 		}
 	}
 	if len(names) == 0 && d.Next.Rotation == nil {
 		names = slices.Clone(d.UnknownMembers)
-		if view := d.In.Kubernetes; view != nil {
+		if view := d.In.Kubernetes; view != nil && authority != secretbundle.AuthorityEtcd {
 			for _, node := range view.Strangers {
 				if node.Ready == fact.Yes {
 					names = append(names, "Node "+node.Name)

@@ -88,6 +88,12 @@ func (s Situation) rotateMachine(r *clusterstate.CARotation, name string) steps.
 	case at >= stage:
 	case unsettledConfig(seen):
 		return steps.Progress{Wait: stagedConfig(s.Next, name)}
+	case rotation.Authority == secretbundle.AuthorityEtcd: // A try that expired would restart etcd without a guard.
+		if why := s.etcdMemberNeeded(name); why != diag.None {
+			return steps.Progress{Wait: why}
+		}
+		r.Kubelet = apiServerRunToEnd(seen, at, stage)
+		return steps.Progress{Act: call(core.ActSetCAs, stage, "applying the change to "+name)}
 	case !kubernetes: // Talos rolls back a change that locks the agent out.
 		return steps.Progress{Act: call(core.ActTryCAs, stage, "trying the change on "+name)}
 	default:
@@ -106,7 +112,11 @@ func (s Situation) rotateMachine(r *clusterstate.CARotation, name string) steps.
 		s.restartPods(r.To) // A stored rotation may have got here without restarting the approver.
 		return steps.Progress{Wait: unapproved(name)}
 	}
-	if !kubernetes || controlPlane {
+	if rotation.Authority == secretbundle.AuthorityEtcd {
+		if why := s.etcdCAsUnproved(r, name, seen); why != diag.None {
+			return steps.Progress{Wait: why}
+		}
+	} else if !kubernetes || controlPlane {
 		proof := call(core.ActProbeCAs, stage, "")
 		if proof.Digest = seen.Config.Active + stage.String(); kubernetes {
 			proof.Port = seen.Active.K8sAPIServerConfig().APIPort()
@@ -169,6 +179,9 @@ func resolveCAs(s Situation, intent clusterstate.Intent) steps.Outcome {
 	case known && at.String() == intent.Facts.CAStage && (stored || intent.Action == string(core.ActTryCAs)):
 		if memory.ConfigDigest = seen.Config.Active; stored {
 			memory.PersistentDigest = seen.Config.Active
+		}
+		if bundles.RotationOf(r).Authority == secretbundle.AuthorityEtcd {
+			core.RestartQuietPeriod(s.In, intent.Machine, memory)
 		}
 		return steps.Done(diag.New("its config has the CAs"))
 	case steps.Elapsed(s.In, s.Next, intent, s.In.Timing.Call):

@@ -147,7 +147,7 @@ func (s Situation) restartForRotation(r *clusterstate.CARotation) move {
 		return move{Step: stepRestartPods, Wait: diag.New(restartingPods)}
 	}
 	r.OlderPods = diag.New(result.Output)
-	if why := leftBehind(s.Decision); why != diag.None {
+	if why := leftBehind(s.Decision, secretbundle.AuthorityKubernetes); why != diag.None {
 		return s.pauseRotation(why)
 	}
 	return s.enterPhase(clusterstate.RotationDrop)

@@ -164,7 +164,7 @@ func (c *ClusterStatus) expiringCA(ca CAStatus, days int, severity reason.Severi
 	p := Problem{ID: "ca/" + ca.Name, Kind: KindCertificate, Severity: severity, Reason: "ExpiringCA", Occurrence: strconv.Itoa(days), Since: OptionalTime(since),
 		Title: fmt.Sprintf("the %s CA expires within %d days", ca.Name, days), Cause: "it is valid until " + ca.ExpiresAt,
 		Remedies: []remedy.Remedy{remedy.Do("Ichor cannot rotate this CA; see docs/security.md#expiry")}}
-	switch authority := map[string]string{"os": "talos", "kubernetes": "kubernetes"}[ca.Name]; {
+	switch authority := map[string]string{"os": "talos", "kubernetes": "kubernetes", "etcd": "etcd"}[ca.Name]; {
 	case days == 0:
 		p.Title, p.Cause = fmt.Sprintf("the %s CA has expired", ca.Name), "it was valid until "+ca.ExpiresAt
 		p.Remedies = []remedy.Remedy{remedy.Do("Ichor cannot rotate an expired CA; see docs/security.md#expiry")}

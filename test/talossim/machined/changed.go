@@ -28,6 +28,7 @@ func (m *Machine) configChanged(old, now config.Provider) {
 	m.publishCluster(now)
 	m.publishSecrets(now)
 	m.publishEndpoint(now)
+	m.followEtcdConfig(now)
 	m.kube.publishComponents(now)
 	m.publishManifests(now)
 	kubeletChanged := m.publishKubelet(now)

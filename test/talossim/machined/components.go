@@ -40,6 +40,7 @@ func (k *kubeControl) publishComponents(p config.Provider) {
 			spec.version.config = m.publishFinal(r)
 		}
 		if name == k8s.APIServerID {
+			spec.version.etcdCAs = m.trustedEtcdCAs(p)
 			// Talos versions these files together, so a scheduler change restarts the API server too.
 			spec.version.configFiles = k.configFiles.of(p.K8sAdmissionControlPluginConfigs(), p.K8sAuditPolicyConfig().Configuration(),
 				p.K8sAuthorizerConfigs(), m.resourceVersion(k8s.NewSchedulerConfig(k8s.SchedulerID)))

@@ -62,6 +62,7 @@ func resourceTypes() []meta.ResourceWithRD {
 		&cri.SeccompProfile{},
 		&etcd.Config{},
 		&etcd.PKIStatus{},
+		&etcd.ServiceSpec{},
 		&etcd.Spec{},
 		&etcd.Member{},
 		&etcd.MembershipStatus{},

@@ -45,6 +45,8 @@ type etcdSlot struct {
 	dead    bool // the power went or the partition is gone: nothing starts any more
 	healthy bool
 	met     bool // an etcd answered, ran here, or was asked for here: what follows is real work
+
+	definition etcdDefinition
 }
 
 // atWork says whether this machine has to do with a real etcd in this boot.
@@ -409,6 +411,7 @@ func (m *Machine) promote(ctx context.Context, id uint64) {
 			_ = c.Close() // one call was all
 			if err == nil {
 				m.setMembership(etcdres.MembershipPhaseMember, "")
+				m.spawn(m.restartEtcd)
 				m.log.Info("etcd member promoted", "member", etcdres.FormatMemberID(id))
 				return true
 			}

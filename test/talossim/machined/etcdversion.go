@@ -9,6 +9,7 @@ import (
 	"os"
 	"strings"
 
+	etcdconfig "github.com/siderolabs/talos/pkg/machinery/config/types/etcd"
 	"go.etcd.io/bbolt"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/server/v3/storage/schema"
@@ -31,6 +32,9 @@ const (
 func (m *Machine) etcdImage() string {
 	if etcd := m.conf.current().RawV1Alpha1().ClusterConfig.EtcdConfig; etcd != nil && etcd.ContainerImage != "" {
 		return etcd.ContainerImage
+	}
+	if member, ok := m.conf.current().EtcdMemberConfig().(*etcdconfig.EtcdMemberConfigV1Alpha1); ok && member.MemberImage != "" {
+		return member.MemberImage
 	}
 	defaults, _ := talosrelease.DefaultImages(m.release.Version)
 	return defaults.Etcd

@@ -57,6 +57,7 @@ func (e *etcdService) launch(ctx context.Context) error {
 	}
 	m := e.m
 	m.setMembership(phase, "")
+	m.defineEtcd()
 	for {
 		err := m.pullForService(ctx, m.etcdImage())
 		if err == nil || ctx.Err() != nil {

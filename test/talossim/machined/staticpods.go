@@ -29,7 +29,7 @@ func staticPodNames() []string {
 }
 
 // podVersion holds the annotations through which a config change restarts a pod.
-type podVersion struct{ config, configFiles, secrets string }
+type podVersion struct{ config, configFiles, secrets, etcdCAs string }
 
 // podSpec is the definition of a control plane component's pod.
 type podSpec struct {
@@ -50,6 +50,9 @@ func (s podSpec) manifest() corev1.Pod {
 	}
 	if s.version.configFiles != "" {
 		annotations[constants.AnnotationStaticPodConfigFileVersion] = s.version.configFiles
+	}
+	if s.version.etcdCAs != "" {
+		annotations[constants.AnnotationStaticPodEtcdCAFingerprint] = s.version.etcdCAs
 	}
 	return corev1.Pod{
 		TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "Pod"},
@@ -138,7 +141,7 @@ func (s *staticPods) authorized(now time.Time) bool {
 func (s *staticPods) publish() {
 	specs := s.configured
 	switch {
-	case !s.m.etcd.isRunning():
+	case !s.m.etcd.isRunning() && !s.m.etcdRestarts():
 		specs = nil
 	case !s.m.etcd.isHealthy():
 		return

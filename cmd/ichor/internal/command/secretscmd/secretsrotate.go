@@ -28,10 +28,11 @@ type rotateFlags struct {
 func secretsRotateCommand(a *cli.App) *cobra.Command {
 	f := &rotateFlags{}
 	cmd := &cobra.Command{
-		Use:   "rotate [talos|kubernetes]",
+		Use:   "rotate [talos|kubernetes|etcd]",
 		Short: "Prepare or finish the rotation of a CA",
-		Long: `Writes secrets.next.age beside the cluster's bundle: a copy with a new Talos or Kubernetes CA. Merging
-it changes no machine; 'ichor cluster rotate-ca' does that.
+		Long: `Writes secrets.next.age beside the cluster's bundle: a copy with a new Talos, Kubernetes or etcd CA
+of the same key type. Merging it changes no machine; 'ichor cluster rotate-ca' does that. The etcd CA
+needs Talos 1.15 and contract v1.15, or later.
 
 After that operation, --finish moves the next bundle over the current one. With --state it first
 checks that the rotation has completed. The agent refuses the commit until then.`,
@@ -39,10 +40,10 @@ checks that the rotation has completed. The agent refuses the commit until then.
   ichor cluster rotate-ca prod --follow
   ichor secrets rotate --finish --cluster prod     # then commit and merge`,
 		Args:      cobra.MaximumNArgs(1),
-		ValidArgs: []string{string(secretbundle.AuthorityTalos), string(secretbundle.AuthorityKubernetes)},
+		ValidArgs: []string{string(secretbundle.AuthorityTalos), string(secretbundle.AuthorityKubernetes), string(secretbundle.AuthorityEtcd)},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if f.finish == (len(args) == 1) {
-				return failure.New(errors.New("specify either a CA or --finish"), "use 'ichor secrets rotate talos', 'ichor secrets rotate kubernetes' or 'ichor secrets rotate --finish'")
+				return failure.New(errors.New("specify either a CA or --finish"), "use 'ichor secrets rotate' with talos, kubernetes, etcd or --finish")
 			}
 			identities, err := f.state.Load()
 			if err != nil {

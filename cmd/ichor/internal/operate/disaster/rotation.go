@@ -56,7 +56,7 @@ func (r *Recovery) stageWithoutState(ctx context.Context, declared *secretbundle
 	if len(r.marker.snapshots) == 0 {
 		return secretbundle.CAOld, "spec.secrets; if the rotation had completed, run 'ichor secrets rotate --finish' first"
 	}
-	if cas := r.marker.snapshots[0].CAs; cas.Talos == rotation.To || cas.Kubernetes == rotation.To {
+	if cas := r.marker.snapshots[0].CAs; slices.Contains([]string{cas.Talos, cas.Kubernetes, cas.Etcd}, rotation.To) {
 		stage = secretbundle.CADrop
 	}
 	return stage, "the newest snapshot"

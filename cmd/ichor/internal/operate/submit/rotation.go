@@ -26,7 +26,7 @@ func (p *preparer) prepareRotation() error {
 	rotation := bundle.Rotation()
 	if rotation == (secretbundle.Rotation{}) {
 		return failure.Refuse(fmt.Errorf("%s has no next secrets bundle (%s) on the watched branch", cluster.Metadata.Name, cluster.Spec.NextSecrets().File),
-			"run 'ichor secrets rotate talos' or 'ichor secrets rotate kubernetes', and merge the result")
+			"run 'ichor secrets rotate talos' (or kubernetes, or etcd), and merge the result")
 	}
 	p.request.Authority, p.request.From, p.request.To = string(rotation.Authority), rotation.From, rotation.To
 	return nil
