@@ -160,7 +160,7 @@ func (m *machine) diff(from, to configdiff.Tree) []configdiff.Change {
 		from.Delete(field)
 		to.Delete(field)
 	}
-	return withDiskSelector(configdiff.Diff(from, to), to)
+	return configdiff.Diff(from, to)
 }
 
 // compare finds what the machine's patches must change.

@@ -195,12 +195,11 @@ func (b *builder) list(scope Scope, m *machine, patch schema.Patch) {
 	*list = append(*list, patch)
 }
 
-// bindOrdered keeps the documents of an ordered kind in one file, so that their order survives. It
-// does the same for the changes of the install document; see withDiskSelector.
+// bindOrdered keeps the documents of an ordered kind in one file, so that their order survives.
 func bindOrdered(changes []change) {
 	original := slices.Clone(changes)
 	for i, c := range original {
-		for j := 0; (c.Document.Ordered() || c.Document.Kind == installKind) && j < len(original); j++ {
+		for j := 0; c.Document.Ordered() && j < len(original); j++ {
 			if other := original[j]; other.Document.Kind == c.Document.Kind {
 				changes[i].key += other.key
 				changes[i].secret = changes[i].secret || other.secret

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 
-	"ichor.maesh.dev/cmd/ichor/internal/author/configdiff"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/schema/schematic"
 	"ichor.maesh.dev/talos/machineconfig/installation"
@@ -87,17 +86,6 @@ func (m *machine) fittingRepository(repository, id string) string {
 }
 
 const installKind, diskSelectorField = "UnattendedInstallConfig", "UnattendedInstallConfig.provisioning.diskSelector.match"
-
-// withDiskSelector repeats the disk selector if its document changes, because a patch of that
-// document resets it.
-func withDiskSelector(changes []configdiff.Change, target configdiff.Tree) []configdiff.Change {
-	selector := configdiff.At(diskSelectorField)
-	selector.Value = target.Find(diskSelectorField)
-	if selector.Value == nil || slices.ContainsFunc(changes, selector.Overlaps) || !slices.ContainsFunc(changes, configdiff.At(installKind).Overlaps) {
-		return changes
-	}
-	return append(changes, selector)
-}
 
 // renderUnfinished renders a machine that still lacks its generated patches. Render drops an install
 // document without a disk, and the patches must change or delete that document. So a placeholder

@@ -13,8 +13,7 @@ import (
 )
 
 // declaredFields are the settings that fields of a TalosCluster or TalosMachine render. A patch that
-// repeated one would override its field. The disk selector of UnattendedInstallConfig is not listed,
-// because merging that document without a selector clears it.
+// repeated one would override its field.
 var declaredFields = strings.Fields(`
 	machine.type machine.install.disk machine.install.diskSelector machine.install.image machine.network.hostname
 	machine.kubelet.image machine.nodeTaints
@@ -24,7 +23,7 @@ var declaredFields = strings.Fields(`
 	HostnameConfig KubeFlannelCNIConfig KubeNodeConfig.taints KubeClusterConfig.clusterName KubeClusterConfig.endpoint
 	KubeNetworkConfig.dnsDomain KubeNetworkConfig.podSubnets KubeNetworkConfig.serviceSubnets
 	KubeletConfig.image KubeAPIServerConfig.image KubeControllerManagerConfig.image KubeSchedulerConfig.image KubeProxyConfig.image
-	UnattendedInstallConfig UnattendedInstallConfig.installer.image`)
+	UnattendedInstallConfig UnattendedInstallConfig.installer.image UnattendedInstallConfig.provisioning.diskSelector`)
 
 // patchText is a user's patch that can be edited without losing its comments.
 type patchText struct {
