@@ -389,7 +389,7 @@ func initFiles(a *cli.App, f *initFlags, keys *initKeys, machines []initMachine)
 			return nil, failure.New(err, "")
 		}
 	}
-	if len(f.shape.patches) > 0 && contract == moves.Contract {
+	if len(f.shape.patches) > 0 && talosrelease.AtLeast(contract, moves.Contract) {
 		return files, migrate.ConvertPatches(files, bundle, a.Err)
 	}
 	return files, nil
