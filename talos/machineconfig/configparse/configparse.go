@@ -19,14 +19,26 @@ type Error struct {
 	// Line is the line of the cause, or 1 if that is unknown.
 	Line int
 	// Kind is that of the document with the cause. It is "" for the v1alpha1 document.
-	Kind string
-	// UnknownKind is set if the machinery has no such document.
-	UnknownKind bool
+	Kind  string
+	Cause Cause
 }
+
+// Cause is what is wrong with a document.
+type Cause int
+
+// The causes.
+const (
+	BadField Cause = iota
+	UnknownKind
+	Repeated
+)
 
 func (e *Error) Error() string {
 	reads := "this Ichor reads configs up to Talos " + talosrelease.Newest
-	if e.UnknownKind {
+	if e.Cause == Repeated {
+		return fmt.Sprintf("the config has the document %s twice, which Talos refuses; merge the two", e.Kind)
+	}
+	if e.Cause == UnknownKind {
 		return fmt.Sprintf("the config has a document of the unknown kind %s; %s, so use a newer Ichor or remove the document", e.Kind, reads)
 	}
 	subject := "the config"
@@ -47,7 +59,7 @@ func Parse(text []byte) (config.Provider, error) {
 
 var (
 	// failedKind matches only the names that Talos gives its kinds, because the field can hold any text.
-	failedKind = regexp.MustCompile(`error decoding document \w*/([A-Z][A-Za-z0-9]{0,47})/`)
+	failedKind = regexp.MustCompile(`(error decoding|duplicate) document \w*/([A-Z][A-Za-z0-9]{0,47})/`)
 	lineNumber = regexp.MustCompile(`\b(?:line |L)(\d+)`)
 )
 
@@ -61,9 +73,15 @@ func Explain(cause error) *Error {
 			explained.Line = line
 		}
 	}
-	if match := failedKind.FindStringSubmatch(text); match != nil {
-		explained.Kind = match[1]
-		explained.UnknownKind = strings.HasSuffix(text, "not registered") && talosrelease.Introduced(explained.Kind) == ""
+	match := failedKind.FindStringSubmatch(text)
+	if match == nil {
+		return explained
+	}
+	explained.Kind = match[2]
+	if match[1] == "duplicate" {
+		explained.Cause = Repeated
+	} else if strings.HasSuffix(text, "not registered") && talosrelease.Introduced(explained.Kind) == "" {
+		explained.Cause = UnknownKind
 	}
 	return explained
 }

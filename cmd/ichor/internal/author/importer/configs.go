@@ -138,7 +138,7 @@ func parseConfig(c Config) (config.Provider, error) {
 	provider, err := configparse.Parse(c.Text)
 	if failed, ok := errors.AsType[*configparse.Error](err); ok {
 		located := fmt.Errorf("%s:%d: %w", c.Path, failed.Line, failed)
-		if failed.UnknownKind {
+		if failed.Cause != configparse.BadField {
 			return nil, located
 		}
 		return nil, failure.New(located, "'talosctl validate --mode metal --config "+c.Path+"' shows any mistake")

@@ -136,7 +136,7 @@ func (n *node) apply(f file, roots []*yaml.Node) {
 		f.text = n.encode(f.at(root.Line), root)
 		patched, err := apply(n.Config, f.text)
 		if err != nil {
-			if explained := configparse.Explain(err); explained.UnknownKind {
+			if explained := configparse.Explain(err); explained.Cause == configparse.UnknownKind {
 				n.failf(f.at(root.Line), "%v", explained)
 				return
 			}
