@@ -39,7 +39,7 @@ func TestBuild_LeavesImagesOfTheOtherFormToIchor(t *testing.T) {
 		"install document": {"v1.13", "machine: {install: {$patch: delete}}\n---\n{apiVersion: v1alpha1, kind: UnattendedInstallConfig, installer: {" + installer + "}, provisioning: {diskSelector: {match: disk.size > 1u}}}"},
 		"kubelet": {"v1.14", without("KubeletConfig") + "machine: {kubelet: {image: 'ghcr.io/siderolabs/kubelet:v1.35.2', extraArgs: {v: '2'}, " +
 			"extraMounts: [{source: /var/a, destination: /var/a, type: bind}]}}"},
-		"API server": {"v1.15", without("KubeAPIServerConfig", "KubeAuthenticationConfig") + "cluster: {apiServer: {image: 'registry.k8s.io/kube-apiserver:v1.35.2', " + volumes + "}}"},
+		"API server": {"v1.14", without("KubeAPIServerConfig", "KubeAuthenticationConfig") + "cluster: {apiServer: {image: 'registry.k8s.io/kube-apiserver:v1.35.2', " + volumes + "}}"},
 		"controller manager": {"v1.14", without("KubeControllerManagerConfig") +
 			"cluster: {controllerManager: {image: 'registry.k8s.io/kube-controller-manager:v1.35.2', " + volumes + "}}"},
 		"only an image": {"v1.14", without("KubeSchedulerConfig") + "cluster: {scheduler: {image: 'registry.k8s.io/kube-scheduler:v1.35.2'}}"},
