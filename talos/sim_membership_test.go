@@ -5,6 +5,7 @@ package talos_test
 import (
 	"bytes"
 	"io"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -13,6 +14,7 @@ import (
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/health"
 	"ichor.maesh.dev/test/talossim"
+	"ichor.maesh.dev/test/talossim/world"
 )
 
 func TestTalos115_BootstrapLeaveAndRecovery(t *testing.T) {
@@ -53,4 +55,16 @@ func TestTalos115_BootstrapLeaveAndRecovery(t *testing.T) {
 	require.NoError(t, r.session(second).RecoverEtcd(r.soon()))
 	recovered := r.seen(second, "has recovered", func(o talos.Observation) bool { return len(o.Etcd.Members) == 1 })
 	require.True(t, recovered.Etcd.Members[0].Restored())
+}
+
+func TestTalos115_UpgradeWithSELinuxEnforcing(t *testing.T) {
+	r := startRig(t, talossim.Options{First: "127.0.41.221", ControlPlanes: 1, TimeScale: 100, TalosVersion: "v1.15.0"})
+	spec, n := &r.cluster.Spec, r.farm.Nodes()[0]
+	spec.TalosVersion, spec.Contract, spec.Install.Image = "v1.15.0", "v1.11", installer
+	spec.KubernetesVersion = "v1.34.1"
+	r.farm.SetImage(":v1.15.0", world.Image{Schematic: strings.Repeat("e", 64), SchematicText: "customization: {extraKernelArgs: [enforcing=1]}"})
+	r.configure(n, r.render(n))
+	o := r.seen(n, "has booted", func(o talos.Observation) bool { return o.Etcd.Service == "Preparing" })
+	require.Contains(t, o.Installation.Cmdline, "enforcing=1")
+	require.Zero(t, r.install(n, "v1.15.1").ExitCode)
 }

@@ -87,3 +87,21 @@ func TestColdStart_Talos115WaitsForQuorum(t *testing.T) {
 		require.NotContains(s.t, s.shownRemedies(), "restore")
 	}, withBackups, onTalos115)
 }
+
+func TestRestoreWithoutDiscovery_AgentKilled(t *testing.T) {
+	t.Parallel()
+	atEachPoint(t, "restore on Talos 1.15 without discovery", 12, func(t *testing.T, n int) (killed bool) {
+		play(t, 3, 0, func(s *scenario) {
+			s.locked(func() { s.machine("cp-1").Etcd.Leader = s.machine("cp-2").Member })
+			s.signBackup()
+			s.awaitOperation("op-1", clusterstate.OperationCompleted)
+			first := s.hosts[0].process
+			require.True(t, s.restore(s.cluster, 0, ""))
+			s.locked(func() { killAtEffect(first, n) })
+			s.awaitOperation("op-2", clusterstate.OperationCompleted)
+			killed = first.isDead()
+			s.awaitReady()
+		}, withBackups, onTalos115, onlyEndpointKnown("cp-1"))
+		return killed
+	})
+}

@@ -98,7 +98,7 @@ func (m machineSide) end(call *Call, err error) {
 }
 
 func (m machineSide) authorize(ctx context.Context, method string) error {
-	if allowed(m.version(), method).IncludesAny(Roles(ctx)) {
+	if Allowed(m.version(), method).IncludesAny(Roles(ctx)) {
 		return nil
 	}
 

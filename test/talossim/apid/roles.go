@@ -18,9 +18,9 @@ var ( //nolint:gochecknoglobals // constants that Go can't express as such
 	inMaintenance = role.MakeSet(role.Admin, role.Reader)
 )
 
-// allowed says who may call a method (Talos: rules in internal/app/machined/pkg/system/services/machined.go). What the table
+// Allowed says who may call a method (Talos: rules in internal/app/machined/pkg/system/services/machined.go). What the table
 // doesn't name is for admins.
-func allowed(version, method string) role.Set {
+func Allowed(version, method string) role.Set {
 	if method == "/time.TimeService/TimeCheck" && hasPatch(version, "v1.13.11", "v1.14.3") {
 		return operators
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/cosi-project/runtime/pkg/resource"
 	"github.com/cosi-project/runtime/pkg/safe"
+	"github.com/siderolabs/talos/pkg/machinery/config"
 	"github.com/siderolabs/talos/pkg/machinery/resources/cluster"
 	"github.com/siderolabs/talos/pkg/machinery/resources/k8s"
 )
@@ -20,7 +21,12 @@ const discoveryLag = 3 * time.Second
 func (m *Machine) discover(ctx context.Context) {
 	var shown []cluster.AffiliateSpec
 	for m.pace.Sleep(ctx, discoveryLag) == nil {
-		if p := m.conf.current(); p == nil || len(p.DiscoveryServiceConfigs()) == 0 {
+		p := m.conf.current()
+		if p == nil {
+			continue
+		}
+		if len(p.DiscoveryServiceConfigs()) == 0 {
+			m.watchAPIServers(p)
 			continue
 		}
 		if m.cfg.World.Network.Link(m.cfg.Address).Partitioned() {
@@ -34,6 +40,19 @@ func (m *Machine) discover(ctx context.Context) {
 			m.showAffiliates(listed)
 			shown = listed
 		}
+	}
+}
+
+// watchAPIServers publishes the API servers that the cluster endpoint names. Talos keeps the last list
+// of a boot while the endpoint is down.
+func (m *Machine) watchAPIServers(p config.Provider) {
+	endpoint, found := get(m.ctx, m.st, k8s.NewEndpoint(k8s.ControlPlaneNamespaceName, k8s.ControlPlaneKubernetesEndpointsID))
+	if !found || !m.conf.machineType().IsControlPlane() {
+		return
+	}
+	servers := m.cfg.World.Kubernetes.APIs(clusterID(p))
+	if slices.Contains(servers, endpoint.TypedSpec().Addresses[0]) {
+		m.putEndpoint(k8s.ControlPlaneAPIServerEndpointsID, servers)
 	}
 }
 
