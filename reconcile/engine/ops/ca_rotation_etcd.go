@@ -27,14 +27,13 @@ func (s Situation) checkEtcdRotation() diag.Message {
 	for _, name := range members {
 		if seen, _ := s.In.Observed(name); !talosrelease.AtLeast(seen.TalosVersion, talosrelease.LiveEtcd) {
 			return diag.Newf("%s runs Talos %s, and only %s or later can rotate the etcd CA", name, seen.TalosVersion, talosrelease.LiveEtcd).
-				With(remedy.Cancel.Then(remedy.Edit("upgrade Talos first")))
+				With(remedy.Cancel.Then(upgradeForEtcdCA))
 		}
 	}
 	for _, name := range members {
 		if seen, _ := s.In.Observed(name); !seen.Active.Has(etcdconfig.EtcdCAConfig) {
-			migrate := remedy.Run("ichor migrate %s --contract %s", s.In.Cluster.Name(), talosrelease.LiveEtcd)
 			return diag.Newf("the config of %s has cluster.etcd, which cannot trust two CAs", name).
-				With(remedy.Cancel.Then(migrate).Then(remedy.Do("merge the result, and sign the rotation again")))
+				With(remedy.Cancel.Then(migrateForEtcdCA(s.In.Cluster.Name())))
 		}
 	}
 	if intact, why := s.Etcd.Intact(s.Wanted, s.LateJoiners()...); !intact {
@@ -46,6 +45,26 @@ func (s Situation) checkEtcdRotation() diag.Message {
 		}
 	}
 	return diag.None
+}
+
+// CheckEtcdRotationInGit returns why the declared versions do not allow a rotation of the etcd CA, or diag.None.
+func CheckEtcdRotationInGit(cluster core.Cluster) diag.Message {
+	spec := cluster.Object.Spec
+	if !talosrelease.AtLeast(spec.TalosVersion, talosrelease.LiveEtcd) {
+		return diag.Newf("%s declares Talos %s, and only %s or later can rotate the etcd CA", cluster.Name(), spec.TalosVersion, talosrelease.LiveEtcd).
+			With(upgradeForEtcdCA)
+	}
+	if !talosrelease.AtLeast(spec.ContractVersion(), talosrelease.LiveEtcd) {
+		return diag.Newf("%s has contract %s, whose configs cannot trust two etcd CAs", cluster.Name(), spec.ContractVersion()).
+			With(migrateForEtcdCA(cluster.Name()))
+	}
+	return diag.None
+}
+
+var upgradeForEtcdCA = remedy.Edit("upgrade Talos first")
+
+func migrateForEtcdCA(cluster string) remedy.Remedy {
+	return remedy.Run("ichor migrate %s --contract %s", cluster, talosrelease.LiveEtcd).Then(remedy.Do("merge the result, and sign the rotation once that has rolled out"))
 }
 
 // etcdMemberNeeded returns why a member must not get other CAs now, or diag.None. The guards are those of a reboot.

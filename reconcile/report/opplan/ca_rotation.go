@@ -23,6 +23,9 @@ func describeRotation(d *description) {
 	machine := "machine"
 	if signed.Authority == secretbundle.AuthorityEtcd {
 		machine = "control plane"
+		if why := ops.CheckEtcdRotationInGit(d.cluster); why != diag.None {
+			d.refuse(why)
+		}
 	}
 	if d.state != nil && d.state.Rotation != nil {
 		d.step("continue the unfinished rotation in phase %s; finished phases are not repeated", d.state.Rotation.Phase)
