@@ -5,9 +5,9 @@ export GOTOOLCHAIN := $(shell sed -n 's/^toolchain //p' go.mod)
 VERSION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo devel)
 STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
 GOVULNCHECK := golang.org/x/vuln/cmd/govulncheck@v1.11.0
-# From conda-forge, because building it takes minutes.
-GOLANGCI_LINT_VERSION := 2.12.2
-GOLANGCI_LINT ?= bin/.golangci-lint-$(GOLANGCI_LINT_VERSION)/bin/golangci-lint
+# It is built here, because it refuses code for a newer Go than the one that built it.
+GOLANGCI_LINT_VERSION := 2.15.0
+GOLANGCI_LINT ?= bin/.golangci-lint-$(GOLANGCI_LINT_VERSION)/golangci-lint
 # What runs the tests; a binary of it does too (make test GOTESTSUM=gotestsum), where there is no network.
 GOTESTSUM := go run gotest.tools/gotestsum@v1.13.0
 # How long each fuzzer runs in `make fuzz`.
@@ -198,12 +198,12 @@ lint: ## formatting, vet, staticcheck
 	$(BOUNDED) go vet ./...
 	$(BOUNDED) go run $(STATICCHECK) ./...
 
-lint-new: $(filter bin/%,$(GOLANGCI_LINT)) ## golangci-lint on new code, installed with micromamba (or GOLANGCI_LINT=golangci-lint)
+lint-new: $(filter bin/%,$(GOLANGCI_LINT)) ## golangci-lint on new code, which it builds first (or GOLANGCI_LINT=golangci-lint)
 	$(BOUNDED) $(FIND_RENAMES) $(GOLANGCI_LINT) run ./...
 	$(BOUNDED) $(FIND_RENAMES) $(GOLANGCI_LINT) run --tests --new-from-rev b8146345 ./...
 
-bin/.golangci-lint-%/bin/golangci-lint:
-	micromamba create -y -q -p $(CURDIR)/bin/.golangci-lint-$* -c conda-forge golangci-lint=$*
+bin/.golangci-lint-%/golangci-lint:
+	GOBIN=$(CURDIR)/$(@D) go install -ldflags=-s github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v$*
 
 vulncheck: ## known vulnerabilities that the command can reach; needs the network
 	go run $(GOVULNCHECK) ./cmd/ichor

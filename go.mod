@@ -296,3 +296,6 @@ tool go.etcd.io/etcd/etcdutl/v3
 // Talos's machinery names a pseudo-version that cannot be downloaded; it builds with v2.3.0. Remove this
 // when the machinery names an available version. Until then, "go install ...@version" does not work.
 replace github.com/jsimonetti/rtnetlink/v2 => github.com/jsimonetti/rtnetlink/v2 v2.3.0
+
+// From v0.25.2, its client imports the informers of every API group, which add about 10 CPU minutes to a first build.
+replace sigs.k8s.io/controller-runtime => sigs.k8s.io/controller-runtime v0.25.1
