@@ -8,6 +8,7 @@ import (
 
 	"github.com/go-logr/logr"
 	"k8s.io/klog/v2"
+	ctrllog "sigs.k8s.io/controller-runtime/pkg/log"
 	"k8s.io/utils/clock"
 
 	"ichor.maesh.dev/cmd/ichor/internal/command/cli"
@@ -24,6 +25,7 @@ func main() {
 
 // run is main with a return value, so that tests can call the program as a function.
 func run() int {
+	ctrllog.SetLogger(logr.Discard()) // Without a logger, a manifest sync prints a stack trace.
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	context.AfterFunc(ctx, stop) // what doesn't hear the first Ctrl-C is ended by the second
