@@ -49,7 +49,7 @@ var usedResources = map[role.Role][]meta.ResourceWithRD{
 		&block.Device{}, &block.DiscoveredVolume{}, &block.Disk{}, &block.MountStatus{}, &block.SystemDisk{}, &block.VolumeStatus{},
 		&cluster.Identity{}, &cluster.Member{},
 		&config.MachineType{},
-		&etcd.MembershipStatus{},
+		&etcd.MembershipStatus{}, &etcd.PKIStatus{}, &etcd.ServiceSpec{},
 		&hardware.SystemInformation{},
 		&k8s.Endpoint{}, &k8s.Nodename{}, &k8s.NodeStatus{}, &k8s.StaticPodStatus{},
 		&network.AddressStatus{}, &network.HostnameStatus{}, &network.LinkStatus{}, &network.NodeAddress{}, &network.TimeServerStatus{},
@@ -60,7 +60,8 @@ var usedResources = map[role.Role][]meta.ResourceWithRD{
 	redactedReader: {&runtime.MetaKey{}},
 	role.Admin: {
 		&config.MachineConfig{},
-		&k8s.APIServerConfig{}, &k8s.ControllerManagerConfig{}, &k8s.KubeletSpec{}, &k8s.Manifest{}, &k8s.SchedulerConfig{}, &k8s.StaticPod{},
+		&k8s.APIServerConfig{}, &k8s.ControllerManagerConfig{}, &k8s.KubeletSpec{}, &k8s.Manifest{}, &k8s.SchedulerConfig{},
+		&k8s.SecretsStatus{}, &k8s.StaticPod{},
 	},
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/statetest"
@@ -132,4 +133,22 @@ func TestLiveEtcd_FullEtcdGetsLargerQuota(t *testing.T) {
 		require.Len(s.t, s.calls("config-try"), s.cluster.count)
 		require.Empty(s.t, s.calls("reboot"))
 	})
+}
+
+func TestLiveEtcd_ClosedPortHoldsARestart(t *testing.T) {
+	t.Parallel()
+	play(t, 3, 0, func(s *scenario) {
+		s.closeEtcd()
+		s.push("no annotation")
+		s.requireResult(clusterstate.ResultSuccess)
+		op := s.awaitOperation(s.signEtcdRotation(), clusterstate.OperationPaused)
+		require.Contains(s.t, display.Text(op.Failure), heldByFirewall)
+		s.control(s.cluster, op, false, "")
+		s.awaitOperation(op.Name, clusterstate.OperationCancelled)
+
+		s.fleet.bad["clusters/prod/controlplane.yaml"] += "---\n" + s.cluster.etcdPatch("valid: '1'")
+		s.push("an etcd flag")
+		require.Regexp(s.t, "does not restart etcd on cp-., because "+heldByFirewall+".*revert the change to etcd", s.messagesAfterWork())
+		require.Empty(s.t, s.having("valid"))
+	}, withLiveEtcd("v1.15"), unreported)
 }

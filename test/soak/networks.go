@@ -23,6 +23,9 @@ func (c *wantedCluster) addPrivateNetwork(files map[string]string, folder string
 	}
 	files[folder+"private.yaml"] = c.nodeIPPatch(privateNetwork)
 	files[folder+"etcd.yaml"] = "cluster: {etcd: {advertisedSubnets: [" + privateNetwork + "]}}\n"
+	if c.hasEtcdDocuments() {
+		files[folder+"etcd.yaml"] = "apiVersion: v1alpha1\nkind: EtcdMemberConfig\nadvertisedSubnets: [" + privateNetwork + "]\n"
+	}
 	files[folder+"firewall.yaml"] = privateFirewall()
 	files[folder+"cluster.yaml"] = strings.NewReplacer(
 		"{file: all.yaml}", "{file: all.yaml}, {file: private.yaml}, {file: firewall.yaml}",

@@ -15,7 +15,9 @@ import (
 
 var lastButOneKubernetes = talosrelease.Offset(talosrelease.DefaultKubernetes(talosrelease.Latest), -1) + ".0"
 
-func atLatestTalos(s *scenario) { s.cluster.versions = versions{talosrelease.Latest, lastButOneKubernetes} }
+func atLatestTalos(s *scenario) {
+	s.cluster.versions = versions{talosrelease.Latest, lastButOneKubernetes}
+}
 
 // bumpToUntested raises Talos to the untested version, with the annotation that allows it.
 func (s *scenario) bumpToUntested() {

@@ -41,6 +41,8 @@ const (
 	ReturnWithReboot
 	// OwnReboot is any call that restarts a machine without an operation. It is asked just before the call.
 	OwnReboot
+	// EtcdRestart is a restart of etcd for other CAs.
+	EtcdRestart
 	// RequestedReboot is the reboot that an operation requests.
 	RequestedReboot
 	// StagedConfig lets the next reboot, whatever causes it, bring a change to the workloads.

@@ -71,10 +71,15 @@ func checkControlPlane(d *steps.Decision, r Request) Verdict {
 	if seen.FoundAt != "" && d.Etcd.Voters() == 2 {
 		return stopf("changing its address could cost a two-member etcd its quorum").With(remedy.Edit("add a third control plane first"))
 	}
-	if seen.Config.RestartsEtcd && !seen.Config.NeedsReboot && d.IsOneOfTwoVoters(name) {
+	if restartsEtcdLive(d, name) && d.IsOneOfTwoVoters(name) {
 		return stopf("etcd has two voters, and would lose quorum while the change restarts one").With(d.LeaveTwoVoters(name))
 	}
 	return waitIf(core.OtherAPIServerDown(d.In, d.Next, d.Peers(), name))
+}
+
+func restartsEtcdLive(d *steps.Decision, name string) bool {
+	view := d.In.Seen[name].Config
+	return view.RestartsEtcd && !view.NeedsReboot
 }
 
 // checkReplacement leaves the control planes alone while etcd has a surplus member.
@@ -128,6 +133,13 @@ func checkBootEntry(d *steps.Decision, r Request) Verdict {
 // checkEtcdPorts keeps a healthy member running while etcd may work only through connections that are already open.
 func checkEtcdPorts(d *steps.Decision, r Request) Verdict {
 	name := r.Machine
+	verb := "reboot"
+	switch {
+	case r.Step == EtcdRestart, r.Step == Config && restartsEtcdLive(d, name):
+		verb = "restart etcd on"
+	case r.Step == Config:
+		return Verdict{}
+	}
 	healthyMember := d.Etcd.Joined[name] && !core.NeedsRepair(d.In, d.Next, name)
 	if !healthyMember || d.Etcd.Voters() == 1 || transition.LostPath.AllowedBy(d.In.Cluster.Object) {
 		return Verdict{}
@@ -141,9 +153,12 @@ func checkEtcdPorts(d *steps.Decision, r Request) Verdict {
 		// A machine takes its config as a whole, so the rule would wait for this reboot too.
 		open = remedy.Edit("add that to the firewall and revert the change that needs a reboot; commit that change again once the port is open")
 	}
-	anyway := remedy.Edit("annotate the cluster with '%s: %s'", schema.AnnotationAllowChange, transition.LostPath.Name).When("to reboot it anyway")
-	return stopf("Ichor does not reboot %s, because its etcd may not reconnect: the firewall of %s %s",
-		name, closers[0], d.In.Seen[closers[0]].Config.Firewall.Closed).With(open, anyway)
+	if slices.ContainsFunc(closers, func(closer string) bool { return restartsEtcdLive(d, closer) }) {
+		open = remedy.Edit("add that to the firewall and revert the change to etcd; commit that change again once the port is open")
+	}
+	anyway := remedy.Edit("annotate the cluster with '%s: %s'", schema.AnnotationAllowChange, transition.LostPath.Name).When("to " + verb + " it anyway")
+	return stopf("Ichor does not %s %s, because its etcd may not reconnect: the firewall of %s %s",
+		verb, name, closers[0], d.In.Seen[closers[0]].Config.Firewall.Closed).With(open, anyway)
 }
 
 // checkRequestedReboot also accepts a failing machine, which the reboot may repair.

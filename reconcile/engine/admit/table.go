@@ -145,13 +145,14 @@ var rulesOf = map[Step][]Reason{
 	Try:              slices.Concat(startRules, []Reason{LastManager, SignedRebootFirst}),
 	Stage:            slices.Concat(startRules, []Reason{CanaryFirst, StagedTooEarly, TwoVoters, RebootHold, LastManager}),
 	KeepStaged:       {FailedElsewhere, ManagerUnproved, UpgradeFirst, SharedFiles, StagedTooEarly, TwoVoters, CanaryFirst},
-	Config:           slices.Concat(configRules, workloadRules, []Reason{OutOfTurn}),
+	Config:           slices.Concat(configRules, []Reason{EtcdPortClosed}, workloadRules, []Reason{OutOfTurn}),
 	SendTry:          {FailedElsewhere},
 	SendStaged:       {FailedElsewhere, CanaryFirst},
 	Reboot:           slices.Concat([]Reason{BootEntryInDoubt, RebootHold, EtcdPortClosed, SharedFiles, ManualReboots, Calendar}, configRules, []Reason{NoAddressAtBoot, UnfitToReboot}, workloadRules, []Reason{OutOfTurn}),
 	LiveReturn:       returnRules,
 	ReturnWithReboot: slices.Concat([]Reason{BootEntryInDoubt, RebootHold, EtcdPortClosed, ManualReboots, Calendar}, returnRules, []Reason{NoAddressAtBoot, UnfitToReboot}),
 	OwnReboot:        {BootEntryInDoubt, EtcdPortClosed},
+	EtcdRestart:      {EtcdPortClosed},
 	RequestedReboot:  {BootEntryInDoubt, NoAddressAtBoot, UnfitToReboot},
 	StagedConfig:     workloadRules,
 	Talos:            slices.Concat([]Reason{Postponed}, clusterRules, []Reason{RebootHold, ReturnFirst, EtcdPortClosed, NoAddressAtBoot, UnfitToInstall}, workloadRules),
@@ -265,7 +266,7 @@ func Overrides(signed *schema.NodeOperation) bool {
 
 func partOf(step Step) clusterstate.PartKind {
 	switch step {
-	case Queue, Try, Stage, KeepStaged, Config, SendTry, SendStaged, Reboot, LiveReturn, ReturnWithReboot, OwnReboot, RequestedReboot, StagedConfig, DrainedForConfig:
+	case Queue, Try, Stage, KeepStaged, Config, SendTry, SendStaged, Reboot, LiveReturn, ReturnWithReboot, OwnReboot, EtcdRestart, RequestedReboot, StagedConfig, DrainedForConfig:
 		return clusterstate.PartConfig
 	case Kubernetes:
 		return clusterstate.PartKubernetes

@@ -8,6 +8,7 @@ import (
 
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/problem/remedy"
+	"ichor.maesh.dev/reconcile/engine/admit"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/health"
@@ -42,6 +43,9 @@ func (s Situation) checkEtcdRotation() diag.Message {
 	for _, name := range members {
 		if refuse, _ := s.CheckControlPlane(name); refuse != diag.None {
 			return diag.Newf("each etcd member must restart, but %s", refuse)
+		}
+		if v := admit.Check(s.Decision, admit.Request{Step: admit.EtcdRestart, Machine: name}); !v.Admitted() {
+			return v.Message
 		}
 	}
 	return diag.None
