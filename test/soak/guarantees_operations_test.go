@@ -18,10 +18,11 @@ func TestCanary_FailureAfterASignedRebootStopsTheChange(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		reboots string
+		waits   string
 		then    func(*scenario)
 	}{
-		"the freeze ends": {"", func(s *scenario) { s.declare("maxUnavailableWorkers: 3") }},
-		"a live change follows": {"manual", func(s *scenario) {
+		"the freeze ends": {"", "w-1 is failing; repair it", func(s *scenario) { s.declare("maxUnavailableWorkers: 3") }},
+		"a live change follows": {"manual", "the rollout is stopped at w-1", func(s *scenario) {
 			s.fleet.bad["clusters/prod/all.yaml"] = `machine: {sysctls: {vm.swappiness: "10"}}`
 			s.declare("maxUnavailableWorkers: 3")
 		}},
@@ -36,7 +37,7 @@ func TestCanary_FailureAfterASignedRebootStopsTheChange(t *testing.T) {
 				c.then(s)
 				s.sleep(30 * time.Minute)
 				require.Equal(s.t, []string{"w-1"}, s.having(model.SettingStopsBoot))
-				s.awaitStatus("w-2", "w-1 is failing; repair it")
+				s.awaitStatus("w-2", c.waits)
 			}, withReboots(c.reboots))
 		})
 	}

@@ -30,3 +30,15 @@ func TestRefusedRead_ConfirmsNoChange(t *testing.T) {
 		require.NotContains(s.t, s.hosts[0].process.log.String()[before:], "has not started")
 	}, unreported)
 }
+
+func TestUnhealthyMachine_ConfirmsNoChange(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 1, func(s *scenario) {
+		worker := s.machine("w-1")
+		s.locked(func() { worker.Unmet = "services: ext-backup not running" })
+		s.sleep(5 * time.Minute)
+		s.commit("machine: {sysctls: {soak.unhealthy: '1'}}")
+		s.awaitStatus("w-1", "^RolloutStopped: .*not healthy before it either, .*ext-backup not running")
+		s.locked(func() { require.False(s.t, worker.Persistent.Has("soak.unhealthy")) })
+	}, unreported)
+}

@@ -24,8 +24,8 @@ func (f *roller) verifyTry(m *schema.TalosMachine, r *clusterstate.RolloutState,
 	if !core.Bootstrapped(f.Next) { // The try may have begun before Talos listed etcd, which cannot run yet.
 		caused = slices.DeleteFunc(caused, func(p health.Problem) bool { return p.Component == health.Etcd })
 	}
-	// A machine may be unable to become healthy for unrelated reasons, such as a missing CNI.
-	noWorse := !r.WasReady && seen.Refused == "" && len(caused) == 0 && !core.RunsReady(seen) && tried.Age >= tried.Limit/2
+	stillFails := !r.WasReady && len(caused) == 0 && !core.RunsReady(seen) && tried.Age >= tried.Limit/2
+	noWorse := stillFails && f.awaitsCluster(m, seen)
 	if r.RestartsEtcd && f.Etcd.Holds(name) && !f.Etcd.Joined[name] {
 		why = cmp.Or(why, "its etcd member has not caught up")
 		noWorse = false // The others have a quorum, so only the member itself can be at fault.
@@ -45,6 +45,8 @@ func (f *roller) verifyTry(m *schema.TalosMachine, r *clusterstate.RolloutState,
 		BlameTry(f.Next, name)
 	case len(caused) > 0:
 		r.Cause = diag.New(caused.String())
+	case stillFails && !noWorse:
+		r.Cause = diag.Newf("the machine was not healthy before it either, and needs a repair (%s)", why)
 	case blame:
 		r.Cause = diag.New(lost)
 	case lost != "" && otherwiseHealthy:
@@ -57,6 +59,18 @@ func (f *roller) verifyTry(m *schema.TalosMachine, r *clusterstate.RolloutState,
 	}
 	f.verdicts[name] = core.Verdictf("RollingOut", "%s is trying a new config: %s; it rolls back unless it is healthy within %s", name, why, tried.Limit)
 	return nil
+}
+
+// awaitsCluster reports whether a machine cannot be healthy before the rest of the cluster works. The
+// change may be what the cluster needs, such as its CNI or the repair of its quorum.
+func (f *roller) awaitsCluster(m *schema.TalosMachine, seen core.Seen) bool {
+	if seen.Refused != "" {
+		return false
+	}
+	if !f.Etcd.Known || f.Etcd.ReadOnly() || core.IsControlPlane(m) && !f.Etcd.Joined[m.Metadata.Name] {
+		return true
+	}
+	return !slices.ContainsFunc(core.Problems(seen), func(p health.Problem) bool { return p.Component != health.Node })
 }
 
 // BlameTry records that a machine refuses new connections while it tries a config, as behind a
