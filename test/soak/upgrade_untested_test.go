@@ -15,9 +15,7 @@ import (
 
 var lastButOneKubernetes = talosrelease.Offset(talosrelease.DefaultKubernetes(talosrelease.Latest), -1) + ".0"
 
-func atLatestTalos(s *scenario) {
-	s.cluster.versions = versions{talosrelease.Latest, lastButOneKubernetes}
-}
+var atLatestTalos = booting(talosrelease.Latest, lastButOneKubernetes, "v1.13")
 
 // bumpToUntested raises Talos to the untested version, with the annotation that allows it.
 func (s *scenario) bumpToUntested() {
