@@ -20,7 +20,9 @@ import (
 
 // ManagesEtcdMembership reports whether a Talos version has that controller. The boot then ends
 // without etcd, and a machine that has left etcd cannot recover a snapshot until it has rebooted.
-func ManagesEtcdMembership(version string) bool { return talosrelease.AtLeast(version, "v1.15") }
+func ManagesEtcdMembership(version string) bool {
+	return talosrelease.AtLeast(version, talosrelease.LiveEtcd)
+}
 
 // withEtcdMembership replaces the etcd service of a control plane whose etcd does not run.
 func (s *Session) withEtcdMembership(ctx context.Context, services []Service) ([]Service, error) {

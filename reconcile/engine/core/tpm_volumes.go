@@ -5,20 +5,20 @@ import (
 	"slices"
 
 	"github.com/siderolabs/talos/pkg/machinery/resources/block"
-	"golang.org/x/mod/semver"
 
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/problem/remedy"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/health"
 	"ichor.maesh.dev/talos/machineconfig/diskkeys"
+	"ichor.maesh.dev/talos/machineconfig/talosrelease"
 )
 
 // VolumeBlocksBoot returns why a machine that runs pods would run none after booting a Talos version,
-// or diag.None. From 1.14.9, the container runtime waits for every volume with a TPM key.
+// or diag.None.
 func VolumeBlocksBoot(seen Seen, version string) diag.Message {
 	kubelet, _ := talos.ServiceNamed(seen.Services, health.Kubelet)
-	if kubelet.State != "Running" || semver.Compare(version, "v1.14.9") < 0 {
+	if kubelet.State != "Running" || !talosrelease.WaitsForTPMVolumes(version) {
 		return diag.None
 	}
 	for _, volume := range seen.Volumes {
