@@ -299,3 +299,6 @@ replace github.com/jsimonetti/rtnetlink/v2 => github.com/jsimonetti/rtnetlink/v2
 
 // From v0.25.2, its client imports the informers of every API group, which add about 10 CPU minutes to a first build.
 replace sigs.k8s.io/controller-runtime => sigs.k8s.io/controller-runtime v0.25.1
+
+// v4.0.0 refuses files that fleets have stored, such as one with "text"#comment, and encodes configs differently.
+replace go.yaml.in/yaml/v4 => go.yaml.in/yaml/v4 v4.0.0-rc.6

@@ -402,3 +402,9 @@ spec:
   rules:
   - {name: prod-is-ha, scope: cluster, field: spec.controlPlane.count, when: "true", expr: "self.spec.controlPlane.count >= 3", message: "'no'", severity: warning}
 `
+
+// YAML requires a space there, but earlier releases have accepted such files.
+func TestDecode_CommentWithoutSpace(t *testing.T) {
+	_, problems := Decode("operations/x.yaml", []byte(edited(operationYAML, "kind: node", `kind: "node"#comment`)))
+	requireClean(t, problems)
+}

@@ -14,7 +14,6 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"ichor.maesh.dev/internal/file/userfile"
-	"ichor.maesh.dev/internal/yaml/stableyaml"
 	"ichor.maesh.dev/internal/yaml/yamllimit"
 )
 
@@ -143,6 +142,5 @@ func normalize(data []byte) ([]byte, error) {
 	default:
 		return nil, errors.New("customization.bootloader must be none, dual-boot, sd-boot or grub")
 	}
-	encoded, err := yaml.Marshal(doc)
-	return stableyaml.NormalizeSingle(encoded), err
+	return yaml.Marshal(doc)
 }

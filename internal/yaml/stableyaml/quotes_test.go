@@ -7,7 +7,7 @@ import (
 	"go.yaml.in/yaml/v4"
 )
 
-func FuzzNormalize(f *testing.F) {
+func FuzzNormalizeQuotes(f *testing.F) {
 	for _, seed := range []string{"yes", "0000:04:00.0", "a: 'on'\nb: 'off'\n", "é 'no'", "a\u2028b"} {
 		f.Add(seed)
 	}
@@ -18,7 +18,7 @@ func FuzzNormalize(f *testing.F) {
 		if yaml.Unmarshal(text, &before) != nil {
 			t.Skip("the library cannot read its own output")
 		}
-		normalized := Normalize(text)
+		normalized := NormalizeQuotes(text)
 		require.NoError(t, yaml.Unmarshal(normalized, &after))
 		require.Equal(t, before, after)
 		require.Contains(t, string(normalized), `é: "on"`)

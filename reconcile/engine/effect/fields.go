@@ -126,7 +126,7 @@ func (f field) items(c config.Provider) map[string]string {
 		if err != nil {
 			text = fmt.Append(nil, value)
 		}
-		items[name] = string(stableyaml.Normalize(text))
+		items[name] = string(stableyaml.NormalizeQuotes(text))
 	}
 	return items
 }

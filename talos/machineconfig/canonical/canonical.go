@@ -38,7 +38,7 @@ func Text(provider config.Provider) ([]byte, error) {
 	if err != nil {
 		return nil, errors.New("cannot encode the config")
 	}
-	return stableyaml.Normalize(encoded), nil
+	return stableyaml.NormalizeQuotes(encoded), nil
 }
 
 func Ordered(provider config.Provider) (config.Provider, error) {
