@@ -25,6 +25,19 @@ func (s *scenario) commitEtcdFlag(name string) {
 	s.push("the etcd flag " + name)
 }
 
+// awaitTry returns the first machine that tries a config.
+func (s *scenario) awaitTry() (name string) {
+	s.await("the try", func(state *clusterstate.State) bool {
+		r := statetest.Alone(state).Rollout
+		if r == nil || r.Phase != clusterstate.PhaseTried {
+			return false
+		}
+		name = r.Machine
+		return true
+	})
+	return name
+}
+
 func eachEtcdForm(t *testing.T, script func(*scenario)) {
 	for contract, count := range map[string]int{"v1.13": 1, "v1.15": 3} {
 		t.Run(fmt.Sprint(contract, "/", count), func(t *testing.T) { play(t, count, 1, script, withLiveEtcd(contract)) })
@@ -80,16 +93,36 @@ func TestLiveEtcd_ExpiredTryRestartsEtcdAgain(t *testing.T) {
 	t.Parallel()
 	play(t, 3, 0, func(s *scenario) {
 		s.commitEtcdFlag(model.FlagStopsEtcd)
-		s.await("the try", func(state *clusterstate.State) bool {
-			r := statetest.Alone(state).Rollout
-			return r != nil && r.Phase == clusterstate.PhaseTried
-		})
+		s.awaitTry()
 		s.locked(func() { s.w.bucketDown = true })
 		s.restartAgent()
 		s.locked(func() { s.w.bucketDown = false })
 		s.awaitRollback()
 		require.Empty(s.t, s.having(model.FlagStopsEtcd))
 		require.Equal(s.t, 2, s.fewestServing)
+	}, withLiveEtcd("v1.15"))
+}
+
+func TestLiveEtcd_PausedTryExpiresBeforeAnotherMemberStops(t *testing.T) {
+	t.Parallel()
+	play(t, 3, 0, func(s *scenario) {
+		fewest := 3
+		s.eachSecond(func() {
+			running := 0
+			for _, m := range s.cluster.c.Machines {
+				if m.Up() && m.Service == "Running" {
+					running++
+				}
+			}
+			fewest = min(fewest, running)
+		})
+		s.commitEtcdFlag("valid")
+		s.pauseMachine(s.awaitTry())
+		s.sleep(4 * time.Minute) // The reboot would last until the try expires.
+		s.awaitOperation(s.signAction("reboot", "cp-1", ""), clusterstate.OperationCompleted)
+		s.sleep(15 * time.Minute)
+		s.locked(func() { require.Equal(s.t, 2, fewest) })
+		require.Equal(s.t, []string{"cp-1", "cp-3"}, s.having("valid"))
 	}, withLiveEtcd("v1.15"))
 }
 

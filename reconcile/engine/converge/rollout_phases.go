@@ -84,7 +84,7 @@ func (f *roller) await(r *clusterstate.RolloutState, limit time.Duration) core.W
 // resume continues with one machine, and ends the rollout there once it is done.
 func (f *roller) resume(r *clusterstate.RolloutState) *core.Action {
 	if f.abandons(r) {
-		endRollout(f.Next, r)
+		f.leave(r)
 		return nil
 	}
 	if f.PausedItself(r.Machine) {
@@ -102,6 +102,19 @@ func (f *roller) resume(r *clusterstate.RolloutState) *core.Action {
 	f.rollBackFirst(r)
 	endRollout(f.Next, r)
 	return nil
+}
+
+// leave ends the rollout on a machine unfinished. If a paused machine's try has restarted etcd, the
+// rollout first keeps the lock until that expires, because Talos then restarts etcd again.
+func (f *roller) leave(r *clusterstate.RolloutState) {
+	name := r.Machine
+	restartsAgain := r.RestartsEtcd && tries(r, f.In.Seen[name].Config)
+	if !restartsAgain || !f.PausedItself(name) || f.late(r) {
+		endRollout(f.Next, r)
+		return
+	}
+	r.Cause = diag.None // The machine has not failed, so the expiry must not stop the rollout.
+	f.Verdicts[name] = core.Verdictf("RollingOut", "%s is paused; the others wait until its try has expired, which restarts its etcd", name)
 }
 
 // abandons reports whether the rollout leaves a machine in any phase. A tried config then reverts by itself.
