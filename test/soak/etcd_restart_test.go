@@ -7,8 +7,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/problem/display"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/test/model"
 	"ichor.maesh.dev/test/support/statetest"
 )
@@ -155,6 +157,33 @@ func TestLiveEtcd_RepairsALostQuorum(t *testing.T) {
 		require.Empty(s.t, s.having(model.FlagStopsEtcd))
 		require.Empty(s.t, s.calls("reboot"))
 	}, withLiveEtcd("v1.13"), unreported)
+}
+
+func TestLiveEtcd_BadFlagIsNotConfirmedWithoutAQuorum(t *testing.T) {
+	t.Parallel()
+	play(t, 3, 0, func(s *scenario) {
+		s.locked(func() {
+			for _, m := range s.cluster.c.Machines {
+				m.PowerCycle()
+				m.TouchedAt = time.Now()
+				m.Partitioned = true
+				// Without a quorum, Talos reports etcd as unhealthy and defines no static pod.
+				m.Misread = func(o *talos.Observation) {
+					o.StaticPods = []talos.StaticPod{{Name: "kube-apiserver"}}
+					for n := range o.Services {
+						if o.Services[n].ID == "etcd" {
+							o.Services[n].Healthy = fact.No
+						}
+					}
+				}
+			}
+		})
+		s.sleep(15 * time.Minute)
+		s.commitEtcdFlag(model.FlagStopsEtcd)
+		s.sleep(30 * time.Minute)
+		require.NotEmpty(s.t, s.calls("config-try"))
+		require.Empty(s.t, s.having(model.FlagStopsEtcd))
+	}, withLiveEtcd("v1.15"), unreported)
 }
 
 func TestLiveEtcd_FullEtcdGetsLargerQuota(t *testing.T) {

@@ -213,10 +213,14 @@ func configAction(in *core.Input, kind core.ActionKind, name string, seen core.S
 		Facts: map[string]string{"active": seen.Config.Active, "persistent": seen.Config.Persistent, "ready": core.YesNo(core.RunsReady(seen))},
 		Why:   diag.Newf(why, name),
 	}
+	failing := problemKeys(seen)
 	if kind == core.ActTry && seen.Config.RestartsEtcd {
 		action.Facts["etcd"] = "restarts"
+		if !core.RunsReady(seen) && etcdIsDown(in, seen) {
+			failing = append(failing, etcdDown.Key())
+		}
 	}
-	if failing := problemKeys(seen); len(failing) > 0 {
+	if len(failing) > 0 {
 		action.Facts["failing"] = strings.Join(failing, ",")
 	}
 	if passed := core.PassedChecks(in, name); passed != "" && kind == core.ActTry {

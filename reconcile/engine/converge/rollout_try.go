@@ -4,12 +4,14 @@ import (
 	"cmp"
 	"slices"
 
+	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/problem/diag"
 	"ichor.maesh.dev/reconcile/engine/activity"
 	"ichor.maesh.dev/reconcile/engine/admit"
 	"ichor.maesh.dev/reconcile/engine/core"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/talos/health"
 )
 
@@ -23,6 +25,11 @@ func (f *roller) verifyTry(m *schema.TalosMachine, r *clusterstate.RolloutState,
 	why, caused := core.Unhealthy(f.In, f.Next, name), newProblems(r, seen)
 	if !core.Bootstrapped(f.Next) { // The try may have begun before Talos listed etcd, which cannot run yet.
 		caused = slices.DeleteFunc(caused, func(p health.Problem) bool { return p.Component == health.Etcd })
+	}
+	// Without a quorum, etcd fails before and after the try. Only its process shows the difference.
+	stoppedEtcd := r.RestartsEtcd && etcdIsDown(f.In, seen) && !slices.Contains(r.Failing, etcdDown.Key())
+	if stoppedEtcd && !r.WasReady && len(caused) == 0 {
+		caused = health.Problems{etcdDown}
 	}
 	stillFails := !r.WasReady && len(caused) == 0 && !core.RunsReady(seen) && tried.Age >= tried.Limit/2
 	noWorse := stillFails && f.awaitsCluster(m, seen)
@@ -109,6 +116,18 @@ func apiServerCrashes(r *clusterstate.RolloutState, seen core.Seen) bool {
 // etcdCrashes reports whether etcd worked before the try, and does not start with the new settings.
 func etcdCrashes(r *clusterstate.RolloutState, seen core.Seen) bool {
 	return r.WasReady && r.RestartsEtcd && (seen.Etcd.CrashLooping() || seen.Etcd.Service == "Failed")
+}
+
+var etcdDown = health.Problem{Component: health.Etcd + "/process", Message: "etcd does not keep running"}
+
+// etcdIsDown reports whether a machine has no etcd process that lasts, although it should have one.
+func etcdIsDown(in *core.Input, seen core.Seen) bool {
+	service, _ := talos.ServiceNamed(seen.Services, health.Etcd)
+	if service.State != "Running" {
+		return seen.Etcd.CrashLooping() || seen.Etcd.Data == fact.Yes
+	}
+	age := in.Now.Sub(service.Started) // An etcd that crashes runs for a moment after each start.
+	return age >= 0 && age < in.Timing.Quiet
 }
 
 // recovered reports whether the rollout may leave a machine that has its new config.
