@@ -203,6 +203,17 @@ func TestAKeyFileAndAnAgentSign(t *testing.T) {
 	require.ErrorContains(t, err, "is a key, not a certificate")
 }
 
+// signAnyCertificate also signs a certificate without principals, as ssh-keygen does and SignCert does not.
+func signAnyCertificate(t *testing.T, certificate *ssh.Certificate, ca ssh.Signer) {
+	t.Helper()
+	certificate.SignatureKey = ca.PublicKey()
+	unsigned := certificate.Marshal()
+	const emptySignature = 4 // It is only a length.
+	var err error
+	certificate.Signature, err = ca.Sign(rand.Reader, unsigned[:len(unsigned)-emptySignature])
+	require.NoError(t, err)
+}
+
 func TestACertificateThatMayNotSign(t *testing.T) {
 	_, ca := newKey(t, "ed25519")
 	_, signer := newKey(t, "ed25519")
@@ -223,7 +234,7 @@ func TestACertificateThatMayNotSign(t *testing.T) {
 			certificate := &ssh.Certificate{Key: signer.PublicKey(), Serial: 1, CertType: ssh.UserCert, KeyId: "id", ValidPrincipals: []string{"alice@example.com"},
 				ValidAfter: uint64(morning.Add(-time.Hour).Unix()), ValidBefore: uint64(morning.Add(time.Hour).Unix())}
 			c.change(certificate)
-			require.NoError(t, certificate.SignCert(rand.Reader, ca))
+			signAnyCertificate(t, certificate, ca)
 			certified, err := ssh.NewCertSigner(certificate, signer)
 			require.NoError(t, err)
 			signature := sign(t, operationYAML, prod, certified)

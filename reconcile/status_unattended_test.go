@@ -44,7 +44,7 @@ func TestStatus_ObservesOnlyWhileTheAgentIsDown(t *testing.T) {
 		require.False(t, c.Freshness.Observed)
 
 		stop()
-		<-ended
+		require.NoError(t, <-ended)
 		c, causes := readAfter(time.Second)
 		require.True(t, c.Freshness.Observed)
 		require.NotContains(t, causes, "agent/Unknown", "it may be restarting")

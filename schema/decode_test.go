@@ -405,6 +405,6 @@ spec:
 
 // YAML requires a space there, but earlier releases have accepted such files.
 func TestDecode_CommentWithoutSpace(t *testing.T) {
-	_, problems := Decode("operations/x.yaml", []byte(edited(operationYAML, "kind: node", `kind: "node"#comment`)))
+	_, problems := Decode("cluster.yaml", []byte(edited(clusterYAML, "name: prod", `name: "prod"#comment`)))
 	requireClean(t, problems)
 }

@@ -43,7 +43,7 @@ func TestTheFileOfAnOperationIsReadAlikeByEveryone(t *testing.T) {
 		{"a comment of its own line", "# harmless\n" + operationYAML, "1:1: an operation file cannot contain comments"},
 		{"a comment behind a value", edited(operationYAML, "kind: node", "kind: node # reboot"), "7:14: an operation file cannot contain comments"},
 		{"a comment behind quotes", edited(operationYAML, "kind: node", `kind: "node" # "x"`), "7:16: an operation file cannot contain comments"},
-		{"a comment right behind quotes", edited(operationYAML, "kind: node", `kind: "node"#x`), "7:15: invalid YAML: found a comment without preceding whitespace"},
+		{"a comment right behind quotes", edited(operationYAML, "kind: node", `kind: "node"#x`), "7:15: an operation file cannot contain comments"},
 		{"a comment in brackets", edited(operationYAML, "{name: w-1,", "{ # x\n      name: w-1,"), "11:19: an operation file cannot contain comments"},
 		{"a comment behind a block text", reason(">-\n    see\n  # 12"), "15:3: an operation file cannot contain comments"},
 		{"a comment in the head of a block text", reason(">- # 12\n    see"), "13:14: an operation file cannot contain comments"},

@@ -45,7 +45,7 @@ func TestTalos115_BootstrapLeaveAndRecovery(t *testing.T) {
 	left := r.seen(second, "has left", func(o talos.Observation) bool { return o.Etcd.Service == "Finished" && o.Etcd.Data == fact.No })
 	require.ErrorContains(t, r.session(second).RecoverEtcd(r.soon()), "should be rebooted")
 
-	first.PowerOff()
+	require.NoError(t, first.PowerOff())
 	require.NoError(t, r.session(second).Reboot(r.soon(), talos.RebootDefault))
 	r.awaitEmptyEtcd(second, left.BootID)
 	require.NoError(t, r.session(second).RecoverEtcd(r.soon()))

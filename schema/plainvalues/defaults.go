@@ -21,8 +21,8 @@ var builtIn = slices.Concat(role.All.Strings(), commandWords, []string{
 // commandWords are the fixed words of the commands that messages print. Their other words are flags,
 // which are never hidden, or come from plain files.
 var commandWords = strings.Fields(`accept approve backup bootstrap cancel checkout cilium cluster daemonset defrag delete
-	describe disarm kube-proxy kube-system kubectl kubelet manifests operation reboot reclaim rejoin remove remove-member
-	restart restart-service restore resume revert rollback rollout rotate rotate-ca secrets shutdown status system-disk
+	describe disarm kube-proxy kube-system kubectl kubelet manifests migrate operation reboot reclaim rejoin remove
+	remove-member restart restart-service restore resume revert rollback rollout rotate rotate-ca secrets shutdown status system-disk
 	talosctl uncordon upgrade upgrade-k8s`)
 
 // release has what Talos's defaults depend on.

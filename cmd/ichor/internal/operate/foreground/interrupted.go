@@ -48,7 +48,7 @@ func describeOpen(op status.OperationStatus) string {
 
 func howToCancel(op status.OperationStatus) string {
 	if !op.Cancellable {
-		return op.Name + " cannot be cancelled at this step"
+		return fmt.Sprintf("%[1]s cannot be cancelled as it is, and 'ichor operation cancel %[1]s --dry-run' says why", op.Name)
 	}
 	return fmt.Sprintf("to cancel, run 'ichor operation cancel %s --follow'", op.Name)
 }
