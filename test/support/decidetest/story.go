@@ -195,6 +195,8 @@ func (s *Story) machine(name string, options map[string]string) {
 			s.over(name, func(seen *core.Seen) { seen.Config.Upgrade = strings.ReplaceAll(value, "_", " ") })
 		case "ready":
 			s.over(name, func(seen *core.Seen) { seen.Ready = value == "yes" })
+		case "no-cni":
+			s.over(name, func(seen *core.Seen) { seen.Ready, seen.Unmet = false, []string{"nodeReady: no CNI"} })
 		case "discovery":
 			s.over(name, func(seen *core.Seen) {
 				seen.Discovery = []talos.DiscoveredMember{{Name: value, Addresses: []string{"10.0.0.99"}, MachineType: "controlplane"}}

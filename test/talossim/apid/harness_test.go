@@ -2,6 +2,7 @@ package apid_test
 
 import (
 	"context"
+	"crypto"
 	"crypto/ed25519"
 	"crypto/rand"
 	"crypto/tls"
@@ -72,7 +73,7 @@ func (a *authority) sign(t *testing.T, organization string, usages []x509.ExtKey
 	parent, err := x509.ParseCertificate(ca.Certificate[0])
 	require.NoError(t, err)
 
-	return signed(t, parent, ca.PrivateKey.(ed25519.PrivateKey), organization, usages, ips...)
+	return signed(t, parent, ca.PrivateKey, organization, usages, ips...)
 }
 
 func selfSigned(t *testing.T, ips ...string) *tls.Certificate {
@@ -81,7 +82,7 @@ func selfSigned(t *testing.T, ips ...string) *tls.Certificate {
 	return signed(t, nil, nil, "maintenance", []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}, ips...)
 }
 
-func signed(t *testing.T, parent *x509.Certificate, signer ed25519.PrivateKey, organization string, usages []x509.ExtKeyUsage, ips ...string,
+func signed(t *testing.T, parent *x509.Certificate, signer crypto.PrivateKey, organization string, usages []x509.ExtKeyUsage, ips ...string,
 ) *tls.Certificate {
 	t.Helper()
 
