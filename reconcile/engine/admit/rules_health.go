@@ -156,7 +156,7 @@ func checkEtcdPorts(d *steps.Decision, r Request) Verdict {
 	if slices.ContainsFunc(closers, func(closer string) bool { return restartsEtcdLive(d, closer) }) {
 		open = remedy.Edit("add that to the firewall and revert the change to etcd; commit that change again once the port is open")
 	}
-	anyway := remedy.Edit("annotate the cluster with '%s: %s'", schema.AnnotationAllowChange, transition.LostPath.Name).When("to " + verb + " it anyway")
+	anyway := remedy.Edit("annotate the cluster with '%s: %s'", schema.AnnotationAllowChange, transition.LostPath.Name).When("to %s it anyway", verb)
 	return stopf("Ichor does not %s %s, because its etcd may not reconnect: the firewall of %s %s",
 		verb, name, closers[0], d.In.Seen[closers[0]].Config.Firewall.Closed).With(open, anyway)
 }
