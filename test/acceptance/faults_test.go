@@ -57,7 +57,7 @@ func (m *machine) countApplies(t *testing.T, configID string, present setting) *
 		reading sync.WaitGroup
 	)
 	events := make(chan state.Event)
-	require.NoError(t, m.talos(t).COSI.WatchKind(t.Context(), config.NewMachineConfigWithID(nil, configID).Metadata(), events))
+	require.NoError(t, m.talos(t).State().WatchKind(t.Context(), config.NewMachineConfigWithID(nil, configID).Metadata(), events))
 	t.Cleanup(reading.Wait)
 	reading.Go(func() {
 		for {

@@ -41,7 +41,7 @@ func (c *cluster) requireHealthy(t *testing.T) {
 		require.False(t, node.Spec.Unschedulable, "%s is cordoned", m.name)
 		require.True(t, nodeReady(node), "the Node of %s is not ready", m.name)
 		if c.volumeDisk != "" {
-			volume, err := safe.StateGetByID[*block.VolumeStatus](call(t), m.talos(t).COSI, constants.UserVolumePrefix+clusterName)
+			volume, err := safe.StateGetByID[*block.VolumeStatus](call(t), m.talos(t).State(), constants.UserVolumePrefix+clusterName)
 			require.NoError(t, err, m.name)
 			require.Equal(t, block.VolumePhaseReady, volume.TypedSpec().Phase, "the volume of %s: %s", m.name, volume.TypedSpec().ErrorMessage)
 		}

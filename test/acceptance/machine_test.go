@@ -104,7 +104,7 @@ func (m *machine) has(ctx context.Context, configID string, present setting) (bo
 		return false, err
 	}
 	defer talos.Close()
-	r, err := safe.StateGetByID[*config.MachineConfig](ctx, talos.COSI, configID)
+	r, err := safe.StateGetByID[*config.MachineConfig](ctx, talos.State(), configID)
 	if err != nil {
 		return false, err
 	}
@@ -142,7 +142,7 @@ func (m *machine) inMaintenance(ctx context.Context) error {
 		return err
 	}
 	defer talos.Close()
-	status, err := safe.StateGetByID[*runtime.MachineStatus](ctx, talos.COSI, runtime.MachineStatusID)
+	status, err := safe.StateGetByID[*runtime.MachineStatus](ctx, talos.State(), runtime.MachineStatusID)
 	if err == nil && status.TypedSpec().Stage != runtime.MachineStageMaintenance {
 		err = fmt.Errorf("%s is %s", m.name, status.TypedSpec().Stage)
 	}

@@ -63,7 +63,7 @@ func (c *cluster) awaitDifference(t *testing.T, m *machine) {
 // edit patches the machine's config behind Ichor's back, as talosctl does.
 func (m *machine) edit(t *testing.T, patch string) {
 	talos := m.talos(t)
-	active, err := safe.StateGetByID[*config.MachineConfig](call(t), talos.COSI, config.ActiveID)
+	active, err := safe.StateGetByID[*config.MachineConfig](call(t), talos.State(), config.ActiveID)
 	require.NoError(t, err)
 	parsed, err := configpatcher.LoadPatch([]byte("---\n" + patch))
 	require.NoError(t, err)
@@ -79,7 +79,7 @@ func (m *machine) edit(t *testing.T, patch string) {
 func (c *cluster) configVersions(t *testing.T) map[string]string {
 	versions := map[string]string{}
 	for _, m := range c.machines {
-		configs, err := safe.StateListAll[*config.MachineConfig](call(t), m.talos(t).COSI)
+		configs, err := safe.StateListAll[*config.MachineConfig](call(t), m.talos(t).State())
 		require.NoError(t, err, m.name)
 		for r := range configs.All() {
 			versions[m.name+"/"+r.Metadata().ID()] = r.Metadata().Version().String()

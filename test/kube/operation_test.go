@@ -303,7 +303,7 @@ func TestLong_ASignedRebootIsHeldByABudgetAndResumed(t *testing.T) {
 		if err != nil || budget.Status.DisruptionsAllowed > 0 {
 			return err
 		}
-		budget.Spec = policyv1.PodDisruptionBudgetSpec{MaxUnavailable: ptr.To(intstr.FromInt(1)), Selector: budget.Spec.Selector}
+		budget.Spec = policyv1.PodDisruptionBudgetSpec{MaxUnavailable: ptr.To(intstr.FromInt32(1)), Selector: budget.Spec.Selector}
 		if _, err := budgets.Update(t.Context(), budget, metav1.UpdateOptions{}); err != nil {
 			return err
 		}

@@ -198,7 +198,7 @@ func (w *world) budget(t *testing.T, namespace, pool string, unavailable int, he
 func (w *world) newBudget(t *testing.T, namespace, name, pool string, unavailable int) {
 	t.Helper()
 	_, err := w.api.PolicyV1().PodDisruptionBudgets(namespace).Create(t.Context(), &policyv1.PodDisruptionBudget{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: policyv1.PodDisruptionBudgetSpec{
-		MaxUnavailable: ptr.To(intstr.FromInt(unavailable)), Selector: &metav1.LabelSelector{MatchLabels: map[string]string{"app": pool}},
+		MaxUnavailable: ptr.To(intstr.FromInt32(int32(unavailable))), Selector: &metav1.LabelSelector{MatchLabels: map[string]string{"app": pool}},
 	}}, metav1.CreateOptions{})
 	require.NoError(t, err)
 }

@@ -205,7 +205,7 @@ func (f *restoreFarm) byHand() (took restoreTimes) {
 	}
 	for name, client := range machines {
 		f.until("the reset of "+name, func(ctx context.Context) error {
-			_, err := client.MachineClient.Reset(ctx, &machineapi.ResetRequest{Reboot: true, Mode: machineapi.ResetRequest_SYSTEM_DISK,
+			_, err := client.MachineService().Reset(ctx, &machineapi.ResetRequest{Reboot: true, Mode: machineapi.ResetRequest_SYSTEM_DISK,
 				SystemPartitionsToWipe: []*machineapi.ResetPartitionSpec{{Label: "EPHEMERAL", Wipe: true}}})
 			return err
 		})

@@ -113,7 +113,7 @@ func (d *demo) accepted(method string) (int, error) {
 func (d *demo) settingOf(ctx context.Context, n talossim.NodeSpec, which string) (string, error) {
 	value := ""
 	err := d.node(ctx, n.Address, func(ctx context.Context, c *client.Client) error {
-		found, err := safe.StateGetByID[*config.MachineConfig](ctx, c.COSI, which)
+		found, err := safe.StateGetByID[*config.MachineConfig](ctx, c.State(), which)
 		if err == nil {
 			value = settingIn(found)
 		}
@@ -220,10 +220,10 @@ func (d *demo) meddle(ctx context.Context, victim talossim.NodeSpec) error {
 	return d.node(ctx, victim.Address, func(ctx context.Context, c *client.Client) error {
 		events := make(chan state.Event)
 		active := resource.NewMetadata(config.NamespaceName, config.MachineConfigType, config.ActiveID, resource.VersionUndefined)
-		if err := c.COSI.Watch(ctx, active, events); err != nil {
+		if err := c.State().Watch(ctx, active, events); err != nil {
 			return err
 		}
-		running, err := safe.StateGetByID[*config.MachineConfig](ctx, c.COSI, config.ActiveID)
+		running, err := safe.StateGetByID[*config.MachineConfig](ctx, c.State(), config.ActiveID)
 		if err != nil {
 			return err
 		}
