@@ -19,13 +19,10 @@ func AsWritten(before, after config.Provider) []Change {
 		for _, document := range c.Documents() {
 			s.addDocument(document)
 		}
-		// Differing can leave a section empty, which would count as a setting.
-		delete(s, oldForm+"machine")
-		delete(s, oldForm+"cluster")
 		return s
 	}
 	from, to := Differing(before, after)
-	changes := written(from).Changes(written(to))
+	changes := withoutEmptyParents(written(from).Changes(written(to)))
 	has := func(old, added bool) bool {
 		return slices.ContainsFunc(changes, func(c Change) bool {
 			return strings.HasPrefix(c.Setting, oldForm) == old && (added && c.Before == "" || !added && c.After == "")
@@ -43,6 +40,18 @@ func AsWritten(before, after config.Provider) []Change {
 		effective[n] = inWrittenForm(c, changes)
 	}
 	return effective
+}
+
+// withoutEmptyParents omits an empty section or document that gains its first field, or loses its last one.
+func withoutEmptyParents(sorted []Change) []Change {
+	return xslices.Filter(sorted, func(c Change) bool {
+		if c.Before+c.After != "{}" {
+			return true
+		}
+		prefix := c.Setting + "."
+		n, _ := slices.BinarySearchFunc(sorted, prefix, func(other Change, name string) int { return strings.Compare(other.Setting, name) })
+		return n == len(sorted) || !strings.HasPrefix(sorted[n].Setting, prefix)
+	})
 }
 
 // inWrittenForm returns a change of Compare under its written name. An entry of a map that has not

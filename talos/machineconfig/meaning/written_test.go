@@ -20,3 +20,10 @@ func TestAsWritten_IgnoresAMove(t *testing.T) {
 	after := generated(t, 14, machine.TypeWorker, typed("SysctlConfig", "params: {vm.swappiness: '10'}"))
 	require.Empty(t, AsWritten(before, after))
 }
+
+func TestAsWritten_OmitsTheDocumentOfItsFirstField(t *testing.T) {
+	empty := generated(t, 15, machine.TypeControlPlane)
+	filled := generated(t, 15, machine.TypeControlPlane, typed("EtcdMemberConfig", "extraArgs: {a: b}"))
+	require.Equal(t, []string{"EtcdMemberConfig.extraArgs.a:  -> b"}, lines(AsWritten(empty, filled)))
+	require.Equal(t, []string{"EtcdMemberConfig.extraArgs.a: b -> "}, lines(AsWritten(filled, empty)))
+}
