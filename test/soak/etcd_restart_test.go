@@ -2,6 +2,8 @@ package soak
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"testing"
 	"time"
 
@@ -213,4 +215,34 @@ func TestLiveEtcd_ClosedPortHoldsARestart(t *testing.T) {
 		require.Regexp(s.t, "does not restart etcd on cp-., because "+heldByFirewall+".*revert the change to etcd", s.messagesAfterWork())
 		require.Empty(s.t, s.having("valid"))
 	}, withLiveEtcd("v1.15"), unreported)
+}
+
+// watchDown returns a function that names the machines that the state has reported as down since the call.
+func (s *scenario) watchDown() func() []string {
+	down := map[string]bool{}
+	s.eachSecond(func() {
+		for name, m := range s.w.stateOf("prod").Machines {
+			if !m.DownSince.IsZero() {
+				down[name] = true
+			}
+		}
+	})
+	return func() (names []string) {
+		s.locked(func() { names = slices.Sorted(maps.Keys(down)) })
+		return names
+	}
+}
+
+func TestLiveEtcd_RestartIsNoFault(t *testing.T) {
+	t.Parallel()
+	eachEtcdForm(t, func(s *scenario) {
+		down := s.watchDown()
+		s.commitEtcdFlag("valid")
+		s.awaitReady()
+		require.Empty(s.t, down())
+
+		s.commitEtcdFlag(model.FlagStopsEtcd)
+		failed := s.awaitRollback().Machine
+		require.Contains(s.t, down(), failed)
+	})
 }

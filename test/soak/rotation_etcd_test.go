@@ -50,6 +50,15 @@ func TestEtcdRotation_ChangesOnlyControlPlanes(t *testing.T) {
 	}, withLiveEtcd("v1.15"), withBackups, func(s *scenario) { s.cluster.keepLast = 20 })
 }
 
+func TestEtcdRotation_RestartIsNoFault(t *testing.T) {
+	t.Parallel()
+	play(t, 3, 0, func(s *scenario) {
+		down := s.watchDown()
+		s.awaitOperation(s.signEtcdRotation(), clusterstate.OperationCompleted)
+		require.Empty(s.t, down())
+	}, withLiveEtcd("v1.15"), withBackups)
+}
+
 // The other tests rely on this: the model, and not Ichor, decides whether members trust each other.
 func TestEtcdRotation_ModelCutsOffAMemberThatSkipsAPhase(t *testing.T) {
 	t.Parallel()

@@ -8,6 +8,7 @@ import (
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos/health"
+	"ichor.maesh.dev/talos/secretbundle"
 )
 
 // Conditions that record a fault whatever the Ready condition reports. Each stays until an
@@ -32,6 +33,8 @@ type Downtime struct {
 	returned []string
 	// restarting are the machines on which work restarts components, and never the machine.
 	restarting []string
+	// restartingEtcd are those of them whose new config makes Talos restart etcd.
+	restartingEtcd []string
 	// controlPlanes is set during a restore, and api while etcd and the Kubernetes API are
 	// interrupted, which can fail the components of any running machine.
 	controlPlanes, api bool
@@ -127,6 +130,9 @@ func (d *Downtime) addRunningWork() {
 			break // The flights are only remembered.
 		}
 		if r := f.Rollout; r != nil && r.Stopped == diag.None {
+			if r.RestartsEtcd {
+				d.restartingEtcd = append(d.restartingEtcd, r.Machine)
+			}
 			switch r.Phase {
 			case clusterstate.PhaseDrain, clusterstate.PhaseStage, clusterstate.PhaseAgain, clusterstate.PhaseLater:
 			case clusterstate.PhaseReboot, clusterstate.PhaseUncordon:
@@ -156,6 +162,9 @@ func (d *Downtime) addRunningWork() {
 		case op.Kind == string(schema.OperationCARotation):
 			if r := s.Rotation; r != nil && s.Machines[r.Machine] != nil {
 				add(r.Machine, (Responds(s.Machines[r.Machine]) || Trying(s, r.Machine)) && d.now.Sub(r.Since) < DefaultTiming().ComeBack)
+				if r.Authority == string(secretbundle.AuthorityEtcd) {
+					d.restartingEtcd = append(d.restartingEtcd, r.Machine)
+				}
 			}
 		case op.Failure != diag.None: // It has stopped, and only uncordons its machine before it pauses.
 		case slices.ContainsFunc(disruptive, func(k ActionKind) bool { return op.Sent[string(k)] > 0 }):
@@ -249,9 +258,10 @@ func (d Downtime) ExplainsFailure(name string, seen Seen) bool {
 	if !d.Explains(name) {
 		return false
 	}
-	// Talos does not restart a member's etcd for a live change.
+	// A live change explains no failure of a member's etcd, apart from a restart that it asks for.
 	isMember := d.state.Machines[name].MemberID != ""
-	if isMember && d.OnlyRestarts(name) && EtcdFails(seen) {
+	etcdRestarts := slices.Contains(d.restartingEtcd, name) && !seen.Etcd.CrashLooping()
+	if isMember && d.OnlyRestarts(name) && EtcdFails(seen) && !etcdRestarts {
 		return false
 	}
 	// A kubelet stays healthy without the Kubernetes API.
