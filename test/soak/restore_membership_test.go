@@ -7,7 +7,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/statefile/clusterstate"
+	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/test/model"
 )
 
@@ -104,4 +106,32 @@ func TestRestoreWithoutDiscovery_AgentKilled(t *testing.T) {
 		}, withBackups, onTalos115, onlyEndpointKnown("cp-1"))
 		return killed
 	})
+}
+
+// Machines are read side by side, so a member list can be older than a joiner's data.
+func TestJoin_OlderMemberListIsNoFault(t *testing.T) {
+	t.Parallel()
+	play(t, 3, 0, func(s *scenario) {
+		misread := 0
+		s.locked(func() {
+			joiner := s.machine("cp-3")
+			for _, m := range s.cluster.c.Machines {
+				m.Misread = func(o *talos.Observation) {
+					if !joiner.Learner || time.Since(joiner.ServiceChanged) >= 10*time.Second {
+						return
+					}
+					misread++
+					o.Etcd.Members = xslices.Filter(o.Etcd.Members, func(member talos.EtcdMember) bool { return member.ID != joiner.Member })
+					if m == joiner {
+						o.Etcd = talos.EtcdObservation{Data: o.Etcd.Data, Service: o.Etcd.Service}
+					}
+				}
+			}
+			s.machine("cp-1").Etcd.Leader = s.machine("cp-1").Member
+		})
+		s.restoreNewest()
+		s.awaitReady()
+		s.locked(func() { require.Positive(s.t, misread) })
+		require.NotContains(s.t, s.hosts[0].process.log.String(), "MemberRemoved")
+	}, withBackups, onTalos115)
 }

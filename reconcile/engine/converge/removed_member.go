@@ -204,7 +204,7 @@ func RejoinRemedy(d *steps.Decision, name string) remedy.Remedy {
 func RemovedMember(d *steps.Decision, name string) core.Verdict {
 	seen, _ := d.In.Observed(name)
 	outside := d.Etcd.Known && d.Etcd.Split == "" && !d.Etcd.Holds(name)
-	stranded := outside && seen.Etcd.Data == fact.Yes && seen.Etcd.Members == nil
+	stranded := outside && seen.Etcd.Data == fact.Yes && seen.Etcd.Members == nil && !mayHaveJustJoined(d, name, seen)
 	if !stranded && !d.Etcd.RunsStale(name) {
 		return core.Verdict{}
 	}
@@ -237,6 +237,16 @@ func RemovedMember(d *steps.Decision, name string) core.Verdict {
 	}
 	return core.Verdictf("MemberRemoved", "%s", message).
 		With(remedy.Run("ichor etcd rejoin %s", name).When("to wipe its %s partition and let it join again", seen.Installation.EtcdPartition()))
+}
+
+// mayHaveJustJoined reports whether a machine may have joined after the member list was read. The etcd of
+// a removed member keeps starting too, so this excludes a machine that is known to be stale or down.
+func mayHaveJustJoined(d *steps.Decision, name string, seen core.Seen) bool {
+	if core.HasStaleData(d.Next.Machines[name]) || !d.In.Record(name).DownSince.IsZero() {
+		return false
+	}
+	service, _ := talos.ServiceNamed(seen.Services, "etcd")
+	return service.State == "Running" && d.In.Now.Sub(service.Changed).Abs() < d.In.Timing.Quiet
 }
 
 // reportRemovedMembers replaces the status of work that waits for such a machine in vain.
