@@ -15,6 +15,9 @@ const DelayEtcdRestart = "etcd restart"
 // etcdGrace is how long Talos keeps the static pods while etcd restarts.
 const etcdGrace = 30 * time.Second
 
+// crashLoop is the message of an etcd service whose process keeps exiting.
+const crashLoop = "going to restart forever"
+
 // etcdProcess is the etcd of this boot on Talos 1.15 or later, which restarts it for a changed config.
 type etcdProcess struct {
 	// config is the one that it started with, or nil.
@@ -65,6 +68,10 @@ func (m *Machine) etcdConfig() *Config {
 // stepEtcdProcess follows the active config, whether a call or the end of a try has changed it.
 func (m *Machine) stepEtcdProcess() {
 	p := &m.etcdProcess
+	joinerCrashes := m.Etcd == nil && m.Service == "Waiting" && m.ServiceMessage == crashLoop
+	if joinerCrashes && m.Up() && m.controlsMembership() && !m.Active.Has(FlagStopsEtcd) {
+		m.prepareEtcd(nil) // Talos also gives a joiner the corrected settings.
+	}
 	if !m.Up() || m.Etcd == nil || m.Service == "" || m.Service == "Finished" || !m.controlsMembership() {
 		*p = etcdProcess{}
 		return
@@ -90,7 +97,7 @@ func (m *Machine) stepEtcdProcess() {
 // startMember starts etcd on a machine that has a member's data.
 func (m *Machine) startMember() {
 	if m.Active.Has(FlagStopsEtcd) || m.DataDamaged {
-		m.SetEtcdService("Waiting", "going to restart forever")
+		m.SetEtcdService("Waiting", crashLoop)
 		return
 	}
 	m.prepareEtcd(func() { m.SetEtcdService("Running", "started") })

@@ -296,7 +296,7 @@ func (m *Machine) startServices() {
 	switch {
 	case !m.ControlPlane() || m.Service != "" || !m.mounted():
 	case m.Active.Has(FlagStopsEtcd), m.DataDamaged, m.Etcd != nil && m.defaultEtcd().release < m.Etcd.Storage:
-		m.SetEtcdService("Waiting", "going to restart forever")
+		m.SetEtcdService("Waiting", crashLoop)
 	case m.Etcd != nil:
 		m.prepareEtcd(func() { m.SetEtcdService("Running", "started") })
 	default:

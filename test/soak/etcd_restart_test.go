@@ -11,6 +11,7 @@ import (
 
 	"ichor.maesh.dev/internal/helper/fact"
 	"ichor.maesh.dev/problem/display"
+	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile/clusterstate"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/test/model"
@@ -197,6 +198,41 @@ func TestLiveEtcd_FullEtcdGetsLargerQuota(t *testing.T) {
 		require.Len(s.t, s.calls("config-try"), s.cluster.count)
 		require.Empty(s.t, s.calls("reboot"))
 	})
+}
+
+// An API server that starts during an alarm crashes until the alarm ends, whatever its config.
+func TestLiveEtcd_FullEtcdGetsLargerQuotaWhileAPIServersCrash(t *testing.T) {
+	t.Parallel()
+	eachEtcdForm(t, func(s *scenario) {
+		s.fill(99)
+		s.locked(func() {
+			for _, m := range s.cluster.c.Machines {
+				m.PowerCycle()
+				m.TouchedAt = time.Now()
+			}
+		})
+		s.sleep(15 * time.Minute)
+		s.raiseQuota()
+		require.Len(s.t, s.calls("config-try"), s.cluster.count)
+	})
+}
+
+func TestLiveEtcd_JoinerStartsWithACorrectedFlag(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 0, func(s *scenario) {
+		s.cluster.count = 3
+		s.locked(func() {
+			for _, name := range []string{"cp-2", "cp-3"} {
+				s.want(s.cluster, name, schema.RoleControlPlane, true)
+				s.machine(name).Version = "v1.15.0"
+			}
+		})
+		s.commitEtcdFlag(model.FlagStopsEtcd)
+		s.awaitStatus("cp-1", "etcd fails on cp-2")
+		s.commit("")
+		s.awaitReady()
+		require.Empty(s.t, s.calls("reboot"))
+	}, withLiveEtcd("v1.15"), unreported)
 }
 
 func TestLiveEtcd_ClosedPortHoldsARestart(t *testing.T) {

@@ -59,8 +59,10 @@ func (f *roller) verifyTry(m *schema.TalosMachine, r *clusterstate.RolloutState,
 	case lost != "" && otherwiseHealthy:
 		r.Cause = diag.None // The try is repeated, with the checks that pass then.
 	}
+	// A member that restarts reports no alarm, which may be why its API server crashes.
+	mayHideAlarm := r.RestartsEtcd && !f.Etcd.Joined[name]
 	// If From was only staged, or was edited by hand, leave the rollback to Talos.
-	crashes := apiServerCrashes(r, seen) || etcdCrashes(r, seen) && tried.Age >= f.In.Timing.Quiet
+	crashes := apiServerCrashes(r, seen) && !mayHideAlarm || etcdCrashes(r, seen) && tried.Age >= f.In.Timing.Quiet
 	if crashes && r.From == f.Next.Machines[name].ConfigDigest && startRollback(f.Next, r, r.Cause) {
 		return nil
 	}
