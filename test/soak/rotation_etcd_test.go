@@ -155,6 +155,25 @@ func TestEtcdRotation_ContinuesWithAReplacement(t *testing.T) {
 	}
 }
 
+// The removal of the dead member waits for the rotation, so that must not wait for the member.
+func TestEtcdRotation_PausesWhenAnotherMemberDies(t *testing.T) {
+	t.Parallel()
+	for turn, dead := range map[string]string{"cp-1": "cp-3", "cp-2": "cp-1"} {
+		t.Run(dead, func(t *testing.T) {
+			play(t, 3, 0, func(s *scenario) {
+				name := s.signEtcdRotation()
+				s.awaitTurn(clusterstate.RotationIssue, turn)
+				s.die(dead)
+				died := time.Now()
+				s.restartAgent()
+				s.awaitOperation(name, clusterstate.OperationPaused)
+				require.Less(s.t, time.Since(died), 20*time.Minute)
+				s.removeDead(dead)
+			}, withLiveEtcd("v1.15"))
+		})
+	}
+}
+
 func TestEtcdRotation_PausedDoesNotBlockRestore(t *testing.T) {
 	t.Parallel()
 	play(t, 3, 0, func(s *scenario) {

@@ -213,7 +213,7 @@ func (d *description) blockedBy(other *clusterstate.OperationState) {
 		}
 	default:
 		d.refuse(diag.Newf("operation %s is running (%s)", other.Name, cmp.Or(clusterstate.StepName(other.Step), "starting")).
-			With(remedy.Do("wait for it to finish"), remedy.Apply.When("if there is no agent")))
+			With(remedy.Do("wait until it has finished or paused"), remedy.Apply.When("if there is no agent")))
 	}
 }
 

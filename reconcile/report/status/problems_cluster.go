@@ -82,9 +82,6 @@ func (c *ClusterStatus) pausedOperations() (list []Problem) {
 		p := Problem{ID: OperationID(op.Name), Kind: KindOperation, Severity: reason.Fault, Reason: "OperationPaused", Occurrence: strconv.Itoa(op.Pause),
 			Title: fmt.Sprintf("operation %s is paused", op.Name), Cause: display.Cause(why),
 			Subject: Subject{SubjectOperation, op.Name}, Remedies: op.PauseRemedies()}
-		if len(op.Steps) > 0 {
-			p.Since = op.Steps[len(op.Steps)-1].At
-		}
 		if slices.ContainsFunc(c.Machines, func(m MachineStatus) bool { return m.Name == op.Target }) {
 			p.Machines = []string{op.Target}
 		}
