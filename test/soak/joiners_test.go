@@ -167,23 +167,20 @@ func TestJoiners_JoinStrandsNoRollback(t *testing.T) {
 	}
 }
 
-// The commit may be what lets a third member join, so the machine takes it. It repairs nothing.
+// The commit repairs nothing, so the machine does not keep it.
 func TestJoiners_UnrelatedCommitKeepsAWaitingRollback(t *testing.T) {
 	t.Parallel()
-	for name, c := range map[string]struct {
-		patch   string
-		arrives bool
-	}{"live": {livePatch, true}, "reboot": {fileWith(liveKey), false}} {
+	for name, patch := range map[string]string{"live": livePatch, "reboot": fileWith(liveKey)} {
 		t.Run(name, func(t *testing.T) {
 			play(t, 1, 1, func(s *scenario) {
 				s.breakOnlyVoterAsAMemberJoins()
-				s.fleet.bad["clusters/prod/all.yaml"] = c.patch
+				s.fleet.bad["clusters/prod/all.yaml"] = patch
 				s.push("an unrelated commit")
 				s.sleep(30 * time.Minute)
-				require.Equal(t, c.arrives, slices.Contains(s.having(liveKey), "cp-1"), s.describeCommit())
+				require.NotContains(t, s.having(liveKey), "cp-1", "an unhealthy machine confirms no change")
 				require.Contains(t, s.describeMachines(), "kubelet is not healthy")
 				require.Contains(t, s.describeMachines(), "let cp-3 join etcd")
-				if c.arrives {
+				if patch == livePatch {
 					require.Contains(t, s.shownRemedies(), "revert", s.describeCommit())
 				}
 
