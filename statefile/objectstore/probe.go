@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	mathrand "math/rand/v2"
 	"slices"
 	"strings"
 	"sync"
@@ -29,6 +30,9 @@ const (
 
 // probeTries bounds how often the probe starts again because another agent probes at the same time.
 const probeTries = 8
+
+// probeBackoff bounds the random wait before the probe starts again. It doubles with each try.
+const probeBackoff = 5 * time.Millisecond
 
 // probeVersion is the version of the probe's record.
 const probeVersion = 1
@@ -162,10 +166,17 @@ func (p *probe) write(ctx context.Context) error {
 	if !errors.Is(err, ErrConflict) {
 		return err
 	}
-	for range probeTries {
+	for try := range probeTries {
 		done, err := p.swap(ctx)
 		if done || err != nil {
 			return err
+		}
+		if p.etags[try] != p.etags[0] { // Another agent writes, and one that retries at once can lose every round.
+			select {
+			case <-time.After(mathrand.N(probeBackoff << try)):
+			case <-ctx.Done():
+				return ctx.Err()
+			}
 		}
 	}
 	if len(slices.Compact(p.etags)) == 1 {
