@@ -204,7 +204,8 @@ func RejoinRemedy(d *steps.Decision, name string) remedy.Remedy {
 func RemovedMember(d *steps.Decision, name string) core.Verdict {
 	seen, _ := d.In.Observed(name)
 	outside := d.Etcd.Known && d.Etcd.Split == "" && !d.Etcd.Holds(name)
-	stranded := outside && seen.Etcd.Data == fact.Yes && seen.Etcd.Members == nil && !mayHaveJustJoined(d, name, seen)
+	hasUnservedData := seen.Etcd.Data == fact.Yes && seen.Etcd.Members == nil
+	stranded := outside && hasUnservedData && !mayHaveJustJoined(d, name, seen)
 	if !stranded && !d.Etcd.RunsStale(name) {
 		return core.Verdict{}
 	}

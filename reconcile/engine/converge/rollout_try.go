@@ -61,8 +61,10 @@ func (f *roller) verifyTry(m *schema.TalosMachine, r *clusterstate.RolloutState,
 	}
 	// A member that restarts reports no alarm, which may be why its API server crashes.
 	mayHideAlarm := r.RestartsEtcd && !f.Etcd.Joined[name]
+	brokeAPIServer := apiServerCrashes(r, seen) && !mayHideAlarm
+	brokeEtcd := etcdCrashes(r, seen) && tried.Age >= f.In.Timing.Quiet
 	// If From was only staged, or was edited by hand, leave the rollback to Talos.
-	crashes := apiServerCrashes(r, seen) && !mayHideAlarm || etcdCrashes(r, seen) && tried.Age >= f.In.Timing.Quiet
+	crashes := brokeAPIServer || brokeEtcd
 	if crashes && r.From == f.Next.Machines[name].ConfigDigest && startRollback(f.Next, r, r.Cause) {
 		return nil
 	}

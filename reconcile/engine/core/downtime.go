@@ -261,7 +261,8 @@ func (d Downtime) ExplainsFailure(name string, seen Seen) bool {
 	// A live change explains no failure of a member's etcd, apart from a restart that it asks for.
 	isMember := d.state.Machines[name].MemberID != ""
 	etcdRestarts := slices.Contains(d.restartingEtcd, name) && !seen.Etcd.CrashLooping()
-	if isMember && d.OnlyRestarts(name) && EtcdFails(seen) && !etcdRestarts {
+	etcdBroke := isMember && EtcdFails(seen) && !etcdRestarts
+	if etcdBroke && d.OnlyRestarts(name) {
 		return false
 	}
 	// A kubelet stays healthy without the Kubernetes API.
